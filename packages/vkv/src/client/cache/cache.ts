@@ -205,8 +205,11 @@ export class Cache<V = string> {
     const name = this.#kv.view.prefix + key
     const flight = this.#flights.get(name)
     if (flight !== undefined) flight.revokedAt = HIGHEST_INDEX
-    if (!this.#entries.delete(name) && flight === undefined) return
-    this.#holder.forget(this.#ports.text.encode(name), HIGHEST_INDEX, true)
+    const cached = this.#entries.get(name)
+    if (cached === undefined) return
+    this.#entries.delete(name)
+    // Only the lease that is known: one that is asked for later may be granted before this arrives.
+    this.#holder.forget(this.#ports.text.encode(name), cached.index, true)
     this.#holder.flush()
   }
 

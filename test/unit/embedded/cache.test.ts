@@ -1,0 +1,17 @@
+// The client cache over a real clerk, whose small operations overtake its large ones.
+import { startEmbedded } from '@coppice/embedded'
+import { expect, onTestFinished, test } from 'vitest'
+
+test('put_behindManyLeasesThatGoBack_doesNotGiveBackALaterOne', async () => {
+  const cluster = await startEmbedded()
+  onTestFinished(() => cluster.close())
+  const db = await cluster.connect()
+  await db.kv.put('k', 'old')
+  const cache = db.cached({ max: 2, lease: '60s' })
+  // These go back together with that of the put, as one large operation.
+  for (let i = 0; i < 95; i++) await cache.get(`${'x'.repeat(900)}${i}`)
+  await cache.get('k')
+  await Promise.all([cache.put('k', 'x'.repeat(100_000)), cache.get('k')])
+  await db.kv.put('k', 'new')
+  expect(await cache.get('k')).toBe('new')
+})
