@@ -99,3 +99,22 @@ test('update_ofLargeValues_sentAFewAtATime', async () => {
   expect((await world.run(kv.get('big')))?.length).toBe(600_000)
   expect(clerk.submitted).toBe(30)
 })
+
+test('update_throwsOnWhatTheOneBeforeLeft_whichIsThereNoMore_isDone', async () => {
+  const world = new World(7)
+  const kv = textKv(world.client(), world.ports)
+  const near = world.client()
+  near.delayMs = 0
+  const other = textKv(near, world.ports)
+  const take = (seats: string | undefined): string => {
+    if (seats === '0') throw new Error('no seat is left')
+    return String(Number(seats) - 1)
+  }
+  await world.run(other.put('seats', '1'))
+  const first = kv.update('seats', take)
+  while ((await world.run(other.get('seats'))) !== '0') await world.pass(0.1)
+  // The answer to the first is still under way.
+  await world.run(other.put('seats', '5'))
+  const second = kv.update('seats', take, { timeout: '5s' })
+  expect(await world.run(Promise.all([first, second]))).toMatchObject([{ value: '0' }, { value: '4' }])
+})

@@ -95,9 +95,9 @@ export class UpdateLine {
     return this.#turn === place ? undefined : new Promise((resolve) => (place.begin = resolve))
   }
 
-  /** The one whose turn it is has read. */
+  /** One of the line has read: the next computes on that, unless something newer is known or under way. */
   read(base: Base): void {
-    this.#base = base
+    if (this.#underWay === 0 && base.since > (this.#base?.since ?? 0)) this.#base = base
   }
 
   /** The one whose turn it is has sent a write of `value`; the next one computes on that. */

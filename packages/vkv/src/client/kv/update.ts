@@ -70,8 +70,7 @@ class Update<K, V> {
     for (;;) {
       const turn = line.turn(place)
       if (turn !== undefined) await this.#budget.within(turn, 'update')
-      let { base } = line
-      if (base === undefined) line.read((base = await this.#read(line)))
+      const base = line.base ?? (await this.#read(line))
       let made = this.#make(base)
       if (made.kind !== 'write') {
         // Nothing is written, and so nothing compared: that must be the answer to a value which the
@@ -105,7 +104,9 @@ class Update<K, V> {
   async #read(line: UpdateLine): Promise<Base> {
     const since = line.now()
     const found = decodeGetReply(await this.#writing.clerk.read(encodeGet(this.#key), this.#budget.next('update')))
-    return { value: found?.value, version: found?.version ?? 0, since }
+    const base = { value: found?.value, version: found?.version ?? 0, since }
+    line.read(base)
+    return base
   }
 
   #make({ value }: Base): Made<V> {
