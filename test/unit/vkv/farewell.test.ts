@@ -84,3 +84,20 @@ test('close_againBecauseALockHasEnded_othersNeedNotWait', async () => {
   await world.run(Promise.all(closed))
   expect(await world.run(connect(world).lock('l', { wait: 0 }))).toMatchObject({ valid: true })
 })
+
+test.each(['free', 'granted', 'left'])('close_whileALockIsOnItsWay_noWorkBeginsUnderIt_%s', async (how) => {
+  const world = new World(5)
+  const clerk = world.client()
+  const [leaving, other] = [new Db(clerk, world.ports), connect(world)]
+  const before = how === 'free' ? undefined : await world.run(other.lock('l', { ttl: '1h' }))
+  const token = how === 'left' ? await world.run(before!.detach()) : undefined
+  const work = failed(leaving.withLock('l', { ttl: '1h', token }, () => undefined))
+  if (how === 'granted') {
+    await world.pass(500)
+    void before!.release()
+  }
+  clerk.onSubmit = () => void leaving.close()
+  expect(await world.run(work)).toMatchObject({ code: 'CLOSED' })
+  await world.pass(1_000)
+  expect(await world.run(other.lock('l', { wait: 0 }))).toMatchObject({ taken: how === 'left' ? 'expired' : 'free' })
+})

@@ -10,7 +10,7 @@ import { belongingsOf, closedError, type Belongings } from '../calls/belongings.
 import { Budget, type Options } from '../calls/budget.js'
 import { checkFunction, invalid, nameBytes, shown, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
-import { HeldLock, type Holding } from './held-lock.js'
+import { HeldLock, type Holding, type Taken } from './held-lock.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { grantOf, type Grant } from './lock-grant.js'
 import type { KvPorts } from '../ports.js'
@@ -168,12 +168,8 @@ class Attempt {
     this.#session = session
     const reply = decodeAcquireReply(await this.#clerk.submit(operation, this.#budget.next(what)))
     switch (reply.kind) {
-      case 'acquired': {
-        const held = new HeldLock(this.#clerk, this.#ports, this.#holding, reply.fence, reply.taken, sentAt)
-        // An answer that took longer than the lock lasts is worth nothing: ask again, the fence
-        // stays ours until another takes it.
-        return held.valid ? held : undefined
-      }
+      case 'acquired':
+        return this.#hold(reply.fence, reply.taken, sentAt)
       case 'queued': {
         const until = Math.min(this.#waitUntil, this.#budget.deadline)
         const { signal, attempts } = this.#budget
@@ -204,8 +200,15 @@ class Attempt {
     const renewal = encodeRenew(lock, owner, grant.fence, ttlMs, this.#value)
     // False: the confirmation came too late, and the next one has it.
     if (!decodeDone(await this.#clerk.submit(renewal, this.#budget.next(what)))) return undefined
-    const taken = grant.inherited ? 'expired' : 'free'
-    const held = new HeldLock(this.#clerk, this.#ports, this.#holding, grant.fence, taken, sentAt)
+    return this.#hold(grant.fence, grant.inherited ? 'expired' : 'free', sentAt)
+  }
+
+  #hold(fence: Index, taken: Taken, sentAt: Millis): HeldLock | undefined {
+    // Whoever held something was told of the end already: no work begins after that.
+    if (this.#belongings.closing) throw closedError(this.#holding.what)
+    const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
+    // An answer that took longer than the lock lasts is worth nothing: ask again, the fence
+    // stays ours until another takes it.
     return held.valid ? held : undefined
   }
 
