@@ -101,3 +101,13 @@ test.each(['free', 'granted', 'left'])('close_whileALockIsOnItsWay_noWorkBeginsU
   await world.pass(1_000)
   expect(await world.run(other.lock('l', { wait: 0 }))).toMatchObject({ taken: how === 'left' ? 'expired' : 'free' })
 })
+
+test('close_whileALockIsLeftToAnother_noTokenIsAnswered', async () => {
+  const world = new World(6)
+  const clerk = world.client()
+  clerk.delayMs = 0
+  const leaving = new Db(clerk, world.ports)
+  const lock = await world.run(leaving.lock('l', { ttl: '1h' }))
+  const [error] = await world.run(Promise.all([failed(lock.detach()), leaving.close()]))
+  expect(error).toMatchObject({ code: 'LOCK_LOST' })
+})

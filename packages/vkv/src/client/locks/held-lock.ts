@@ -136,6 +136,8 @@ export class HeldLock {
    */
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
+    // It may have been given back behind the renewal.
+    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'it ended before it could be left')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was left to another process'))
     return this.token
