@@ -252,3 +252,18 @@ test.each([
   expect(error).toMatchObject({ code: 'INVALID_ARGUMENT' })
   expect(String(error)).toMatch(message)
 })
+
+// As after a failover.
+test('lock_answeredLate_isRenewedInTime', async () => {
+  const world = new World(1)
+  const clerk = world.client()
+  const submit = clerk.submit.bind(clerk)
+  clerk.submit = async (operation, options) => {
+    clerk.submit = submit
+    await new Promise<void>((resolve) => world.after(1_200, resolve))
+    return submit(operation, options)
+  }
+  const lock = await world.run(acquireLock(clerk, world.ports, 'l', { ttl: '3s' }))
+  await world.pass(10_000)
+  expect(lock.valid).toBe(true)
+})

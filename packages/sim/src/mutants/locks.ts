@@ -71,7 +71,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
       // It would confirm itself by its first renewal.
       {
         file: 'vkv/dist/client/locks/held-lock.js',
-        find: 'this.#renewIn(holding.ttlMs / 3);',
+        find: 'this.#renewIn(firstMs);',
         replace: '{}',
       },
     ],

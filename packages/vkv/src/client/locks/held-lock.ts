@@ -67,7 +67,9 @@ export class HeldLock {
     const owner = { late: () => this.#lose('it could not be renewed in time'), hurry: () => this.#renewIn(0) }
     this.#hold = new Hold(clerk.clock, ports, owner, sentAt, this.#safe(holding.ttlMs))
     belongingsOf(clerk).add(this.#giveBack)
-    this.#renewIn(holding.ttlMs / 3)
+    // Its time has run since it was asked for, however late the answer came.
+    const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
+    this.#renewIn(firstMs)
   }
 
   /**
