@@ -21,3 +21,15 @@ test.skipIf(process.platform === 'win32')('family_ofAShell_isAllThatItStarted_al
   await family.gone()
   expect(allProcesses().some(({ pid }) => pid === Number(said))).toBe(false)
 })
+
+test.runIf(process.platform === 'linux')('family_oneStartsTheNextAndEnds_isNeverTakenForGone', async () => {
+  // The last one reads until this test lets it go.
+  const script = 'next() { if [ $1 -gt 0 ]; then next $(($1 - 1)) & else read line <&3; fi; }; next 20'
+  for (let round = 0; round < 20; round++) {
+    const shell = spawn('sh', ['-c', script], { detached: true, stdio: ['ignore', 'ignore', 'ignore', 'pipe'] })
+    await once(shell, 'exit')
+    const running = new Family({ pid: shell.pid!, shared: undefined }).running()
+    shell.stdio[3]!.destroy()
+    expect(running).not.toEqual([])
+  }
+})

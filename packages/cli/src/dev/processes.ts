@@ -78,13 +78,22 @@ export function allProcesses(): ProcessLine[] {
   return process.platform === 'linux' ? allFromProc() : allFromPs()
 }
 
+/** A machine that starts processes without pause must not keep the caller for ever. */
+const MAX_LISTINGS = 100
+
 function allFromProc(): ProcessLine[] {
   const lines: ProcessLine[] = []
-  for (const name of readdirSync('/proc')) {
-    const pid = Number(name)
-    const fields = Number.isInteger(pid) ? statOf(pid) : undefined
-    if (fields === undefined || fields[0] === 'Z' || fields[0] === 'X') continue
-    lines.push({ pid, parent: Number(fields[1]), group: Number(fields[2]), session: Number(fields[3]) })
+  const seen = new Set<number>()
+  // One that has ended since it was listed may have started another, which is in the next listing.
+  for (let listings = 0, someEnded = true; someEnded && listings < MAX_LISTINGS; listings++) {
+    someEnded = false
+    for (const pid of readdirSync('/proc').map(Number)) {
+      if (!Number.isInteger(pid) || seen.has(pid)) continue
+      seen.add(pid)
+      const fields = statOf(pid)
+      if (fields === undefined || fields[0] === 'Z' || fields[0] === 'X') someEnded = true
+      else lines.push({ pid, parent: Number(fields[1]), group: Number(fields[2]), session: Number(fields[3]) })
+    }
   }
   return lines
 }
