@@ -48,7 +48,7 @@ async function working(lock: string, endsInMs: number, options: readonly string[
 }
 
 /** Whether the work still runs when somebody else has the lock. */
-async function runsBesideTheNext(lock: string, { pid }: Worker): Promise<boolean> {
+async function runsBesideTheNext(lock: string, { pid }: Pick<Worker, 'pid'>): Promise<boolean> {
   const next = await db.lock(lock, { timeout: '60s' })
   const runs = startTimeOf(pid) !== undefined
   await next.release()
@@ -154,5 +154,25 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
     expect(shown).toContain('got a line')
     terminal.stdin.write('\u0003')
     expect(await ended).toBe(0)
+  },
+)
+
+// `timeout` makes a process group of its own.
+test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each(['SIGTERM', 'SIGKILL'] as const)(
+  'lockCommand_onATerminal_workInAGroupOfItsOwn_endsBeforeTheNextHolder_%s',
+  async (name) => {
+    const lock = `own-group-${name}`
+    const file = join(dir, lock)
+    const shell = `echo $PPID > ${file}.holder; timeout -s KILL 30 ${process.execPath} ${SLOW} ${file} 60000; true`
+    const holder = `${process.execPath} ${COMMAND} --config ${config} lock ${lock} --ttl 4s --grace 300ms`
+    // The terminal outlives the holder.
+    const terminal = spawn('/usr/bin/script', ['-qec', `${holder} -- sh -c '${shell}'; read line`, '/dev/null'], {
+      env: { ...process.env, SHELL: '/bin/sh' },
+    })
+    const pid = await until(`work under ${lock}`, () => existsSync(file) && Number(readFileSync(file, 'utf8')))
+    process.kill(Number(readFileSync(`${file}.holder`, 'utf8')), name)
+    const runs = await runsBesideTheNext(lock, { pid })
+    terminal.stdin.end('\n')
+    expect(runs).toBe(false)
   },
 )

@@ -33,9 +33,12 @@ export class Family {
    */
   readonly strangers = new Set<number>()
   readonly #mark: FamilyMark
+  /** Groups that its processes have made beside a shared one, as `timeout` does: their orphans are known by them. */
+  #groups: ReadonlySet<number>
 
   constructor(mark: FamilyMark) {
     this.#mark = mark
+    this.#groups = new Set([mark.pid])
   }
 
   /** Pids of those that run. */
@@ -49,19 +52,22 @@ export class Family {
     if (shared === undefined)
       return all.filter((each) => each.session === pid || each.group === pid).map((each) => each.pid)
     const byPid = new Map(all.map((each) => [each.pid, each]))
-    return all.filter((each) => each.group === shared.group && this.#isOurs(each, byPid)).map((each) => each.pid)
+    const session = byPid.get(process.pid)?.session
+    const ours = all.filter((each) => each.session === session && this.#isOurs(each, byPid))
+    this.#groups = new Set(ours.map(({ group }) => group).filter((group) => group !== shared.group))
+    return ours.map((each) => each.pid)
   }
 
-  // Its parents lead to the command, or to nobody any more: an orphan that came after the command
-  // was started.
+  // Its parents lead to the command, or to nobody any more: an orphan in the shared group that came
+  // after the command was started.
   #isOurs(line: ProcessLine, byPid: ReadonlyMap<number, ProcessLine>): boolean {
-    const { starter, others } = this.#mark.shared!
+    const { group, starter, others } = this.#mark.shared!
     for (let at: ProcessLine | undefined = line; at !== undefined && at.pid > 1; at = byPid.get(at.parent)) {
-      if (at.pid === this.#mark.pid) return true
+      if (at.pid === this.#mark.pid || this.#groups.has(at.group)) return true
       if (at.pid === starter || at.pid === process.pid || others.includes(at.pid)) return false
       if (this.strangers.has(at.pid)) return false
     }
-    return this.#mark.shared!.group > 0
+    return group > 0 && line.group === group
   }
 
   /** Sends a signal to all of them. One that stands still must go on to end by it. */

@@ -5,6 +5,7 @@ import { guardClock, type GuardOrder } from './guard.js'
 
 const POLL_MS = 50
 let order = JSON.parse(process.argv[2]!) as Exclude<GuardOrder, 'done'>
+const family = new Family(order.mark)
 let timer: NodeJS.Timeout | undefined
 
 process.on('message', (told: GuardOrder) => {
@@ -20,15 +21,13 @@ if (process.connected) look()
 else holderIsGone()
 
 function holderIsGone(): void {
-  new Family(order.mark).signal('SIGTERM')
+  family.signal('SIGTERM')
   look()
 }
 
 function look(): void {
   clearTimeout(timer)
-  const { mark, killAt } = order
-  const family = new Family(mark)
-  const leftMs = killAt - guardClock()
+  const leftMs = order.killAt - guardClock()
   if (leftMs <= 0) family.signal('SIGKILL')
   // A holder that is there says itself when it is enough.
   if (!process.connected && family.running().length === 0) process.exit(0)
