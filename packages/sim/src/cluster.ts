@@ -76,6 +76,8 @@ export class Cluster {
   adminAnswers = 0
   /** Disks that config servers lost. */
   configWipes = 0
+  /** Of all machines, those of clients too. */
+  readonly clocks: NodeClock[] = []
   #admins = 0
   #around: Surroundings | undefined
 
@@ -239,8 +241,17 @@ export class Cluster {
     return this.hosts.find((h) => h.address === address)
   }
 
+  /** How wrong some wall clock is. A fifth of a promised bound is left for the drift between two looks at it. */
+  wallError(): number {
+    const { clockErrorMs } = this.plan
+    const most = clockErrorMs === undefined ? 1e4 : 0.8 * clockErrorMs
+    return this.random.between(-most, most)
+  }
+
   #clock(): NodeClock {
-    return new NodeClock(this.kernel, this.clockRate(), this.random.between(0, 1e6), this.random.between(-1e4, 1e4))
+    const clock = new NodeClock(this.kernel, this.clockRate(), this.random.between(0, 1e6), this.wallError())
+    this.clocks.push(clock)
+    return clock
   }
 
   #versionOfStart(isFirst: boolean): number {
@@ -288,6 +299,7 @@ export class Cluster {
         minLogBytesKept: plan.minLogBytesKept,
         changeLogBytes: plan.changeLogBytes,
         ...(plan.rests ? { restAfterMs: REST_AFTER_MS } : {}),
+        ...(plan.clockErrorMs === undefined ? {} : { clockErrorMs: plan.clockErrorMs }),
       }
       this.replicas.push(new ReplicaHost(options, this.#clock(), plan.diskMs, this.bytes, this.oracle, around))
     }

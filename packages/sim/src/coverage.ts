@@ -63,6 +63,8 @@ export const EXPECTED_COVERAGE = [
   'revokedTokens',
   'refusedTokens',
   'rests',
+  'suspendedClocks',
+  'toldTimes',
 ] as const
 /** A situation that many seeds together must come to. */
 export type CoverageName = (typeof EXPECTED_COVERAGE)[number]
@@ -133,5 +135,7 @@ export function coverageOf(cluster: Cluster, workload: Workload): Coverage {
     revokedTokens: workload.tokens.revoked,
     refusedTokens: oracle.tokens.refusals,
     rests: oracle.rests,
+    suspendedClocks: cluster.clocks.reduce((sum, clock) => sum + clock.sleeps, 0),
+    toldTimes: workload.times.told,
   }
 }

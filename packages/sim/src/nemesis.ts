@@ -145,9 +145,12 @@ export class Nemesis {
         return this.#afterwards(300, 2_500, () => (network.slowness = 1))
       case 'clockRate':
         return random.pick(c.hosts).clock.setRate(c.clockRate())
-      case 'wallJump':
-        random.pick(c.hosts).clock.setWall(random.between(-60_000, 60_000))
+      case 'wallJump': {
+        const { clock } = random.pick(c.hosts)
+        const isBounded = c.plan.clockErrorMs !== undefined
+        clock.setWall(isBounded ? c.wallError() - clock.wallOffsetMs : random.between(-60_000, 60_000))
         return
+      }
       case 'slowDisk': {
         const { disk } = random.pick([...c.replicas, ...c.configs])
         disk.slowness = random.pick([10, 60])

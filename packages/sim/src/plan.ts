@@ -126,6 +126,8 @@ export interface Plan {
    * clocks tell of it afterwards; `untold`: those of all, and nothing tells.
    */
   readonly sleeps: 'none' | 'clients' | 'all' | 'untold'
+  /** Wall clocks are wrong by less than this, replicas know it, and clients ask them what time it is. */
+  readonly clockErrorMs?: number | undefined
 }
 
 /** Bound of I10: what is pending when everything is healed is answered within this, ms. */
@@ -180,6 +182,9 @@ export function planOf(random: Prng): Plan {
   const merges = random.chance(0.15) && programs === 'newest'
   const past = random.chance(0.2)
   const counts = random.chance(0.15) && programs === 'newest'
+  // Older programs tell no time, and a sleep that no clock tells of is beyond every bound.
+  const tellsTime = random.chance(0.15) && programs === 'newest' && sleeps !== 'untold'
+  const clockErrorMs = tellsTime ? random.pick([100, 1_000]) : undefined
   // Beside others a group runs on newer programs only.
   const rests = plan.faultsFromMs % 1 < 0.25 && programs === 'newest'
   // What no clock can tell is told by no lease: who runs where that happens reads without them.
@@ -200,6 +205,7 @@ export function planOf(random: Prng): Plan {
     tokens,
     programs,
     sleeps,
+    clockErrorMs,
     params: { ...params, leaseReads, ...(zoned ? { affinity: QUICK_AFFINITY } : {}) },
   }
 }

@@ -73,6 +73,7 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           tokens: false,
           programs: 'newest' as const,
           sleeps: 'none' as const,
+          clockErrorMs: undefined,
         }
   const plan: Plan = { ...planOf(random.fork()), ...quiet, ...options.plan }
   const cluster = new Cluster(plan, random, trace, options.ports)

@@ -5,7 +5,7 @@ import type { Call } from '../../../packages/clerk/src/client/calls/call.js'
 import { Times, type TimesPorts } from '../../../packages/clerk/src/client/reads/times.js'
 
 /** The answer to one question, before and during which the wall clock has jumped by so much. */
-function told(jumpedBeforeMs: number, jumpedMeanwhileMs: number): TimeRange | undefined {
+function told(jumpedBeforeMs: number, jumpedMeanwhileMs: number, drift = 0): TimeRange | undefined {
   let doubtMs = jumpedBeforeMs
   let range: TimeRange | undefined
   const clock = {
@@ -17,7 +17,7 @@ function told(jumpedBeforeMs: number, jumpedMeanwhileMs: number): TimeRange | un
   const link = { version: 4, send: () => undefined }
   const times = new Times({
     clock,
-    routing: { primary: () => ({ link }), configuration: { params: { drift: 0 } } },
+    routing: { primary: () => ({ link }), configuration: { params: { drift } } },
     calls: { succeed: (_: unknown, value: TimeRange) => (range = value) },
     silenceMs: 1_000,
     schedule: () => undefined,
@@ -35,4 +35,8 @@ test('onAnswer_clockThatJumpedLongAgo_addsNothing', () => {
 
 test('onAnswer_clockThatJumpedMeanwhile_mayHaveMissedSoMuch', () => {
   expect(told(0, 700)).toEqual({ earliest: 5, latest: 710 })
+})
+
+test('onAnswer_clockThatMayBeSlow_addsAllThatCanHavePassed', () => {
+  expect(told(0, 750, 0.25)).toEqual({ earliest: 5, latest: 1_010 })
 })

@@ -90,3 +90,38 @@ test('trueTime_clocksAreNotReadAtOneMoment_bothEndsAllowForIt', () => {
   time.onHealth(1_000_000, 200, 300)
   expect(time.range(300, DRIFT)).toEqual({ earliestMs: 999_950, latestMs: 1_000_150 })
 })
+
+test('toTell_afterAnotherPrimary_waitsUntilAllItCanHaveToldIsPast', () => {
+  const time = new TrueTime(50)
+  time.onHealth(1_000_000, 0, 0)
+  time.lead(4, 0, DRIFT)
+  time.lead(5, 60, DRIFT)
+  expect(time.toTell(99, DRIFT)).toBeUndefined()
+  expect(time.toTell(100, DRIFT)).toEqual({ earliestMs: 1_000_050, latestMs: 1_000_150 })
+  time.lead(7, 200, DRIFT)
+  expect(time.toTell(299, DRIFT)).toBeUndefined()
+})
+
+test('toTell_nobodyElseHasLed_doesNotWait', () => {
+  const time = new TrueTime(50)
+  time.onHealth(1_000_000, 0, 0)
+  for (const epoch of [1, 2]) {
+    time.lead(epoch, 0, DRIFT)
+    expect(time.toTell(0, DRIFT)).toEqual({ earliestMs: 999_950, latestMs: 1_000_050 })
+  }
+})
+
+test('toTell_leadsBeforeItHasSeenTheWallClock_waitsForThatToo', () => {
+  const time = new TrueTime(50)
+  time.lead(4, 0, DRIFT)
+  expect(time.toTell(0, DRIFT)).toBeUndefined()
+  time.onHealth(1_000_000, 10, 10)
+  expect(time.toTell(10, DRIFT)).toBeUndefined()
+  expect(time.toTell(110, DRIFT)?.earliestMs).toBe(1_000_050)
+})
+
+test('toTell_nobodyVouches_doesNotWait', () => {
+  const time = new TrueTime(undefined)
+  time.lead(4, 0, DRIFT)
+  expect(time.toTell(0, DRIFT)).toEqual({ earliestMs: 0, latestMs: Infinity })
+})

@@ -454,7 +454,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    */
   #tellTime(connection: ConnectionId, requestId: number): void {
     const s = this.#s
-    const range = s.leading ? told(s.trueTime) : null
+    const known = s.leading ? s.trueTime.toTell(s.now, s.params.drift) : undefined
+    const range = known === undefined ? null : told(known)
     const answer = (leads: boolean): void =>
       s.reply(connection, { kind: 'timeAnswer', requestId, range: leads ? range : null })
     if (range === null || s.params.leaseReads) return answer(this.#lease.valid(s.now))
@@ -504,7 +505,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     s.space.look(freeDiskBytes, memory, s.log, s.machineSize)
     s.space.forecast.look(s.now, s.space)
     s.diskMs = diskMs
-    s.sawWallClock(wallMs, wallAfter)
+    s.trueTime.onHealth(wallMs, wallAfter ?? s.now, s.now)
     this.#lease.onHealth(doubtMs, sleptMs)
     // Time in which this process did not run is nobody's fault.
     if (sleptMs > 0) {

@@ -29,7 +29,6 @@ import type { Log } from './log/log.js'
 import { LogClock } from './log/log-clock.js'
 import type { LogEnd, LogTimes } from './log/log-clock.js'
 import { TrueTime } from './log/true-time.js'
-import type { TimeRange } from './log/true-time.js'
 import type {
   DiskWrite,
   KeptTime,
@@ -71,7 +70,7 @@ export class Shared {
   readonly access = new Access(this)
   /** The log's time, while this replica leads and while it does not. */
   readonly clock: LogClock
-  readonly #trueTime: TrueTime
+  readonly trueTime: TrueTime
   readonly counts: Counts
   /** Time of the present step. */
   now: Millis
@@ -135,7 +134,7 @@ export class Shared {
     this.disk = new DiskQueue(this.effects, this.log.nextIndex, this.meta, this.counts.fsyncs)
     this.commitIndex = this.log.snapshotIndex
     this.now = now
-    this.#trueTime = new TrueTime(options.clockErrorMs)
+    this.trueTime = new TrueTime(options.clockErrorMs)
     this.clock = new LogClock(this.logEnd, now, recovered.time)
     this.#seed = options.seed >>> 0
   }
@@ -259,18 +258,9 @@ export class Shared {
     return Math.max(this.log.elapsedMs, this.clock.elapsed(this.now))
   }
 
-  get trueTime(): TimeRange {
-    return this.#trueTime.range(this.now, this.params.drift)
-  }
-
-  /** Another server says that it is no earlier than this. */
-  heardTrueTime(earliestMs: Millis): void {
-    this.#trueTime.heard(earliestMs, this.now, this.params.drift)
-  }
-
-  /** The driver says what the wall clock showed, after `before`. */
-  sawWallClock(wallMs: Millis, before = this.now): void {
-    this.#trueTime.onHealth(wallMs, before, this.now)
+  /** True time now, at the least. */
+  get earliestMs(): Millis {
+    return this.trueTime.range(this.now, this.params.drift).earliestMs
   }
 
   /** Primary of the own epoch by configuration, whether it may lead or not. */

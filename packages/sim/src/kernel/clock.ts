@@ -3,6 +3,9 @@
 // may jump, which is how the machine tells that time may have passed.
 import type { Kernel } from './kernel.js'
 
+/** True time when a run begins, ms since 1970. */
+export const WALL_AT_START_MS = 1_700_000_000_000
+
 export class NodeClock {
   readonly #kernel: Kernel
   #rate: number
@@ -23,6 +26,8 @@ export class NodeClock {
    * it has told.
    */
   #deceivedUntil = -Infinity
+  /** Sleeps in which the monotonic clock stood still. */
+  sleeps = 0
 
   constructor(kernel: Kernel, rate: number, offsetMs: number, wallOffsetMs: number) {
     this.#kernel = kernel
@@ -50,7 +55,7 @@ export class NodeClock {
   }
 
   wall(): number {
-    return 1_700_000_000_000 + this.#kernel.now + this.wallOffsetMs
+    return WALL_AT_START_MS + this.#kernel.now + this.wallOffsetMs
   }
 
   /** The latest that it can be, as far as the machine can tell. */
@@ -70,6 +75,7 @@ export class NodeClock {
    * believed for so long too much.
    */
   wake(ms: number, told: boolean, beliefMs: number): void {
+    this.sleeps++
     const lostMs = ms * this.#rate
     this.#baseLocal -= lostMs
     if (told) {

@@ -69,4 +69,17 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     story: 'disk-of-a-member-is-slow',
     seeds: 1,
   },
+  {
+    name: 'no spare takes the place of a full member',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'if (replaced !== undefined)',
+        replace: 'if (false)',
+      },
+    ],
+    story: 'disk-runs-full-beside-a-spare',
+    seeds: 1,
+  },
 ]

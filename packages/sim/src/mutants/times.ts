@@ -1,4 +1,4 @@
-// Mutants of the log's time while nobody leads (PROTOCOL 6).
+// Mutants of the log's time while nobody leads (PROTOCOL 6), and of true time (PROTOCOL 3).
 import type { Mutant } from './mutant.js'
 
 export const TIME_MUTANTS: readonly Mutant[] = [
@@ -57,6 +57,71 @@ export const TIME_MUTANTS: readonly Mutant[] = [
       },
     ],
     story: 'who-was-away-knows-nothing-of-time',
+    seeds: 2,
+  },
+  {
+    name: 'time stands still in an outage of all',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'configsvc/dist/core/attempt/vouched-time.js',
+        find: 'if (together !== undefined)',
+        replace: 'if (false)',
+      },
+    ],
+    story: 'time-goes-on-in-an-outage-of-all',
+    seeds: 2,
+  },
+  {
+    name: 'a failover counts without drift',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'replica/dist/core/log/log-clock.js',
+        find: 'Math.max(0, now - mark.at) / (1 + drift)',
+        replace: 'Math.max(0, now - mark.at)',
+      },
+    ],
+    story: 'fast-clocks-measure-a-long-failover',
+    seeds: 2,
+  },
+  {
+    name: 'a new primary tells the time at once',
+    rule: 'PROTOCOL 3',
+    edits: [
+      {
+        file: 'replica/dist/core/log/true-time.js',
+        find: 'return isBehind ? undefined : range;',
+        replace: 'return range;',
+      },
+    ],
+    story: 'clocks-are-set-back-in-an-outage-of-all',
+    seeds: 2,
+  },
+  {
+    name: 'the wall clock is taken for right',
+    rule: 'PROTOCOL 3',
+    edits: [
+      {
+        file: 'replica/dist/core/log/true-time.js',
+        find: 'this.#offsetLow - this.#errorMs',
+        replace: 'this.#offsetLow',
+      },
+    ],
+    story: 'clocks-are-set-back-in-an-outage-of-all',
+    seeds: 2,
+  },
+  {
+    name: 'no time passes while an answer travels',
+    rule: 'PROTOCOL 3',
+    edits: [
+      {
+        file: 'clerk/dist/client/reads/times.js',
+        find: '?? Infinity) + passed',
+        replace: '?? Infinity)',
+      },
+    ],
+    story: 'answer-about-the-time-is-read-late',
     seeds: 2,
   },
 ]

@@ -130,6 +130,7 @@ const QUIET: Partial<Plan> = {
   tokens: false,
   programs: 'newest',
   sleeps: 'none',
+  clockErrorMs: undefined,
 }
 
 async function play<Calls>(

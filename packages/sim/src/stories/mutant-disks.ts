@@ -81,4 +81,16 @@ export const DISK_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 30_000 },
   ),
+  // A member has little room left, and a spare has plenty: it takes the place before anything is refused.
+  scripted(
+    'disk-runs-full-beside-a-spare',
+    async (s) => {
+      const full = s.members[2]!
+      full.freeDiskBytes = 0.8 * FREE_DISK_WATERMARK_BYTES
+      const replaced = await s.until(() => s.running(2) && !s.members.includes(full), 3_000)
+      check(replaced && s.members.length === 3, 'disk', () => `no spare takes the place of ${full.id}`)
+      await s.client('writer').puts('x', 2)
+    },
+    { spares: 1 },
+  ),
 ]

@@ -1,5 +1,5 @@
 // Directed stories about the log's time while nobody leads (PROTOCOL 6): it goes on by clocks that
-// ran meanwhile, and never runs ahead.
+// ran meanwhile, and never runs ahead. And about true time (PROTOCOL 3), which never goes back.
 import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -11,6 +11,8 @@ const SECOND = 1_000
 const HOUR = 3_600 * SECOND
 /** What an outage costs beside the drift of clocks: notes and heartbeats are as old as this. */
 const SLACK_MS = 300
+/** Whole milliseconds, at both ends. */
+const ROUNDING_MS = 2
 
 const isLeading = (s: Script, after: number): boolean => (s.c.primary?.view?.meta.epoch ?? 0) > after
 
@@ -28,6 +30,11 @@ async function outage(s: Script, ms: number, meanwhile: (members: readonly Repli
   for (const member of members) member.start()
   await s.until(() => isLeading(s, epoch))
   return { counted: s.c.primary!.view!.elapsedMs - before.elapsedMs, passed: s.c.kernel.now - before.at }
+}
+
+/** From now on the wall clocks of these are wrong by `ms`. */
+function setWalls(hosts: readonly ReplicaHost[], ms: number): void {
+  for (const { clock } of hosts) clock.setWall(ms - clock.wallOffsetMs)
 }
 
 export const TIME_STORIES: readonly Story[] = [
@@ -98,4 +105,48 @@ export const TIME_STORIES: readonly Story[] = [
     s.c.requestHandover(away)
     await s.until(() => isLeading(s, epoch) && s.c.primary === away)
   }),
+  // Nobody leads for long, and the clocks that measure it run as fast as they may.
+  scripted(
+    'fast-clocks-measure-a-long-failover',
+    async (s) => {
+      const [primary, ...backups] = s.members
+      for (const { clock } of backups) clock.setRate(1 + s.c.plan.params.drift)
+      await s.client('writer').puts('x', 1)
+      const before = { at: s.c.kernel.now, elapsedMs: primary!.view!.elapsedMs }
+      const sealAgain = s.loseKinds('seal')
+      s.crash(primary!)
+      await s.sleep(2_000)
+      sealAgain()
+      await s.until(() => isLeading(s, 1))
+      const ahead = s.c.primary!.view!.elapsedMs - before.elapsedMs - (s.c.kernel.now - before.at)
+      check(ahead <= ROUNDING_MS, 'time', () => `the log's time has run ahead by ${ahead} ms`)
+    },
+    { healMs: 12_000 },
+  ),
+  // All members die with what they have told, and their clocks are set back as far as they may be.
+  scripted(
+    'clocks-are-set-back-in-an-outage-of-all',
+    async (s) => {
+      setWalls(s.members, 1_400)
+      await s.sleep(300)
+      await s.w.times.ask(s.client('before').clerk)
+      await outage(s, 100, (members) => setWalls(members, -1_400))
+      await s.w.times.ask(s.client('after').clerk)
+    },
+    { clockErrorMs: 1_500, healMs: 10_000 },
+  ),
+  // The answer lies at a client that stands still, not for so long that it would ask again.
+  scripted(
+    'answer-about-the-time-is-read-late',
+    async (s) => {
+      setWalls(s.members, -90)
+      await s.sleep(300)
+      const { host, clerk } = s.client('asker')
+      await s.w.times.ask(clerk)
+      const asked = s.w.times.ask(clerk)
+      host.pause(100)
+      await asked
+    },
+    { clockErrorMs: 100 },
+  ),
 ]

@@ -18,6 +18,7 @@ import { LockClients } from './lock-clients.js'
 import { MergeClients } from './merge-clients.js'
 import { NowClients } from './now-clients.js'
 import { PastClients } from './past-clients.js'
+import { TimeClients } from './time-clients.js'
 import { TokenClients } from './token-clients.js'
 import { TxnClients } from './txn-clients.js'
 import { Verifiers } from './verifiers.js'
@@ -53,6 +54,7 @@ export class Workload {
   readonly endings: EndingClients
   readonly verifiers: Verifiers
   readonly tokens: TokenClients
+  readonly times: TimeClients
   readonly tasks: ClientTasks
   readonly #cluster: Cluster
   #clients: Client[] = []
@@ -82,6 +84,7 @@ export class Workload {
     this.endings = new EndingClients(this.tasks)
     this.verifiers = new Verifiers(this.tasks)
     this.tokens = new TokenClients(this.tasks)
+    this.times = new TimeClients(this.tasks)
   }
 
   start(): void {
@@ -104,6 +107,7 @@ export class Workload {
     if (plan.endings) this.endings.start()
     if (plan.verifier) this.verifiers.start()
     if (plan.tokens) this.tokens.start()
+    if (plan.clockErrorMs !== undefined && plan.clients > 0) this.times.start()
   }
 
   /** Clients finish what they have begun and begin nothing more. */

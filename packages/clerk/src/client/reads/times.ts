@@ -73,8 +73,8 @@ export class Times implements CallOwner {
     if (range === null) return this.#askLater(question.calls)
     const { clock, routing } = this.#ports
     const drift = routing.configuration?.params.drift ?? DEFAULT_PARAMS.drift
-    // The primary looked at its clock after this was sent, and time has passed since.
-    const passed = (latestOf(clock) - question.latestAt) * (1 + drift)
+    // The primary looked at its clock after this was sent, and time has passed since: more than a slow clock says.
+    const passed = (latestOf(clock) - question.latestAt) / (1 - drift)
     this.#settle(question.calls, range.earliestMs, (range.latestMs ?? Infinity) + passed)
   }
 

@@ -91,7 +91,7 @@ export class Install {
     if (m.time !== undefined) {
       const end = { epoch: epochAt(sourceLineage(m), m.start - 1), elapsedMs: s.log.elapsedMs }
       s.clock.vouched(m.time.elapsedMs, m.time.wordMs, s.now, end, m.params.drift)
-      s.heardTrueTime(m.time.earliestMs)
+      s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
     // D2: T durably promised E before anything is changed. Where nothing but marks is, the promise
     // is one of them.

@@ -123,7 +123,7 @@ export class Sealing {
   #time(): MemberTime {
     const s = this.#s
     const { sure, sureWord, kept, keptWord } = s.logTimes
-    const { earliestMs } = s.trueTime
+    const { earliestMs } = s
     return {
       epoch: s.clock.epoch,
       sureMs: Math.floor(sure),

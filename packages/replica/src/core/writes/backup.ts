@@ -113,7 +113,7 @@ export class Backup {
     this.heardAt = s.now
     if (m.time !== undefined) {
       s.clock.heard(m.epoch, m.time.elapsedMs, s.now, s.params.drift)
-      s.heardTrueTime(m.time.earliestMs)
+      s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
     this.#follow(m.commitIndex)
     // The primary does not know what is here, or has what is not: tell it.

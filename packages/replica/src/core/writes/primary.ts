@@ -88,6 +88,7 @@ export class Primary {
     this.#shares = new WindowShares()
     // PROTOCOL 6: time went on while nobody led.
     s.clock.lead(epoch, s.logEnd, s.now, s.params.drift)
+    s.trueTime.lead(epoch, s.now, s.params.drift)
     this.#replication.begin(s.meta.start)
     this.#replication.advanceCommit()
     s.event('primaryClaimed', { epoch, start: s.meta.start })

@@ -255,7 +255,7 @@ export class Replication {
     const s = this.#s
     b.sentAt = s.now
     b.sentCommit = s.commitIndex
-    const time = { elapsedMs: s.elapsedMs, earliestMs: s.trueTime.earliestMs }
+    const time = { elapsedMs: s.elapsedMs, earliestMs: s.earliestMs }
     const { commitIndex } = s
     s.send(b.id, { kind: 'commit', epoch: s.meta.epoch, commitIndex, nextIndex: this.#closedTo, time })
   }
