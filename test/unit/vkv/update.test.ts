@@ -118,3 +118,22 @@ test('update_throwsOnWhatTheOneBeforeLeft_whichIsThereNoMore_isDone', async () =
   const second = kv.update('seats', take, { timeout: '5s' })
   expect(await world.run(Promise.all([first, second]))).toMatchObject([{ value: '0' }, { value: '4' }])
 })
+
+test.each([2, 3])('update_eachIdempotencyKey%iTimes_countsOnceAtThePriceOfAPut', async (times) => {
+  const world = new World(1)
+  const clerk = world.client()
+  clerk.delayMs = 0
+  const kv = textKv(clerk, world.ports)
+  const nth = (i: number): number => 1 + Math.floor(i / times)
+  const done = await world.run(Promise.all(many(600, (i) => kv.update('n', more, { idempotencyKey: `k${nth(i)}` }))))
+  expect(done.map((entry) => entry?.value)).toEqual(done.map((_, i) => String(nth(i))))
+  expect(clerk.submitted).toBe(600)
+})
+
+test('update_asyncFunction_isRefusedAndWritesNothing', async () => {
+  const world = new World(1)
+  const kv = textKv(world.client(), world.ports).json()
+  await world.run(kv.put('n', 1))
+  await expect(world.run(kv.update('n', async () => 2))).rejects.toThrow('value is a promise')
+  expect(await world.run(kv.get('n'))).toBe(1)
+})

@@ -27,6 +27,7 @@ export interface Base {
 export interface Place {
   readonly enteredAt: number
   begin: () => void
+  onExit?: () => void
 }
 
 const byClerk = new WeakMap<ClerkLike, Map<string, UpdateLine>>()
@@ -48,6 +49,8 @@ export class UpdateLine {
   readonly #onEmpty: () => void
   /** In the order in which they came. */
   readonly #waiting: Place[] = []
+  /** By idempotency key: the end of the first update that has it. */
+  #firsts: Map<string, Promise<void>> | undefined
   /** Whose turn it is to compute. */
   #turn: Place | undefined
   #moment = 0
@@ -78,8 +81,28 @@ export class UpdateLine {
     return { enteredAt: this.now(), begin: () => undefined }
   }
 
+  /**
+   * Resolves when an earlier update under this idempotency key is over; undefined: there is none. A repetition writes
+   * nothing, so all that is computed behind it is refused: sent beside their firsts, each would cost a round of all.
+   */
+  firstUnder(idempotencyKey: string | Uint8Array | undefined, place: Place): Promise<void> | undefined {
+    if (idempotencyKey === undefined) return undefined
+    const name = idempotencyKey instanceof Uint8Array ? byteName(idempotencyKey) : idempotencyKey
+    const firsts = (this.#firsts ??= new Map<string, Promise<void>>())
+    if (firsts.has(name)) return firsts.get(name)
+    const over = new Promise<void>((resolve) => {
+      place.onExit = () => {
+        firsts.delete(name)
+        resolve()
+      }
+    })
+    firsts.set(name, over)
+    return undefined
+  }
+
   /** The update is over. */
   exit(place: Place): void {
+    place.onExit?.()
     this.leave(place)
     if (--this.#members === 0) this.#onEmpty()
   }

@@ -30,6 +30,8 @@ export async function update<K, V>(
   const line = lineOf(writing.clerk, bytes)
   const place = line.enter()
   try {
+    const first = line.firstUnder(options.idempotencyKey, place)
+    if (first !== undefined) await budget.within(first, 'update')
     return await made.run(line, place)
   } finally {
     line.exit(place)

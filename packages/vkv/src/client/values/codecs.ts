@@ -67,6 +67,9 @@ export const bytesCodec: PlaceCodec<Uint8Array> = {
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   const toText = (value: T): string => {
+    // It would be stored as {}.
+    if (value instanceof Promise)
+      throw invalid('value is a promise: await it; the function of an update cannot be async')
     const json: string | undefined = JSON.stringify(value)
     if (json === undefined) throw invalid('value has no JSON form')
     return json
