@@ -67,6 +67,7 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
       store?.onFailed(reason)
     }
     const db = openLmdb(path, { tables: [TABLE], onFailure, remedy: REMEDY })
+    lock.watchFiles(() => [db.file])
     lock.onLost = (reason) => store?.onFailed(reason)
     try {
       store = await Promise.race([openIn(db, lock, path, id), failed])

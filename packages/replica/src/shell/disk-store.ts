@@ -4,7 +4,7 @@
 import { stat } from 'node:fs/promises'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
-import { StartupError, type Lmdb } from '@coppice/runtime/server'
+import { StartupError, type Lmdb, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../core/disk/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../core/io.js'
 import { removeDead } from './dead-ranges.js'
@@ -234,6 +234,11 @@ export class DiskStore implements ReplicaStorage {
     this.onFailed(reason)
     // Whoever waits for the disk waits in vain, and must not hold up the end.
     for (const w of this.#waiting.splice(0)) w.reject(failed(reason))
+  }
+
+  /** The files of its log. */
+  get logFiles(): readonly OpenFile[] {
+    return this.#segments.openFiles
   }
 
   #pump(): void {

@@ -76,6 +76,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
       refuseForeign(tables, dataDir, identity)
       const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId)
       store = await Promise.race([DiskStore.open(lmdb, tables, files, () => lock.release()), failed])
+      lock.watchFiles(() => [lmdb.file, ...store!.logFiles])
       return store
     } catch (error) {
       await lmdb.close()

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { makeDirectory } from '../make-directory.js'
 import { StartupError } from '../startup-error.js'
 import { lockByName } from './abstract-lock.js'
-import { DirectoryWatch } from './directory-watch.js'
+import { DirectoryWatch, type OpenFile } from './directory-watch.js'
 import { lockBySocket } from './socket-lock.js'
 
 /** A data directory that is this process's. */
@@ -22,6 +22,8 @@ export interface DataDirLock {
    * released: what is written goes nowhere. Set by whoever writes to it.
    */
   onLost: (reason: string) => void
+  /** `onLost` is also called when one of these is deleted or replaced. They are asked for at each look. */
+  watchFiles(files: () => readonly OpenFile[]): void
   release(): void
 }
 
@@ -73,6 +75,9 @@ export async function lockDataDir(dir: string, what: string): Promise<DataDirLoc
   const watch = new DirectoryWatch(dir, file, words)
   const lock: DataDirLock = {
     onLost: () => undefined,
+    watchFiles: (files) => {
+      watch.files = files
+    },
     release: () => {
       watch.stop()
       held.release()

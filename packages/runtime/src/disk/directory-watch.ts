@@ -1,6 +1,6 @@
-// Notices that the data directory of a running server was deleted. Files that are open live on
-// without a name, so nothing fails: the server would acknowledge what ends with its process. Asked
-// in the background: a disk that hangs must not stop the event loop.
+// Notices that the data directory of a running server, or a file of its store, was deleted or replaced. Open files
+// live on without a name, so nothing fails: the server would acknowledge what ends with its process.
+// Asked in the background: a disk that hangs must not stop the event loop.
 import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { clearTimeout, setTimeout, type Timer } from '../timers.js'
@@ -12,7 +12,15 @@ import { clearTimeout, setTimeout, type Timer } from '../timers.js'
 const EVERY_MS = 1_000
 let watched = 0
 
+/** A file that a store has open. That keeps its inode what it is, also where a file system makes inodes up. */
+export interface OpenFile {
+  readonly path: string
+  readonly inode: bigint
+}
+
 export class DirectoryWatch {
+  /** Those that are in use now. */
+  files: () => readonly OpenFile[] = () => []
   #everyMs = EVERY_MS
   readonly #dir: string
   readonly #file: string
@@ -37,10 +45,10 @@ export class DirectoryWatch {
 
   #look(onLost: (reason: string) => void): void {
     this.#timer = setTimeout(() => {
-      void this.#isLost().then((lost) => {
+      void this.#whatIsLost().then((lost) => {
         if (this.#timer === undefined) return
         this.#look(onLost)
-        if (lost) onLost(`data directory ${this.#dir} was deleted or replaced while this server was using it`)
+        if (lost !== undefined) onLost(`${lost} was deleted or replaced while this server was using it`)
       })
     }, this.#everyMs)
     this.#timer.unref()
@@ -52,15 +60,25 @@ export class DirectoryWatch {
     this.#timer = undefined
   }
 
-  async #isLost(): Promise<boolean> {
-    try {
-      if ((await readFile(this.#file, 'utf8')) === this.#words) return false
-      // Other words alone are those of somebody who was refused, another inode alone is the whim of
-      // a file system.
-      return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
-    } catch (error) {
-      // Any other trouble with the disk is told by the store itself.
-      return (error as NodeJS.ErrnoException).code === 'ENOENT'
+  async #whatIsLost(): Promise<string | undefined> {
+    if (await this.#isLost().catch(isMissing)) return `data directory ${this.#dir}`
+    for (const file of this.files()) {
+      const isGone = await stat(file.path, { bigint: true }).then(({ ino }) => ino !== file.inode, isMissing)
+      // The store itself may have given it back meanwhile.
+      if (isGone && this.files().includes(file)) return file.path
     }
+    return undefined
   }
+
+  async #isLost(): Promise<boolean> {
+    if ((await readFile(this.#file, 'utf8')) === this.#words) return false
+    // Other words alone are those of somebody who was refused, another inode alone is the whim of
+    // a file system.
+    return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
+  }
+}
+
+/** Any other trouble with the disk is told by the store itself. */
+function isMissing(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === 'ENOENT'
 }

@@ -7,12 +7,13 @@
 // - no writemap: with it a full disk is SIGBUS instead of an error.
 // - no cache, no compression, binary values: records are checksummed bytes already; what is read is read once.
 // - one transaction at a time, and none after a failure: an acknowledgement may never rest on a later transaction's luck.
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { open, type Database, type RootDatabase } from 'lmdb'
 import { plain } from '../node-bytes.js'
 import { makeDirectory } from '../make-directory.js'
 import { StartupError } from '../startup-error.js'
+import type { OpenFile } from './directory-watch.js'
 import { checkLmdbFile, LmdbDamaged, lmdbPaths, WrittenMark } from './lmdb-file.js'
 import { LmdbLockFile } from './lmdb-lock-file.js'
 import { setImmediate } from '../timers.js'
@@ -62,6 +63,8 @@ export interface LmdbTable {
 export interface Lmdb {
   /** Something was committed to it before it was opened: it is not new, however empty it looks. */
   readonly wasWritten: boolean
+  /** Where its data is. */
+  readonly file: OpenFile
   table(name: string): LmdbTable
   /**
    * Runs `writes` (puts and removes) in the next transaction and calls `durable` when it is on the
@@ -115,6 +118,7 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
 
 class LmdbEnvironment implements Lmdb {
   readonly wasWritten: boolean
+  readonly file: OpenFile
   readonly #written: WrittenMark
   readonly #onClosed: () => void
   readonly #root: RootDatabase<Uint8Array, LmdbKey>
@@ -142,6 +146,8 @@ class LmdbEnvironment implements Lmdb {
     for (const name of options.tables)
       this.#tables.set(name, new Table(this.#root.openDB({ name, encoding: 'binary' })))
     this.#written = new WrittenMark(path)
+    const { data } = lmdbPaths(path)
+    this.file = { path: data, inode: statSync(data, { bigint: true }).ino }
   }
 
   table(name: string): LmdbTable {

@@ -2,6 +2,7 @@
 // begins a new segment; cutting the beginning gives back the segments below it.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
+import type { OpenFile } from '@coppice/runtime/server'
 import type { Manifest } from '../manifest.js'
 import { lastGeneration, limitOf } from '../manifest.js'
 import { damaged } from '../store-marks.js'
@@ -77,6 +78,11 @@ export class SegmentLog {
     const writer = new LogWriter(segments.at(-1)!, { next, opened, failed: ports.failed })
     writer.goOnAt(lastGeneration(marks.manifest))
     return new SegmentLog(path, files, segments, ready, writer)
+  }
+
+  /** Those that hold records, or are written to. */
+  get openFiles(): readonly OpenFile[] {
+    return this.#segments
   }
 
   /** Exclusive end of what counts; null: nothing does. */

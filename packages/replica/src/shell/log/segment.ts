@@ -1,6 +1,6 @@
 // One segment of the log as an open file: where its records lie, and reading them. It is written by
 // log-writer.ts.
-import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, writeSync } from 'node:fs'
+import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import type { Index } from '@coppice/protocol'
 import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, type FrameHead } from './segment-format.js'
 
@@ -31,6 +31,7 @@ export class Segment {
   readonly path: string
   readonly tag: number
   readonly fd: number
+  readonly inode: bigint
   /** Bytes of the file; a record larger than any segment makes its own longer. */
   capacity: number
   /** First index of its first record; 0: it has none. */
@@ -51,6 +52,7 @@ export class Segment {
     this.number = number
     this.tag = tag
     this.fd = openSync(path, constants.O_RDWR | O_DSYNC)
+    this.inode = statSync(path, { bigint: true }).ino
     this.capacity = fstatSync(this.fd).size
   }
 

@@ -1,0 +1,32 @@
+// A server whose files are taken away while it runs ends and says so: it would acknowledge what no restart finds.
+import { execFileSync } from 'node:child_process'
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import { Cluster } from './support/cluster.js'
+
+let cluster: Cluster
+afterEach(() => cluster?.stop())
+
+const COPIED = 'cp -a "$0" "$0.new" && mv "$0" "$0.old" && mv "$0.new" "$0"'
+
+test.each([
+  ['replica', 'directoryDeleted', 'rm -r "$0"'],
+  ['replica', 'directoryReplacedByItsCopy', COPIED],
+  ['replica', 'logDeleted', 'rm "$0"/log/00000001.log'],
+  ['replica', 'marksDeleted', 'rm "$0"/replica.lmdb'],
+  ['config', 'directoryReplacedByItsCopy', COPIED],
+  ['config', 'registerDeleted', 'rm -r "$0"/register'],
+])('%s_%s_endsAndSaysSo', async (kind, _, command) => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  await (await cluster.connect()).kv.put('k', 'v')
+  // From here on the replica needs no new file, whose lack would end it anyway.
+  const next = join(cluster.replicas[0]!.dataDir, 'log/00000002.log')
+  await expect.poll(() => statSync(next).size, { timeout: 30_000 }).toBe(2 * 1024 * 1024)
+  const server = cluster.processes.find((each) => each.kind === kind)!
+  execFileSync('sh', ['-c', command, server.dataDir])
+  expect((await server.ending).code).toBeGreaterThan(0)
+  expect(server.lastWords).toContain(server.dataDir)
+  // A slow disk may still have been flushing that file.
+  expect(server.lastWords).toMatch(/was deleted or replaced while this server was using it|ENOENT/)
+})
