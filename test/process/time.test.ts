@@ -42,8 +42,6 @@ test('ttl_primaryIsKilled_isOverWhenItIsOver', async () => {
 })
 
 test('ttl_allProcessesAreKilled_theOutageCounts', async () => {
-  // What members remember of the time is as old as a second.
-  await pause(1_500)
   const outage = async (): Promise<void> => {
     await Promise.all(cluster.processes.map((process) => process.kill()))
     await pause(TTL_MS)

@@ -22,6 +22,13 @@ test('timeFile_nextProcess_findsWhatWasNotedAndHowLongAgo', async () => {
   expect(new TimeFile(dir, 'store', logger).read()!.agoMs).toBeGreaterThanOrEqual(0)
 })
 
+test('timeFile_noteThatComesWhileAnotherIsWritten_isWrittenNext', async () => {
+  const file = new TimeFile(freshDir(), 'store', logger)
+  for (const epoch of [3, 4, 5]) file.write({ epoch, elapsedMs: 4_711 })
+  await expect.poll(() => file.read()?.epoch, { timeout: 20_000 }).toBe(5)
+  file.close()
+})
+
 test('timeFile_damagedOrOfAnotherStoreOrMissing_saysNothing', async () => {
   const dir = freshDir()
   expect(new TimeFile(dir, 'store', logger).read()).toBeUndefined()

@@ -229,6 +229,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#rest.settle()
     if (s.stateless || s.reloading) this.#hash.drop()
     if (!s.reloading) this.#primary.admitHeld()
+    // The first entry of an epoch makes all earlier notes worthless.
+    if (s.clock.epoch > this.#timeKept.epoch && !s.reloading) this.#keepTime()
     return s.effects
   }
 

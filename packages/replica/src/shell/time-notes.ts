@@ -44,6 +44,8 @@ export class TimeFile implements TimeNotes {
   readonly #logger: Logger
   #fd: number | undefined
   #writing = false
+  /** The newest note that came while another was being written. */
+  #next: Note | undefined
   #closed = false
   #reported = false
 
@@ -68,9 +70,15 @@ export class TimeFile implements TimeNotes {
   }
 
   write({ epoch, elapsedMs }: NotedTime): void {
-    // A disk that hangs gets one at a time; the next note says more.
-    if (this.#writing || this.#closed) return
-    const note: Note = { format: FORMAT, storeId: this.#storeId, epoch, elapsedMs, clocks: machineTime() }
+    this.#next = { format: FORMAT, storeId: this.#storeId, epoch, elapsedMs, clocks: machineTime() }
+    this.#writeNext()
+  }
+
+  #writeNext(): void {
+    const note = this.#next
+    // A disk that hangs gets one at a time.
+    if (note === undefined || this.#writing || this.#closed) return
+    this.#next = undefined
     const sealed = sealBytes(Buffer.from(JSON.stringify(note).padEnd(FILE_BYTES), 'utf8'))
     try {
       this.#fd ??= openSync(this.#path, constants.O_RDWR | constants.O_CREAT, 0o600)
@@ -82,6 +90,7 @@ export class TimeFile implements TimeNotes {
       this.#writing = false
       if (error !== null) this.#report(error)
       if (this.#closed) this.#release()
+      else this.#writeNext()
     })
   }
 

@@ -124,4 +124,30 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     story: 'answer-about-the-time-is-read-late',
     seeds: 2,
   },
+  {
+    name: 'the time of a new epoch is noted late',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'replica/dist/core/replica-node.js',
+        find: 's.clock.epoch > this.#timeKept.epoch',
+        replace: 'false',
+      },
+    ],
+    story: 'outage-begins-with-an-epoch',
+    seeds: 4,
+  },
+  {
+    name: 'ranges show what is over',
+    rule: 'PROTOCOL 9 ttl',
+    edits: [
+      {
+        file: 'vkv/dist/core/lifetimes/shows-ended.js',
+        find: 'return agenda.someDue(',
+        replace: 'return false && agenda.someDue(',
+      },
+    ],
+    story: 'what-is-over-is-not-listed-without-a-primary',
+    seeds: 2,
+  },
 ]

@@ -149,4 +149,25 @@ export const TIME_STORIES: readonly Story[] = [
     },
     { clockErrorMs: 100 },
   ),
+  // All members die right behind the first write of an epoch.
+  scripted('outage-begins-with-an-epoch', async (s) => {
+    const writer = s.client('writer')
+    await writer.puts('x', 1)
+    s.c.requestHandover(s.members[1]!)
+    await s.until(() => isLeading(s, 1))
+    await writer.puts('x', 1)
+    const { counted, passed } = await outage(s, 2_000, () => undefined)
+    check(counted > passed / 2, 'time', () => `an outage of ${passed} ms counts only ${counted} ms`)
+  }),
+  // Keys are over while nobody can end them, and are asked for together with others.
+  scripted('what-is-over-is-not-listed-without-a-primary', async (s) => {
+    const db = new Db(s.client('writer').clerk, { text: s.c.text })
+    await db.kv.put('over', 'v', { ttl: 300 })
+    const sealAgain = s.loseKinds('seal')
+    s.crash(s.members[0]!)
+    await s.sleep(600)
+    s.c.kernel.after(500, sealAgain)
+    const [[value], count] = await Promise.all([db.kv.getMany(['over', 'x']), db.kv.count({ prefix: 'o' })])
+    check(value === undefined && count === 0, 'time', () => 'a key that is over is shown among others')
+  }),
 ]

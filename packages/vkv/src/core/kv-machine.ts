@@ -58,6 +58,7 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { readCount, readRange, type TtlMsOf } from './range.js'
+import { showsEnded } from './lifetimes/shows-ended.js'
 import { readMany } from './read-many.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
 import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './wire/session-operations.js'
@@ -365,10 +366,9 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Of one key. Lists show what the log says. */
+  /** Of keys. Lists of locks and sessions show what the log says. */
   isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
-    const keyAt = buffer[start] === QUERY_GET ? 3 : buffer[start] === QUERY_ENTRY ? 4 : 0
-    return keyAt > 0 && this.#store.lifetimes.isOver(buffer, start + keyAt, end, elapsedMs)
+    return showsEnded(this.#store, buffer, start, end, elapsedMs)
   }
 
   #ttlMsAt(position: LogPosition | undefined): TtlMsOf {

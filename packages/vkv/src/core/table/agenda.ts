@@ -90,6 +90,18 @@ export class Agenda {
     if (at <= this.#dueAt) this.#known = false
   }
 
+  /** Whether `test` holds for an entry whose time is `now` or before. */
+  someDue(now: Millis, test: (kind: number, name: Uint8Array) => boolean): boolean {
+    let found = false
+    this.table.scan(this.#key, 0, 0, false, (handle) => {
+      if (this.#timeOf(handle) > now) return false
+      const key = this.table.keyOf(handle)
+      found = test(key[HEAD_BYTES - 1]!, key.subarray(HEAD_BYTES))
+      return !found
+    })
+    return found
+  }
+
   /**
    * Takes the first entry out if its time is `now` or before. The answer is good until the next
    * call.

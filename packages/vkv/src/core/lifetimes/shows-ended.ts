@@ -1,0 +1,73 @@
+// Whether a query would show a key whose time is over, though no entry has ended it yet (PROTOCOL 6). Asked only
+// while a tick is overdue; such a read is put off.
+import type { Millis } from '@coppice/protocol'
+import { AGENDA_KEY, AGENDA_SESSION, readOrdered, type Agenda } from '../table/agenda.js'
+import { compareBytes } from '../table/compare-bytes.js'
+import { readU16 } from '../wire/operation-parts.js'
+import {
+  QUERY_COUNT,
+  QUERY_ENTRIES,
+  QUERY_ENTRY,
+  QUERY_GET,
+  QUERY_GET_MANY,
+  QUERY_MERGEABLE,
+  QUERY_RANGE,
+  TABLE_KEYS,
+} from '../wire/queries.js'
+import type { Lifetimes } from './lifetimes.js'
+import { BOUND_KEY, type SessionTable } from './session-table.js'
+
+/** With more than so much overdue, a range is put off unseen: looking would keep the replica from its failover. */
+const MOST_LOOKS = 1_000
+
+interface Ending {
+  readonly agenda: Agenda
+  readonly lifetimes: Lifetimes
+  readonly sessions: SessionTable
+}
+
+/** The query in [start, end) was validated. */
+export function showsEnded(store: Ending, b: Uint8Array, start: number, end: number, now: Millis): boolean {
+  switch (b[start]) {
+    case QUERY_GET:
+    case QUERY_MERGEABLE:
+      return store.lifetimes.isOver(b, start + 3, end, now)
+    case QUERY_ENTRY:
+      return store.lifetimes.isOver(b, start + 4, end, now)
+    case QUERY_GET_MANY:
+    case QUERY_ENTRIES:
+      return amongKeys(store, b, start + 1, end, now)
+    case QUERY_RANGE:
+      return b[start + 1] === TABLE_KEYS && withinBounds(store, b, start + 7, now)
+    case QUERY_COUNT:
+      return b[start + 1] === TABLE_KEYS && withinBounds(store, b, start + 3, now)
+    default:
+      return false
+  }
+}
+
+function amongKeys({ lifetimes }: Ending, b: Uint8Array, guardsAt: number, end: number, now: Millis): boolean {
+  let at = guardsAt + 2
+  for (let guards = readU16(b, guardsAt); guards > 0; guards--) at += 2 + readU16(b, at) + 8
+  for (at += 2; at < end; at += 2 + readU16(b, at))
+    if (lifetimes.isOver(b, at + 2, at + 2 + readU16(b, at), now)) return true
+  return false
+}
+
+/** Goes through what is overdue, which is little, and not through the range, which may be the whole store. */
+function withinBounds({ agenda, sessions }: Ending, b: Uint8Array, boundsAt: number, now: Millis): boolean {
+  const fromEnd = boundsAt + 2 + readU16(b, boundsAt)
+  const toAt = fromEnd + 2
+  const toEnd = toAt + readU16(b, fromEnd)
+  const isWithin = (key: Uint8Array, start: number): boolean =>
+    compareBytes(key, start, key.length, b, boundsAt + 2, fromEnd) >= 0 &&
+    (toEnd === toAt || compareBytes(key, start, key.length, b, toAt, toEnd) < 0)
+  let looks = 0
+  return agenda.someDue(now, (kind, name) => {
+    if (++looks > MOST_LOOKS) return true
+    if (kind !== AGENDA_SESSION) return kind === AGENDA_KEY && isWithin(name, 0)
+    const bound = sessions.boundTo(readOrdered(name, 0))
+    looks += bound.length
+    return bound.some((each) => each[0] === BOUND_KEY && isWithin(each, 1))
+  })
+}
