@@ -157,7 +157,7 @@ export class CacheHolder {
     this.#closed = true
     const id = this.#id
     this.#end()
-    if (id !== 0) await belongingsOf(this.#clerk).track(this.#clerk.submit(encodeCacheClose(id), options))
+    if (id !== 0) await belongingsOf(this.#clerk).returning(this.#clerk.submit(encodeCacheClose(id), options))
   }
 
   #onChanges(id: Index, batch: readonly Change[]): void {

@@ -50,6 +50,14 @@ export class Belongings {
   }
 
   /**
+   * Tracks a request that gives something back. One that is made once the farewell has begun fails
+   * no more than that does: what it names was given back, or ends by its time.
+   */
+  async returning(request: Promise<unknown>): Promise<void> {
+    await this.track(this.closing ? request.catch(() => undefined) : request)
+  }
+
+  /**
    * Everything ends here before this returns its promise, which resolves when the store was told of
    * all, as far as it could be.
    */

@@ -155,14 +155,16 @@ export class HeldLock {
     throw lost(what, 'another has taken it')
   }
 
-  /** Gives the lock back. After it was lost, or left by `detach`, this changes nothing. */
+  /** Gives the lock back. After it was lost, left by `detach` or given back by `db.close()`, this changes nothing. */
   async release(options?: Options): Promise<void> {
     // The store cannot tell it from a release by the process that has taken over.
     if (this.#detached) return
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, 'it was released'))
-    await belongingsOf(this.#clerk).track(this.#clerk.submit(encodeRelease(lock, owner, this.token), budget.next(what)))
+    await belongingsOf(this.#clerk).returning(
+      this.#clerk.submit(encodeRelease(lock, owner, this.token), budget.next(what)),
+    )
   }
 
   /**
@@ -178,7 +180,7 @@ export class HeldLock {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, why))
-    await belongingsOf(this.#clerk).track(
+    await belongingsOf(this.#clerk).returning(
       this.#clerk.submit(encodeRenew(lock, owner, this.token, 0), budget.next(what)),
     )
   }

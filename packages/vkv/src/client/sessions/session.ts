@@ -66,11 +66,11 @@ export class Session {
     this.#keeping.forget(this)
   }
 
-  /** Ends the session and deletes its keys. After it was lost this changes nothing. */
+  /** Ends the session and deletes its keys. After it was lost, or ended by `db.close()`, this changes nothing. */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.lose('it was closed')
-    await belongingsOf(this.#clerk).track(endSession(this.#clerk, this.id, END_CLOSED, budget))
+    await belongingsOf(this.#clerk).returning(endSession(this.#clerk, this.id, END_CLOSED, budget))
   }
 
   #safeMs(): Millis {
