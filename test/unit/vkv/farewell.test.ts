@@ -111,3 +111,29 @@ test('close_whileALockIsLeftToAnother_noTokenIsAnswered', async () => {
   const [error] = await world.run(Promise.all([failed(lock.detach()), leaving.close()]))
   expect(error).toMatchObject({ code: 'LOCK_LOST' })
 })
+
+test.each(['connection', 'cache'])('close_ofThe_%s_whileAHolderIsOpened_noneStays', async (what) => {
+  const world = new World(7)
+  const leaving = connect(world)
+  const cache = leaving.cached({ lease: '60s' })
+  void failed(cache.get('k'))
+  await world.run((what === 'cache' ? cache : leaving).close())
+  await world.pass(1_000)
+  // Nothing is left that would end by its time.
+  expect(world.driven.machine.dueAt).toBe(Infinity)
+})
+
+test('close_sessionAndCacheAskedForMeanwhile_noneStays', async () => {
+  for (let seed = 0; seed < 20; seed++) {
+    const world = new World(seed)
+    const leaving = connect(world)
+    await world.run(leaving.lock('l'))
+    const closing = leaving.close()
+    const session = failed(leaving.session({ ttl: '1h' }))
+    void failed(leaving.cached({ lease: '60s' }).get('k'))
+    await world.run(closing)
+    expect(await world.run(session)).toMatchObject({ code: 'CLOSED' })
+    await world.pass(1_000)
+    expect(world.driven.machine.dueAt).toBe(Infinity)
+  }
+})

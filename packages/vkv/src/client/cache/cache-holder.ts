@@ -80,16 +80,26 @@ export class CacheHolder {
   /** The holder, opened if there is none; 0: the store has too many. */
   async ensure(budget: Budget): Promise<Index> {
     this.#usedAt = latestOf(this.#clerk.clock)
-    if (this.#id !== 0 || this.#closed) return this.#id
+    if (this.#id !== 0 || this.#unwanted) return this.#id
     // It is everybody's: it goes on when the one who asked first gives up.
-    this.#opening ??= this.#open().finally(() => (this.#opening = undefined))
+    this.#opening ??= belongingsOf(this.#clerk)
+      .track(this.#open())
+      .finally(() => (this.#opening = undefined))
     return budget.within(this.#opening, 'cached read')
+  }
+
+  get #unwanted(): boolean {
+    return this.#closed || belongingsOf(this.#clerk).closing
   }
 
   async #open(): Promise<Index> {
     const sentAt = latestOf(this.#clerk.clock)
     const id = decodeCacheOpened(await this.#clerk.submit(encodeCacheOpen(this.ttlMs)))
-    if (id === 0 || this.#closed) return 0
+    if (id === 0) return 0
+    if (this.#unwanted) {
+      this.#closeInStore(id)
+      return 0
+    }
     this.#id = id
     belongingsOf(this.#clerk).add(this.#giveBack)
     this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
@@ -207,9 +217,15 @@ export class CacheHolder {
   lose(id: Index): void {
     if (id !== this.#id) return
     this.#end()
-    this.#clerk.submit(encodeCacheClose(id)).catch(() => {
-      // It ends by the log's time.
-    })
+    this.#closeInStore(id)
+  }
+
+  #closeInStore(id: Index): void {
+    belongingsOf(this.#clerk)
+      .track(this.#clerk.submit(encodeCacheClose(id)))
+      .catch(() => {
+        // It ends by the log's time.
+      })
   }
 
   #end(): void {
