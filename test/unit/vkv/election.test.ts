@@ -128,3 +128,23 @@ test('observe_timeout_holdsAlsoWhenItsTimerIsEarly_orTheWatchFailsJustBefore', a
   expect(world.now - begun).toBeLessThan(1_100)
   expect(clerk.watches).toBe(0)
 })
+
+test('observe_readAfterAGapMeetsALongOutage_goesOn', async () => {
+  const world = new World(11)
+  const { clerk, db } = open(world)
+  const news = db.observe('boss')
+  await world.run(news.next())
+  const next = news.next().catch((error: unknown) => error)
+  const read = clerk.readAnswer.bind(clerk)
+  // The outage begins when the new watch has.
+  clerk.readAnswer = (query, options) => {
+    clerk.delayMs = world.now < 3 * clerk.timeoutMs ? 1e9 : 20
+    return read(query, options)
+  }
+  clerk.endWatches(new CompactedError(1, 5))
+  await world.pass(5 * clerk.timeoutMs)
+  const { token } = await world.run(open(world).db.elect('boss', { value: 'late' }))
+  expect(await world.run(next)).toEqual({ done: false, value: { token, value: 'late' } })
+  await news.return()
+  expect(clerk.watches).toBe(0)
+})

@@ -1,13 +1,6 @@
 // Elections: whoever holds the lock of that name leads, and the lock carries what the leader says
 // of itself. Candidates wait in the lock's queue; observers watch the lock.
-import {
-  type CoppiceError,
-  EMPTY_BYTES,
-  Writer,
-  whenAborted,
-  type AbortSignalLike,
-  type Index,
-} from '@coppice/protocol'
+import { CoppiceError, EMPTY_BYTES, Writer, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
 import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
@@ -92,13 +85,13 @@ export async function leaderOf(
   return (await readLeader(clerk, ports, lockName(ports, name), options)).leader
 }
 
-/** With the index from which on changes are not in the answer yet. */
-async function readLeader(
-  clerk: ClerkLike,
-  ports: KvPorts,
-  lock: Uint8Array,
-  options: Options,
-): Promise<{ readonly leader: Leader | undefined; readonly minIndex: Index }> {
+interface LeaderRead {
+  readonly leader: Leader | undefined
+  /** From this index on changes are not in the answer yet. */
+  readonly minIndex: Index
+}
+
+async function readLeader(clerk: ClerkLike, ports: KvPorts, lock: Uint8Array, options: Options): Promise<LeaderRead> {
   const read = await readLock(clerk, lock, new Budget(clerk, ports, options).next('leader'))
   const { minIndex } = read
   const { fence, granted, value } = read.lock
@@ -202,9 +195,10 @@ class News {
       }
       if (this.#watch === undefined) this.#begin()
       if (this.#state === 'synced') {
+        const read = await this.#read()
+        if (read === undefined) continue
         this.#state = 'on'
-        const options = this.#beginning?.rest('observe') ?? { signal: this.#signal }
-        const { leader, minIndex } = await readLeader(this.#clerk, this.#ports, this.#lock, options)
+        const { leader, minIndex } = read
         this.#from = minIndex
         if (this.#news === null || this.#newsIndex < minIndex) {
           this.#news = null
@@ -219,6 +213,19 @@ class News {
       const release = this.#ports.hold?.()
       await new Promise<void>((resolve) => (this.#wake = resolve))
       release?.()
+    }
+  }
+
+  /** Undefined: to be tried again, for only the first answer has a time limit. */
+  async #read(): Promise<LeaderRead | undefined> {
+    const options = this.#beginning?.rest('observe') ?? { signal: this.#signal }
+    try {
+      return await readLeader(this.#clerk, this.#ports, this.#lock, options)
+    } catch (error) {
+      const mayPass = error instanceof CoppiceError && (error.retryable || error.code === 'TIMEOUT')
+      if (this.#beginning !== undefined || !mayPass) throw error
+      await pause(this.#clerk, this.#ports.hold, AGAIN_MS, this.#signal, 'observe')
+      return undefined
     }
   }
 
