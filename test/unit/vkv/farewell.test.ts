@@ -137,3 +137,14 @@ test('close_sessionAndCacheAskedForMeanwhile_noneStays', async () => {
     expect(world.driven.machine.dueAt).toBe(Infinity)
   }
 })
+
+test('close_lockIsReleasedByWhoeverHearsItsSignal_nextIsToldThatWorkWasCutShort', async () => {
+  const world = new World(8)
+  const clerk = world.client()
+  clerk.delayMs = 0
+  const leaving = new Db(clerk, world.ports)
+  const lock = await world.run(leaving.lock('l'))
+  lock.signal.addEventListener('abort', () => void lock.release())
+  await world.run(leaving.close())
+  expect(await world.run(connect(world).lock('l', { wait: 0 }))).toMatchObject({ taken: 'expired' })
+})

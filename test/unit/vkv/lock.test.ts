@@ -267,3 +267,18 @@ test('lock_answeredLate_isRenewedInTime', async () => {
   await world.pass(10_000)
   expect(lock.valid).toBe(true)
 })
+
+test('release_ofALostLockThatTheStoreStillKeeps_nextFindsItExpired', async () => {
+  const world = new World(1)
+  const clerk = world.client()
+  const lock = await world.run(acquireLock(clerk, world.ports, 'l', { ttl: '3s' }))
+  // Renewals arrive, their answers do not.
+  clerk.onSubmit = () => new CoppiceError('no answer', { code: 'TIMEOUT', outcome: 'unknown' })
+  await world.pass(3_000)
+  expect(lock.valid).toBe(false)
+  clerk.onSubmit = undefined
+  await world.run(lock.release())
+  expect(await world.run(acquireLock(world.client(), world.ports, 'l', { wait: 0 }))).toMatchObject({
+    taken: 'expired',
+  })
+})

@@ -51,6 +51,8 @@ export class HeldLock {
   #renewing = false
   /** Another process has it, or may take it, with the same owner and token. */
   #detached = false
+  /** `release` was called while it was held: one that failed may be tried again. */
+  #releasedInTime = false
   #ttlMs: Millis
 
   /**
@@ -159,6 +161,9 @@ export class HeldLock {
   async release(options?: Options): Promise<void> {
     // The store cannot tell it from a release by the process that has taken over.
     if (this.#detached) return
+    this.#releasedInTime ||= this.valid
+    // The store may still keep what was lost here, and its signal may have cut the work short.
+    if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, 'it was released'))
