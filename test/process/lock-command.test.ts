@@ -2,7 +2,7 @@
 // however the command and its holder ended.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type EmbeddedCluster, startEmbedded } from '@coppice/embedded'
@@ -36,11 +36,16 @@ interface Worker {
 }
 
 /** A shell under the lock, whose child does the work and needs `endsInMs` to end. */
-async function working(lock: string, endsInMs: number, options: readonly string[] = []): Promise<Worker> {
+async function working(
+  lock: string,
+  endsInMs: number,
+  options: readonly string[] = [],
+  verb = 'lock',
+): Promise<Worker> {
   const file = join(dir, lock)
   let holder!: ChildProcess
   const shell = `${process.execPath} ${SLOW} ${file} ${endsInMs}; true`
-  const ran = runCommand(['--config', config, 'lock', lock, '--ttl', '4s', ...options, '--', 'sh', '-c', shell], {
+  const ran = runCommand(['--config', config, verb, lock, '--ttl', '4s', ...options, '--', 'sh', '-c', shell], {
     onStarted: (child) => (holder = child),
   })
   await until(`work under ${lock}`, () => existsSync(file))
@@ -63,6 +68,18 @@ test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
     worker.holder.kill(name)
     expect(await runsBesideTheNext(lock, worker)).toBe(false)
     await worker.ran
+  },
+)
+
+test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
+  'electCommand_gets%s_passesItOn_andLeadsUntilTheWorkHasEnded',
+  async (name) => {
+    const election = `leader-gets-${name}`
+    const worker = await working(election, 500, ['--grace', '1h'], 'elect')
+    worker.holder.kill(name)
+    expect(await runsBesideTheNext(election, worker)).toBe(false)
+    // The shell has ended by this very signal, and its holder has not.
+    expect((await worker.ran).code).toBe(128 + constants.signals[name])
   },
 )
 
