@@ -9,9 +9,10 @@ import { type EmbeddedCluster, startEmbedded } from '@coppice/embedded'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { isPaused, startTimeOf } from '../../packages/cli/src/dev/processes.js'
+import { paramsOf, safeTtlMs } from '../../packages/vkv/src/client/calls/safe-time.js'
 import { type Ran, runCommand } from './support/command.js'
 import { COMMAND } from './support/server-process.js'
-import { until } from './support/wait.js'
+import { pause, until } from './support/wait.js'
 
 const SLOW = fileURLToPath(new URL('./support/slow-to-end.mjs', import.meta.url))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-lock-'))
@@ -193,3 +194,15 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each
     expect(runs).toBe(false)
   },
 )
+
+test.each(['lock', 'elect'])('%sCommand_endedForWhatWasNearlyLost_nextFindsItExpired', async (verb) => {
+  const lock = `nearly-lost-${verb}`
+  const believedMs = safeTtlMs(8_000, paramsOf(db.clerk))
+  const worker = await working(lock, 0, ['--ttl', '8s', ...(verb === 'elect' ? ['--once'] : [])], verb)
+  worker.holder.kill('SIGSTOP')
+  // Into the last second in which it believes in the lock; no event tells of that. Later is right too.
+  await pause(believedMs - 950)
+  worker.holder.kill('SIGCONT')
+  expect((await worker.ran).code).toBe(4)
+  expect(await db.withLock(lock, ({ taken }) => taken)).toBe('expired')
+})

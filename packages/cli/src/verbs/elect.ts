@@ -8,7 +8,7 @@ import { interruptible } from '../base/interruption.js'
 import { durationOption } from '../base/options.js'
 import { endWithReader, noteAside, printJson, print } from '../base/output.js'
 import { runUnder, type Ended } from '../hold/run-under.js'
-import { FOREVER_MS, graceOption, UNDER_HELP } from './lock.js'
+import { FOREVER_MS, giveBack, graceOption, UNDER_HELP } from './lock.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
@@ -124,6 +124,6 @@ async function lead(
     },
   }
   const ended = signal.aborted ? undefined : await runUnder(held, argv, options)
-  await leadership.resign().catch(() => undefined)
+  await giveBack(leadership.lock, ended)
   return ended
 }

@@ -1,11 +1,11 @@
 // coppice lock: runs a command while holding a lock.
-import type { Db } from '@coppice/vkv'
+import type { Db, Lock } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../base/context.js'
 import { CliError, EXIT } from '../base/exit.js'
 import { interruptible } from '../base/interruption.js'
 import { durationOption } from '../base/options.js'
-import { runUnder } from '../hold/run-under.js'
+import { runUnder, type Ended } from '../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
@@ -81,10 +81,19 @@ async function holding(
     const lock = await db.lock(name, { ttl, signal, ...(wait === undefined ? { timeout: FOREVER_MS } : { wait }) })
     const env = { COPPICE_LOCK_TOKEN: String(lock.token) }
     const ended = signal.aborted ? undefined : await runUnder(lock, argv, { what, ttlMs: ttl, graceMs: grace, env })
-    await lock.release().catch(() => undefined)
+    await giveBack(lock, ended)
     if (ended === undefined) continue
     process.exitCode = ended.code
     if (ended.lost) throw new CliError(EXIT.conditionNotMet, `${what} was lost; the command was killed`)
     return
   }
+}
+
+/** The next holder is told of work that may be half done: of this command, or of the one before if none ran. */
+export async function giveBack(
+  lock: Pick<Lock, 'taken' | 'abandon' | 'release'>,
+  ended: Ended | undefined,
+): Promise<void> {
+  const isHalfDone = ended === undefined ? lock.taken === 'expired' : ended.lost
+  await (isHalfDone ? lock.abandon() : lock.release()).catch(() => undefined)
 }
