@@ -206,3 +206,22 @@ test.each(['lock', 'elect'])('%sCommand_endedForWhatWasNearlyLost_nextFindsItExp
   expect((await worker.ran).code).toBe(4)
   expect(await db.withLock(lock, ({ taken }) => taken)).toBe('expired')
 })
+
+test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
+  'lockCommand_onATerminal_orphanInAGroupOfItsOwn_keepsTheLock',
+  async () => {
+    const file = join(dir, 'orphan')
+    const shell = `timeout -s KILL 30 ${process.execPath} ${SLOW} ${file} 0 & until [ -e ${file} ]; do sleep 0.1; done`
+    const holder = `${process.execPath} ${COMMAND} --config ${config} lock orphan -- sh -c '${shell}'`
+    const terminal = spawn('/usr/bin/script', ['-qec', `${holder}; echo given back; read line`, '/dev/null'], {
+      env: { ...process.env, SHELL: '/bin/sh' },
+    })
+    let shown = ''
+    terminal.stdout.on('data', (data) => (shown += data))
+    const first = await until('what becomes of the lock', () => /is kept|given back/.exec(shown)?.[0])
+    process.kill(Number(readFileSync(file, 'utf8')), 'SIGTERM')
+    await until('the end of its holder', () => shown.includes('given back'))
+    terminal.stdin.end('\n')
+    expect(first).toBe('is kept')
+  },
+)

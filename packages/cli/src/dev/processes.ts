@@ -52,6 +52,15 @@ export function isPaused(pid: number): boolean {
   return stateOf(pid) === 'T'
 }
 
+/** Whether the environment that it began with has this text; false where the system does not tell. */
+export function hasInEnvironment(pid: number, text: string): boolean {
+  try {
+    return process.platform === 'linux' && readFileSync(`/proc/${pid}/environ`).includes(text)
+  } catch {
+    return false
+  }
+}
+
 // Clock ticks of /proc; Linux has 100 a second on every platform Node runs on.
 const MS_PER_TICK = 10
 

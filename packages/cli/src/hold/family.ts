@@ -1,12 +1,14 @@
 // All processes that a command has started, as far as the system can tell: what is held is given
 // back only when none of them runs.
 import { execFileSync } from 'node:child_process'
-import { allProcesses, type ProcessLine } from '../dev/processes.js'
+import { allProcesses, hasInEnvironment, type ProcessLine } from '../dev/processes.js'
 
 /** How to find a command's processes; plain data, so that the guard can look for them too. */
 export interface FamilyMark {
   /** The command itself. */
   readonly pid: number
+  /** A word in the environment of this command alone, which its processes inherit. */
+  readonly tag?: string
   /**
    * Undefined: the command leads a session of its own, and all of that session belongs to it.
    * Otherwise it shares the group of the terminal's foreground with others: those that were there
@@ -53,9 +55,14 @@ export class Family {
       return all.filter((each) => each.session === pid || each.group === pid).map((each) => each.pid)
     const byPid = new Map(all.map((each) => [each.pid, each]))
     const session = byPid.get(process.pid)?.session
-    const ours = all.filter((each) => each.session === session && this.#isOurs(each, byPid))
+    const ours = all.filter((each) => each.session === session && (this.#isOurs(each, byPid) || this.#hasTag(each.pid)))
     this.#groups = new Set(ours.map(({ group }) => group).filter((group) => group !== shared.group))
     return ours.map((each) => each.pid)
+  }
+
+  #hasTag(pid: number): boolean {
+    const { tag } = this.#mark
+    return tag !== undefined && hasInEnvironment(pid, tag)
   }
 
   // Its parents lead to the command, or to nobody any more: an orphan in the shared group that came

@@ -1,6 +1,7 @@
 // Runs a command for as long as something is held. It is over when the command and all that it
 // started have ended: only then may what was held be given back.
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import { noteAside } from '../base/output.js'
@@ -92,7 +93,10 @@ class Running {
     if (this.#isOwnSession) this.#on('SIGTSTP', () => this.#pause())
     const shared = this.#isOwnSession ? undefined : sharedGroup()
     const [file, ...args] = argv
-    const env = { ...process.env, ...options.env }
+    const tag = randomUUID()
+    // Under several locks it belongs to the family of each.
+    const tags = `${process.env['COPPICE_FAMILY'] ?? ''} ${tag}`.trim()
+    const env = { ...process.env, ...options.env, COPPICE_FAMILY: tags }
     const child = spawn(file!, args, { stdio: 'inherit', detached: this.#isOwnSession, env })
     this.#exit = new Promise((resolve) => {
       child.once('error', (error) => {
@@ -101,7 +105,7 @@ class Running {
       })
       child.once('exit', (code, by) => resolve(code ?? EXIT_SIGNAL + (by === null ? 0 : constants.signals[by])))
     })
-    this.#mark = { pid: child.pid ?? 0, shared }
+    this.#mark = { pid: child.pid ?? 0, tag, shared }
     this.#family = new Family(this.#mark)
     // A command that cannot be run has nothing to guard.
     if (child.pid !== undefined) this.#guard = new Guard(this.#family, this.#isOwnSession, this.#order())
