@@ -1,6 +1,7 @@
 // `coppice lock NAME -- CMD`: whoever gets the lock next finds nothing left that ran under it,
 // however the command and its holder ended.
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -223,5 +224,27 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
     await until('the end of its holder', () => shown.includes('given back'))
     terminal.stdin.end('\n')
     expect(first).toBe('is kept')
+  },
+)
+
+/** Loaded into the holder: it dies as soon as its command runs. */
+const DIES = `
+const { prototype } = require('node:child_process').ChildProcess
+const { spawn } = prototype
+prototype.spawn = function (options) {
+  const result = spawn.call(this, options)
+  if (options.file !== 'sleep') return result
+  require('node:fs').writeFileSync(__filename + '.pid', String(this.pid))
+  process.kill(process.pid, 'SIGKILL')
+}`
+
+test.runIf(process.platform === 'linux')(
+  'lockCommand_killed9AsItsCommandBegins_thatEndsBeforeTheNextHolder',
+  async () => {
+    const file = join(dir, 'dies.cjs')
+    writeFileSync(file, DIES)
+    const args = ['--config', config, 'lock', 'early', '--ttl', '4s', '--', 'sleep', '30']
+    await once(spawn(process.execPath, ['--require', file, COMMAND, ...args], { stdio: 'ignore' }), 'exit')
+    expect(await runsBesideTheNext('early', { pid: Number(readFileSync(`${file}.pid`, 'utf8')) })).toBe(false)
   },
 )

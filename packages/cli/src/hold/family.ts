@@ -5,8 +5,8 @@ import { allProcesses, hasInEnvironment, type ProcessLine } from '../dev/process
 
 /** How to find a command's processes; plain data, so that the guard can look for them too. */
 export interface FamilyMark {
-  /** The command itself. */
-  readonly pid: number
+  /** The command itself. Undefined: it was not started yet, so only the tag tells. */
+  readonly pid: number | undefined
   /** A word in the environment of this command alone, which its processes inherit. */
   readonly tag?: string
   /**
@@ -40,12 +40,13 @@ export class Family {
 
   constructor(mark: FamilyMark) {
     this.#mark = mark
-    this.#groups = new Set([mark.pid])
+    this.#groups = new Set(mark.pid === undefined ? [] : [mark.pid])
   }
 
   /** Pids of those that run. */
   running(): number[] {
     const { pid, shared } = this.#mark
+    if (pid === undefined) return allProcesses().flatMap((each) => (this.#hasTag(each.pid) ? [each.pid] : []))
     // 0 is no process, and as a group or session it is that of strangers: of the kernel, or from
     // outside a container.
     if (pid <= 0) return []
@@ -79,8 +80,8 @@ export class Family {
 
   /** Sends a signal to all of them. One that stands still must go on to end by it. */
   signal(name: NodeJS.Signals): void {
-    if (this.#mark.pid <= 0) return
-    if (process.platform === 'win32') return endTree(this.#mark.pid)
+    const { pid: command = 0 } = this.#mark
+    if (process.platform === 'win32' && command > 0) return endTree(command)
     for (const pid of this.running()) {
       send(pid, name)
       if (name === 'SIGTERM' || name === 'SIGHUP' || name === 'SIGINT') send(pid, 'SIGCONT')

@@ -4,12 +4,11 @@ import { Family } from './family.js'
 import { guardClock, type GuardOrder } from './guard.js'
 
 const POLL_MS = 50
-let order = JSON.parse(process.argv[2]!) as Exclude<GuardOrder, 'done'>
+let order = JSON.parse(process.argv[2]!) as GuardOrder
 const family = new Family(order.mark)
 let timer: NodeJS.Timeout | undefined
 
 process.on('message', (told: GuardOrder) => {
-  if (told === 'done') process.exit(0)
   order = told
   look()
 })

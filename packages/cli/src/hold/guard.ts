@@ -3,16 +3,14 @@
 // again while that is prolonged.
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { Family, FamilyMark } from './family.js'
+import { Family, type FamilyMark } from './family.js'
 
 /** What the guard is told. */
-export type GuardOrder =
-  | {
-      readonly mark: FamilyMark
-      /** By the clock of `guardClock`: what is held may be another's from then on. */
-      readonly killAt: number
-    }
-  | 'done'
+export interface GuardOrder {
+  readonly mark: FamilyMark
+  /** By the clock of `guardClock`: what is held may be another's from then on. */
+  readonly killAt: number
+}
 
 const PROGRAM = fileURLToPath(new URL('./guard-process.js', import.meta.url))
 /** It holds next to nothing. */
@@ -23,11 +21,18 @@ export function guardClock(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000
 }
 
+/** Guards a command that is about to be started, until one runs that knows its pid. Only Linux tells who has a tag. */
+export function guardAhead(tag: string, leftMs: number): Guard | undefined {
+  if (process.platform !== 'linux') return undefined
+  const mark = { pid: undefined, tag, shared: undefined }
+  return new Guard(new Family(mark), true, { mark, killAt: guardClock() + leftMs })
+}
+
 export class Guard {
   readonly #family: Family
   readonly #isOwnSession: boolean
   #process: ChildProcess
-  #order: Exclude<GuardOrder, 'done'>
+  #order: GuardOrder
   #ended = false
   #death: { readonly by: NodeJS.Signals | null; readonly at: number } | undefined
   readonly #waiting = new Set<() => void>()
@@ -36,14 +41,14 @@ export class Guard {
    * `isOwnSession`: of the command. Beside a command that shares a terminal's group the guard stays
    * in that group, too.
    */
-  constructor(family: Family, isOwnSession: boolean, order: Exclude<GuardOrder, 'done'>) {
+  constructor(family: Family, isOwnSession: boolean, order: GuardOrder) {
     this.#order = order
     this.#family = family
     this.#isOwnSession = isOwnSession
     this.#process = this.#start()
   }
 
-  tell(order: Exclude<GuardOrder, 'done'>): void {
+  tell(order: GuardOrder): void {
     this.#order = order
     this.#send(order)
   }
@@ -67,11 +72,10 @@ export class Guard {
     })
   }
 
-  /** The command has ended, and so does the guard. */
+  /** It is not needed any more. One that is still starting would miss a message, and take its holder for dead. */
   end(): void {
     this.#ended = true
-    this.#send('done')
-    if (this.#process.connected) this.#process.disconnect()
+    if (this.#process.pid !== undefined) this.#process.kill('SIGKILL')
   }
 
   #start(): ChildProcess {

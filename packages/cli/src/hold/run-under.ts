@@ -6,7 +6,7 @@ import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import { noteAside } from '../base/output.js'
 import { Family, sharedGroup, type FamilyMark } from './family.js'
-import { Guard, guardClock } from './guard.js'
+import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.js'
 
 /** As a shell reports a command that cannot be found or run. */
 const EXIT_NOT_FOUND = 127
@@ -97,6 +97,7 @@ class Running {
     // Under several locks it belongs to the family of each.
     const tags = `${process.env['COPPICE_FAMILY'] ?? ''} ${tag}`.trim()
     const env = { ...process.env, ...options.env, COPPICE_FAMILY: tags }
+    const ahead = guardAhead(tag, held.leftMs)
     const child = spawn(file!, args, { stdio: 'inherit', detached: this.#isOwnSession, env })
     this.#exit = new Promise((resolve) => {
       child.once('error', (error) => {
@@ -109,6 +110,7 @@ class Running {
     this.#family = new Family(this.#mark)
     // A command that cannot be run has nothing to guard.
     if (child.pid !== undefined) this.#guard = new Guard(this.#family, this.#isOwnSession, this.#order())
+    ahead?.end()
     held.signal.addEventListener('abort', this.#onAbort)
     this.#look()
   }
@@ -159,7 +161,7 @@ class Running {
     }
   }
 
-  #order(): { readonly mark: FamilyMark; readonly killAt: number } {
+  #order(): GuardOrder {
     return { mark: this.#mark, killAt: guardClock() + this.#held.leftMs }
   }
 
