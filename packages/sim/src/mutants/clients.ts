@@ -45,4 +45,71 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     story: 'updates-of-several-clients',
     seeds: 1,
   },
+  {
+    name: 'session kept by a closed connection',
+    rule: 'PROTOCOL 9 close',
+    edits: [
+      {
+        file: 'vkv/dist/client/sessions/sessions.js',
+        find: 'session.close({ timeout: FAREWELL_MS })',
+        replace: "session.lose('it was closed')",
+      },
+    ],
+    story: 'connection-closes-with-a-session',
+    seeds: 1,
+  },
+  {
+    name: 'cache kept by a closed connection',
+    rule: 'PROTOCOL 9 close',
+    edits: [
+      {
+        file: 'vkv/dist/client/cache/cache-holder.js',
+        find: 'belongingsOf(this.#clerk).add(this.#giveBack);',
+        replace: '',
+      },
+    ],
+    story: 'connection-closes-with-a-cache',
+    seeds: 1,
+  },
+  {
+    // A place is left, and it ends with its session: either is enough.
+    name: 'place kept by a closed connection',
+    rule: 'PROTOCOL 9 close',
+    edits: [
+      {
+        file: 'vkv/dist/client/sessions/sessions.js',
+        find: 'session.close({ timeout: FAREWELL_MS })',
+        replace: "session.lose('it was closed')",
+      },
+      {
+        file: 'vkv/dist/client/locks/lock.js',
+        find: 'this.#waiting.leave(this.#holding, this.#session);',
+        replace: ';',
+      },
+    ],
+    story: 'waiter-closes-its-connection',
+    seeds: 1,
+  },
+  {
+    name: 'lock handed out during the farewell',
+    rule: 'PROTOCOL 9 close',
+    edits: [
+      {
+        file: 'vkv/dist/client/locks/lock.js',
+        find: 'throw closedError(this.#holding.what);\n        const held = new',
+        replace: ';\n        const held = new',
+      },
+    ],
+    story: 'lock-is-answered-during-the-farewell',
+    seeds: 1,
+  },
+  {
+    name: 'lock taken over during the farewell',
+    rule: 'PROTOCOL 9 close',
+    edits: [
+      { file: 'vkv/dist/client/locks/take-over.js', find: 'if (belongingsOf(clerk).closing)', replace: 'if (false)' },
+    ],
+    story: 'lock-is-answered-during-the-farewell',
+    seeds: 1,
+  },
 ]

@@ -2,6 +2,11 @@
 import type { Mutant } from './mutant.js'
 
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
+/** A hold whose clock leaves out every sleep from now on. */
+const SLEEPLESS = {
+  find: 'new Hold(clerk.clock,',
+  replace: 'new Hold(((c, doubtMs) => ({ ...c, latest: () => c.now() + doubtMs }))(clerk.clock, clerk.clock.doubtMs),',
+}
 
 export const LOCK_MUTANTS: readonly Mutant[] = [
   {
@@ -76,6 +81,55 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
       },
     ],
     story: 'grant-is-held-for-long',
+    seeds: 1,
+  },
+  {
+    name: 'signal that only a timer aborts',
+    rule: 'PROTOCOL 9',
+    edits: [{ file: 'vkv/dist/client/calls/hold.js', find: '(() => void this.valid)', replace: '(() => undefined)' }],
+    story: 'holder-computes-for-long',
+    seeds: 1,
+  },
+  {
+    name: 'validity that only a timer ends',
+    rule: 'PROTOCOL 9',
+    edits: [
+      {
+        file: 'vkv/dist/client/calls/hold.js',
+        find: 'get valid() {',
+        replace: 'get valid() { return !this.#over; }\nget looked() {',
+      },
+      { file: 'vkv/dist/client/calls/hold.js', find: 'if (this.valid)', replace: 'if (this.looked)' },
+      { file: 'vkv/dist/client/calls/hold.js', find: 'void this.valid', replace: 'void this.looked' },
+    ],
+    story: 'holder-computes-for-long',
+    seeds: 1,
+  },
+  {
+    name: 'lock counts after a sleep',
+    rule: 'PROTOCOL 9',
+    edits: [{ file: 'vkv/dist/client/locks/held-lock.js', ...SLEEPLESS }],
+    story: 'holder-sleeps',
+    seeds: 1,
+  },
+  {
+    name: 'session counts after a sleep',
+    rule: 'PROTOCOL 9',
+    edits: [{ file: 'vkv/dist/client/sessions/session.js', ...SLEEPLESS }],
+    story: 'holder-sleeps',
+    seeds: 1,
+  },
+  {
+    name: 'first renewal counts from the answer',
+    rule: 'PROTOCOL 9',
+    edits: [
+      {
+        file: 'vkv/dist/client/locks/held-lock.js',
+        find: 'this.#renewIn(firstMs);',
+        replace: 'this.#renewIn(holding.ttlMs / 3);',
+      },
+    ],
+    story: 'lock-is-answered-late',
     seeds: 1,
   },
 ]

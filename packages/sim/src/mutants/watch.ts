@@ -120,4 +120,31 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     story: 'members-are-replaced-under-watchers',
     seeds: 2,
   },
+  {
+    name: 'now is the beginning of the log',
+    rule: 'watch',
+    edits: [
+      {
+        file: 'clerk/dist/client/watches.js',
+        find: 'from: watch.next, credit',
+        replace: 'from: watch.next || 1, credit',
+      },
+    ],
+    story: 'new-client-watches-what-has-a-past',
+    seeds: 1,
+  },
+  {
+    name: 'now is what the client saw last',
+    rule: 'watch',
+    edits: [
+      { file: 'clerk/dist/client/watches.js', find: 'watch.next = next;', replace: 'this.seen = watch.next = next;' },
+      {
+        file: 'clerk/dist/client/watches.js',
+        find: 'from: watch.next, credit',
+        replace: 'from: watch.next || (this.seen ?? 0), credit',
+      },
+    ],
+    story: 'idle-client-watches-again',
+    seeds: 1,
+  },
 ]

@@ -49,4 +49,42 @@ export const CLIENT_STORIES: readonly Story[] = [
     const sum = await dbs[0]!.kv.get('sum')
     check(sum === String(updates.length), 'I6', () => `${updates.length} updates were done, and the sum is ${sum}`)
   }),
+  // One session is open, and another is asked for before the farewell, in it or behind it.
+  scripted('connection-closes-with-a-session', async (s) => {
+    const next = open(s, 'next')
+    for (let ms = 0; ms < 8; ms += 0.5) {
+      const leaving = open(s, `leaving-${ms}`)
+      const ask = () => leaving.session({ ttl: TTL_MS })
+      await ask()
+      await Promise.allSettled([s.sleep(ms).then(ask), s.sleep(2).then(() => leaving.close())])
+      await s.sleep(20)
+      check((await next.sessions().next()).done === true, 'close', () => 'a session outlives its connection')
+    }
+  }),
+  scripted('connection-closes-with-a-cache', async (s) => {
+    const [leaving, next] = [open(s, 'leaving'), open(s, 'next')]
+    await leaving.cached({ lease: 60_000 }).get('cached')
+    await leaving.close()
+    const written = await next.kv.put('cached', 'v', { timeout: 1_000 }).catch(() => undefined)
+    check(written !== undefined, 'close', () => 'a writer waits for the cache of a closed connection')
+  }),
+  scripted('waiter-closes-its-connection', async (s) => {
+    const [leaving, next] = [open(s, 'leaving'), open(s, 'next')]
+    const lock = await next.lock(LOCK, { ttl: TTL_MS })
+    leaving.lock(LOCK).catch(() => undefined)
+    while ((await next.locks({ prefix: LOCK }).next()).value?.waiters !== 1) await s.sleep(5)
+    await leaving.close()
+    await lock.release()
+    await checkFree(next)
+  }),
+  scripted('lock-is-answered-during-the-farewell', async (s) => {
+    const next = open(s, 'next')
+    for (const how of ['free', 'detached']) {
+      const token = how === 'free' ? undefined : await (await next.lock(LOCK, { ttl: TTL_MS })).detach()
+      const leaving = open(s, `leaving-${how}`)
+      const [asked] = await Promise.allSettled([leaving.lock(LOCK, { ttl: TTL_MS, token }), leaving.close()])
+      check(asked.status === 'rejected', 'close', () => `a ${how} lock is handed out after close()`)
+      await checkFree(next)
+    }
+  }),
 ]

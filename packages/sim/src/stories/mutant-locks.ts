@@ -49,6 +49,20 @@ async function holdsWithin(s: Script, waiter: Waiter, ms: number, when: string):
   return waiter.lock!
 }
 
+/** What a process holds for a second; nothing that the store says reaches it afterwards. */
+async function cutOffHolder(s: Script) {
+  const { host, clerk } = s.client('away')
+  const db = new Db(clerk, { text: s.c.text })
+  const ttl = 1_000
+  const [lock, other, session] = await Promise.all([
+    db.lock(LOCK, { ttl }),
+    db.lock('other', { ttl }),
+    db.session({ ttl }),
+  ])
+  s.cut(host.id, s.c.names)
+  return { host, lock, other, session }
+}
+
 export const LOCK_STORIES: readonly Story[] = [
   // A holder stands still for longer than its lock lasts. When it goes on, another has the lock.
   scripted('holder-writes-after-its-time', async (s) => {
@@ -144,4 +158,33 @@ export const LOCK_STORIES: readonly Story[] = [
     },
     { healMs: 9_000 },
   ),
+  // No timer of a process runs while it computes. It has two locks, for the first look ends one.
+  scripted('holder-computes-for-long', async (s) => {
+    const { host, lock, other, session } = await cutOffHolder(s)
+    host.pause(3_000)
+    await holdsWithin(s, wait(s, 'waiter', 5_000), 2_000, 'its holder was heard last')
+    check(lock.signal.aborted, 'lock', () => 'the signal of a lock that another has is quiet')
+    check(!other.valid && !session.valid, 'lock', () => 'something is valid after its time')
+  }),
+  // By its monotonic clock no time has passed when its machine wakes.
+  scripted('holder-sleeps', async (s) => {
+    const { host, lock, session } = await cutOffHolder(s)
+    const wakesAt = s.c.kernel.now + 2_500
+    host.sleeps(2_500, true)
+    await holdsWithin(s, wait(s, 'waiter', 5_000), 2_000, 'its holder fell asleep')
+    await s.until(() => s.c.kernel.now > wakesAt)
+    check(!lock.valid, 'lock', () => 'a lock that another has is valid after a sleep')
+    check(!session.valid, 'lock', () => 'a session that has ended is valid after a sleep')
+  }),
+  // When the answer is read, it may be believed for less than a third of its ttl.
+  scripted('lock-is-answered-late', async (s) => {
+    const { host, clerk } = s.client('late')
+    const db = new Db(clerk, { text: s.c.text })
+    await db.kv.put('known', 'v')
+    const asked = db.lock(LOCK, { ttl: 3_000 })
+    host.pause(1_400)
+    const lock = await asked
+    await s.sleep(1_500)
+    check(lock.valid, 'lock', () => 'a lock is lost in a healthy cluster')
+  }),
 ]

@@ -1,5 +1,6 @@
 // Directed stories about watches: what leaves, what a checkpoint carries, and how a watcher goes on
 // somewhere else.
+import { CompactedError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
@@ -136,5 +137,34 @@ export const WATCH_STORIES: readonly Story[] = [
       await db.close()
     },
     { changeLogBytes: 1_000_000 },
+  ),
+  // It has seen no index, and the replicas still have every change.
+  scripted(
+    'new-client-watches-what-has-a-past',
+    async (s) => {
+      const { host } = s.client('now')
+      const [own, other] = [s.w.now.open(host), s.w.now.open(host)]
+      await s.w.now.round(own, other)
+      await Promise.all([own.close(), other.close()])
+    },
+    { changeLogBytes: 1_000_000 },
+  ),
+  // The index that it saw last is long forgotten; so is the beginning, for one that has seen none.
+  scripted(
+    'idle-client-watches-again',
+    async (s) => {
+      const { host } = s.client('now')
+      const [idle, fresh, other] = [s.w.now.open(host), s.w.now.open(host), s.w.now.open(host)]
+      await s.w.now.round(idle, other)
+      for (let i = 0; i < 40; i++) await other.kv.put('filler', 'x'.repeat(4_000))
+      for (const own of [idle, fresh]) {
+        await s.w.now.round(own, other).catch((error: unknown) => {
+          check(!(error instanceof CompactedError), 'watch', () => 'a watch without `from` ends in COMPACTED')
+          throw error
+        })
+      }
+      await Promise.all([idle, fresh, other].map((db) => db.close()))
+    },
+    { changeLogBytes: 10_000 },
   ),
 ]
