@@ -38,6 +38,10 @@ describe('settingsOf', () => {
     })
   })
 
+  test('settingsOf_ipv6WithoutBrackets_isWrittenAsServersWriteIt', () => {
+    expect(settingsOf({ config: '::1:7101,[::1]:7102' }, {}, empty).config).toEqual(['[::1]:7101', '[::1]:7102'])
+  })
+
   test('settingsOf_flagsBeforeEnvironmentBeforeFile', () => {
     const dir = dirWith('{"output":"json","timeout":"1s","group":"from-file","config":["a:1"]}')
     const env = { COPPICE_TIMEOUT: '2s', COPPICE_GROUP: 'from-env', COPPICE_ZONE: 'east' }

@@ -21,6 +21,10 @@ test.each([
   expect(textOfFile(bytes, 'f')).toBe(TEXT)
 })
 
+test.each(['fffe00007b000000', '0000feff0000007b', '7b000000'])('textOfFile_utf32_%s_isNamed', (hex) => {
+  expect(() => textOfFile(Buffer.from(hex, 'hex'), 'f')).toThrow('f is UTF-32')
+})
+
 test('textOfFile_legacyCodePage_namesThePlace', () => {
   const bytes = Buffer.from('{\n  "zone": "Köln"\n}', 'latin1')
   expect(() => textOfFile(bytes, 'f.json')).toThrow(

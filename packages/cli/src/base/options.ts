@@ -85,7 +85,7 @@ export function addressOption(text: string): string {
 }
 
 /** With the brackets that an IPv6 address may have been written without. */
-function addressIn(text: string): string | undefined {
+export function addressIn(text: string): string | undefined {
   const at = parseHostPort(text.trim())
   return at === undefined ? undefined : textOfHostPort(at)
 }

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { isName, MAX_ZONE_CHARS, parseClusterUrl, positiveDuration } from '@coppice/protocol'
 import { z } from 'zod'
 import { CliError, EXIT } from './exit.js'
+import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
 import { parseSize } from './size.js'
 import { parseJsonText, readBytes, textOfFile } from './text-file.js'
@@ -46,7 +47,7 @@ const clusterSchema = z.union([z.string(), z.array(z.string())]).transform((valu
     return z.NEVER
   }
   const list = listSchema.safeParse(value)
-  if (list.success) return { addresses: list.data }
+  if (list.success) return { addresses: list.data.map((text) => addressIn(text) ?? text) }
   context.addIssue({ code: 'custom', message: list.error.issues[0]!.message })
   return z.NEVER
 })

@@ -27,6 +27,7 @@ export function readText(file: string): string {
 
 /** `name`: of the file, for the error. */
 export function textOfFile(bytes: Uint8Array, name: string): string {
+  if (isUtf32(bytes)) throw new CliError(EXIT.usage, `${name} is UTF-32, or no text at all; save it as UTF-8`)
   const encoding = encodingOf(bytes)
   try {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
@@ -47,6 +48,11 @@ export function parseJsonText(text: string, name: string): unknown {
       `${name} is not JSON: ${jsonProblem(text) ?? messageWithPlace(error as Error, text)}`,
     )
   }
+}
+
+// Half of its first character is zeros, be that a mark or not.
+function isUtf32([a, b, c, d]: Uint8Array): boolean {
+  return (a === 0 && b === 0) || (c === 0 && d === 0)
 }
 
 // By its mark; or by the zeros that UTF-16 has in every second byte of what is mostly ASCII.
