@@ -248,3 +248,27 @@ test.runIf(process.platform === 'linux')(
     expect(await runsBesideTheNext('early', { pid: Number(readFileSync(`${file}.pid`, 'utf8')) })).toBe(false)
   },
 )
+
+test('electCommand_hangupThatItsCommandOutlived_campaignsAgainAfterALoss', async () => {
+  const file = join(dir, 'reloads')
+  const shell = `[ -e ${file} ] && exit 7; trap 'touch ${file}.read' HUP; touch ${file}; while :; do sleep 0.1; done`
+  let holder!: ChildProcess
+  const ran = runCommand(['--config', config, 'elect', 'reloads', '--ttl', '4s', '--', 'sh', '-c', shell], {
+    onStarted: (child) => (holder = child),
+  })
+  await until('the first leadership', () => existsSync(file))
+  holder.kill('SIGHUP')
+  await until('its settings to be read', () => existsSync(`${file}.read`))
+  holder.kill('SIGSTOP')
+  await db.withLock('reloads', () => holder.kill('SIGCONT'))
+  expect((await ran).code).toBe(7)
+})
+
+test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each([
+  ['commandEndsRightBehindASigterm', 'trap "exit 6" TERM; kill $PPID; sleep 0.03; exit 6', 6],
+  ['sigtermToTheWholeGroupIsIgnored', 'trap "" TERM; sleep 1; kill 0; exec sleep 60', 137],
+])('lockCommand_onATerminal_%s_ends', async (lock, shell, code) => {
+  const line = `exec ${process.execPath} ${COMMAND} --config ${config} lock ${lock} --grace 2s -- sh -c '${shell}'`
+  const terminal = spawn('/usr/bin/script', ['-qec', line, '/dev/null'], { env: { ...process.env, SHELL: '/bin/sh' } })
+  expect((await once(terminal, 'exit'))[0]).toBe(code)
+})

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
+import { passHangupOn } from '../base/interruption.js'
 import { noteAside } from '../base/output.js'
 import { Family, sharedGroup, type FamilyMark } from './family.js'
 import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.js'
@@ -60,9 +61,11 @@ export interface Ended {
 export async function runUnder(held: Held, argv: readonly string[], options: RunOptions): Promise<Ended | undefined> {
   if (held.leftMs <= 0) return undefined
   const running = new Running(held, argv, options)
+  passHangupOn(true)
   try {
     return await running.ended()
   } finally {
+    passHangupOn(false)
     running.close()
   }
 }
@@ -82,6 +85,7 @@ class Running {
   #graceTimer: NodeJS.Timeout | undefined
   #lost = false
   #interrupted = false
+  #closed = false
 
   constructor(held: Held, argv: readonly string[], options: RunOptions) {
     this.#held = held
@@ -131,6 +135,7 @@ class Running {
   }
 
   close(): void {
+    this.#closed = true
     clearTimeout(this.#lookTimer)
     clearTimeout(this.#graceTimer)
     for (const [name, handler] of this.#handlers) process.off(name, handler)
@@ -174,11 +179,12 @@ class Running {
 
   async #forward(name: (typeof FORWARDED)[number]): Promise<void> {
     const isEnding = ENDING.includes(name)
-    if (isEnding || name === 'SIGHUP') this.#interrupted = true
-    // The keys of a terminal signal the whole group. What Ctrl-C means to the command is the
-    // command's to say.
-    if (!this.#isOwnSession && (await this.#guard?.diedOf(name, ECHO_MS)) === true) return
-    this.#family.signal(name)
+    if (isEnding || (name === 'SIGHUP' && this.#lost)) this.#interrupted = true
+    const wentToGroup = !this.#isOwnSession && (await this.#guard?.diedOf(name, ECHO_MS)) === true
+    if (this.#closed) return
+    // The keys of a terminal signal the whole group. What they mean is the command's to say; SIGTERM comes from no key.
+    if (wentToGroup && name !== 'SIGTERM') return
+    if (!wentToGroup) this.#family.signal(name)
     if (isEnding) this.#graceTimer ??= setTimeout(() => this.#kill(), this.#options.graceMs)
   }
 
