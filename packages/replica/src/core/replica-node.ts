@@ -452,7 +452,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
 
   /**
    * Only one server at a time may tell it, lest it go back for somebody who asks another one next.
-   * So it is asked as a read is: by a lease, or where there are none by a round of pings.
+   * So it is asked as a read is: by a lease, or without one by a round of pings.
    */
   #tellTime(connection: ConnectionId, requestId: number): void {
     const s = this.#s
@@ -460,7 +460,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const range = known === undefined ? null : told(known)
     const answer = (leads: boolean): void =>
       s.reply(connection, { kind: 'timeAnswer', requestId, range: leads ? range : null })
-    if (range === null || s.params.leaseReads) return answer(this.#lease.valid(s.now))
+    if (range === null) return answer(false)
+    if (s.params.leaseReads && this.#lease.valid(s.now)) return answer(true)
     this.#reads.ping.join((outcome) => answer(outcome === 'confirmed'))
   }
 

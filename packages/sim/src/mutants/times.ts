@@ -150,4 +150,17 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     story: 'what-is-over-is-not-listed-without-a-primary',
     seeds: 2,
   },
+  {
+    name: 'time is told under a lease only',
+    rule: 'PROTOCOL 3',
+    edits: [
+      {
+        file: 'replica/dist/core/replica-node.js',
+        find: "answer(outcome === 'confirmed')",
+        replace: 'answer(false)',
+      },
+    ],
+    story: 'time-is-told-without-a-lease',
+    seeds: 2,
+  },
 ]

@@ -170,4 +170,16 @@ export const TIME_STORIES: readonly Story[] = [
     const [[value], count] = await Promise.all([db.kv.getMany(['over', 'x']), db.kv.count({ prefix: 'o' })])
     check(value === undefined && count === 0, 'time', () => 'a key that is over is shown among others')
   }),
+  // No config server runs, so all leases end; the group serves on.
+  scripted(
+    'time-is-told-without-a-lease',
+    async (s) => {
+      const { clerk } = s.client('asker')
+      await s.w.times.ask(clerk)
+      s.crash(...s.c.configs)
+      await s.sleep(2_000)
+      await s.w.times.ask(clerk)
+    },
+    { clockErrorMs: 100 },
+  ),
 ]
