@@ -223,8 +223,9 @@ test('cachedGet_overBeforeItBegan_sharedWorkMayFailUnheard', async () => {
   signal.abort('before')
   expect(await errorOf(cache.get('k', { timeout: 0 }))).toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied' })
   expect(await errorOf(cache.get('k', { signal }))).toMatchObject({ code: 'ABORTED', cause: 'before' })
-  // The holder that the first one began to open fails with this, and nobody waits for it.
-  await db.close()
+  // The holder that the first one began to open gets no answer and fails with this; no caller waits for it.
+  cluster.stuck = true
+  await cluster.time.until(db.close())
   await cluster.time.run(10)
 })
 
