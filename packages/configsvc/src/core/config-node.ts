@@ -151,11 +151,13 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         return this.#onPrepare(from, message.ballot, message.standing)
       case 'promise': {
         const { ballot, address, accepted } = message
-        for (const { value } of accepted) for (const s of value.configServers) this.#out.newAddress(s.id, s.address)
+        for (const { value } of accepted) this.#meet(value.configServers)
         return this.#election.onPromise(this.#now, from.id, ballot, { storeId: from.storeId, address, accepted })
       }
       case 'propose': {
         if (message.ballot.node !== from.id || message.version !== message.value.version) return
+        // P6: they are its voters once it has accepted this, even if it never hears that it was chosen.
+        this.#meet(message.value.configServers)
         const answer = this.#acceptor.onPropose(message.ballot, message.version, message.value)
         if (answer !== undefined) this.#answerLeader(from, message.ballot, answer)
         return
@@ -209,7 +211,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   // ---- acceptor
 
   #onPreVote(from: Sender, round: number, standing: Standing): void {
-    for (const s of standing?.configServers ?? []) this.#out.newAddress(s.id, s.address)
+    this.#meet(standing?.configServers ?? [])
     this.#election.onPreVote(this.#now, from, round, standing)
     // P6: who does not know yet that it has no vote learns it.
     if (!isVoter(this.#votersBy(standing), from))
@@ -263,6 +265,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     const told = this.#learned.main
     const newest = told !== undefined && told.version > (accepted?.version ?? 0) ? told : accepted
     return votersOf(newest, this.#options.peers)
+  }
+
+  /** Whoever may have to be asked for a vote must be reachable. */
+  #meet(servers: ConfigState['configServers']): void {
+    for (const { id, address } of servers) this.#out.newAddress(id, address)
   }
 
   #votersBy(standing: Standing): Voters {

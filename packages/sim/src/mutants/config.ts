@@ -171,4 +171,17 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     story: 'values-reach-the-new-server-late',
     seeds: 1,
   },
+  {
+    name: 'voters without addresses',
+    rule: 'PROTOCOL 1 P6',
+    edits: [
+      {
+        file: 'configsvc/dist/core/config-node.js',
+        find: 'this.#meet(message.value.configServers);',
+        replace: '',
+      },
+    ],
+    story: 'new-servers-must-find-each-other',
+    seeds: 3,
+  },
 ]

@@ -1,5 +1,6 @@
 // Directed stories about the config servers themselves while they change (PROTOCOL 1 P3, P6).
 import type { ConfigHost } from '../hosts/config-host.js'
+import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
@@ -103,5 +104,31 @@ export const CONFIG_SERVER_STORIES: readonly Story[] = [
       await s.until(() => count(s) === 4)
     },
     { healMs: 10_000 },
+  ),
+  // Two servers join one after the other, and neither is among the other's peers. The second never hears that anything
+  // was chosen, the first is down meanwhile. Then these two are the only majority.
+  scripted(
+    'new-servers-must-find-each-other',
+    async (s) => {
+      const { leader } = s
+      const [old, stays] = followers(s) as [ConfigHost, ConfigHost]
+      const isGone = ({ id }: ConfigHost): boolean => s.c.oracle.registers.newest!.formerConfigServers.includes(id)
+      const first = replace(s, old)
+      await s.until(() => isGone(old))
+      await s.sleep(200)
+      s.crash(old, first)
+      const second = replace(s, leader)
+      s.cut(second.id, [stays.id])
+      s.lose((from, to, { kind }) => {
+        const teaches = kind === 'chosen' || (kind === 'confirm' && second.view?.accepted('main') !== undefined)
+        return from === leader.id && to === second.id && teaches
+      })
+      await s.until(() => isGone(leader))
+      s.crash(leader, stays)
+      first.start()
+      const elected = await s.until(() => s.c.leader !== undefined, 6_000)
+      check(elected, 'I10', () => 'two of three config servers run, and elect nobody')
+    },
+    { healMs: 14_000 },
   ),
 ]
