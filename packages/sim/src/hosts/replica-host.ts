@@ -20,7 +20,7 @@ import { OLD_LOG_FORMAT } from './operation-count.js'
 import type { Surroundings } from './host.js'
 import { ReplicaDisk } from './replica-disk.js'
 import { ReplicaStore } from './replica-store.js'
-import { WitnessedMachine } from './witnessed-machine.js'
+import { WitnessedMachine, type ApplyWitness } from './witnessed-machine.js'
 
 const GROUP = 'main'
 /** Between two reports of another group. */
@@ -149,7 +149,7 @@ export class ReplicaHost extends Host {
     this.guarded(() => {
       const machine =
         this.around.makeMachine?.(this.speaks === NEWEST_PROTOCOL) ??
-        new WitnessedMachine(this.#bytes, this.#oracle, isNew, options.changeLogBytes)
+        new WitnessedMachine(this.#bytes, this.#witness(), isNew, options.changeLogBytes)
       const fromDisk = this.#recovered(options, machine)
       this.#node = rebuilt === undefined ? fromDisk : this.#recovered(options, rebuilt)
       if (rebuilt === undefined) return
@@ -170,6 +170,15 @@ export class ReplicaHost extends Host {
     if (this.onLeft !== undefined) this.around.kernel.after(0, () => this.input({ kind: 'leave' }))
     this.#oracle.loaded(this)
     this.installed()
+  }
+
+  #witness(): ApplyWitness {
+    const oracle = this.#oracle
+    return {
+      applied: (index, operation) => oracle.applied(index, operation),
+      answered: (answer, version) => oracle.answered(answer, version),
+      changed: (told) => oracle.changed(told, this.store.meta.epoch),
+    }
   }
 
   #recovered(options: ReplicaOptions, state: StateMachine | Rebuilt): ReplicaNode {

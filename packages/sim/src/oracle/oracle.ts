@@ -34,7 +34,7 @@ export class Oracle {
   readonly tokens: TokenWitness
   readonly ledger: Ledger
   readonly commits: Commits
-  /** Told of every change that a machine tells, committed or not, by everyone who applies it. */
+  /** Told of every change that a machine tells, committed or not, by all who apply it in the newest epoch. */
   onChange: ((told: Told) => void) | undefined
   /** Set by the cluster. */
   replicas: readonly ReplicaHost[] = []
@@ -96,8 +96,9 @@ export class Oracle {
     this.ledger.applied(index, operation)
   }
 
-  changed(told: Told): void {
-    this.onChange?.(told)
+  /** A replica of `epoch` applied a change. A deposed primary still applies its own entries, which nobody commits. */
+  changed(told: Told, epoch: Epoch): void {
+    if (epoch >= this.registers.epoch) this.onChange?.(told)
   }
 
   /** A machine answered a query: equal answers may depend on less, so the least version is kept. */

@@ -1,6 +1,9 @@
 // Stories of members that hold a lease while the rest of the cluster goes on (PROTOCOL 3, L1–L4; 4,
 // ping).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
+import { Db } from '@coppice/vkv/core'
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
 import { at, backupOf, cutOff, START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
@@ -101,5 +104,19 @@ export const LEASE_STORIES: readonly Story[] = [
       c.kernel.at(START_MS, () => c.requestReconfiguration(c.replicas.slice(0, 2)))
     },
     { params: { ...NEW_GROUP_PARAMS, minReplicas: 1 }, spares: 0 },
+  ),
+  // A primary that is cut off hears of no renewals, and ends a session in a log that nobody will commit.
+  scripted(
+    'deposed-primary-ends-a-session-that-lives-on',
+    async (s) => {
+      const { host, clerk } = s.client('owner')
+      const session = await new Db(clerk, { text: s.c.text }).session({ ttl: 5_000 })
+      s.w.endings.watch()
+      s.w.endings.own(session, host)
+      s.cut(s.members[0]!.id, [...s.c.names, host.id])
+      await s.sleep(6_000)
+      check(session.valid, 'endings', () => 'a session does not outlive a failover')
+    },
+    { healMs: 10_000 },
   ),
 ]
