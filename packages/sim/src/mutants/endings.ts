@@ -155,4 +155,43 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     story: 'repeated-under-its-idempotency-key',
     seeds: 2,
   },
+  {
+    name: 'lock taken at the time of an older record',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'vkv/dist/core/wire/operations.js',
+        find: 'if (kind === OP_ACQUIRE || kind === OP_RENEW)\n        return true',
+        replace: 'if (kind === OP_RENEW) return true',
+      },
+    ],
+    story: 'lock-is-taken-in-a-record-begun-earlier',
+    seeds: 2,
+  },
+  {
+    name: 'lock renewed at the time of an older record',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'vkv/dist/core/wire/operations.js',
+        find: 'if (kind === OP_ACQUIRE || kind === OP_RENEW)\n        return true',
+        replace: 'if (kind === OP_ACQUIRE) return true',
+      },
+    ],
+    story: 'lock-is-renewed-in-a-record-begun-earlier',
+    seeds: 2,
+  },
+  {
+    name: 'key cached at the time of an older record',
+    rule: 'PROTOCOL 6',
+    edits: [
+      {
+        file: 'vkv/dist/core/wire/cache-operations.js',
+        find: 'OP_CACHE_KEEP || kind === OP_CACHE_LEASE',
+        replace: 'OP_CACHE_KEEP',
+      },
+    ],
+    story: 'key-that-ends-is-cached-in-a-record-begun-earlier',
+    seeds: 2,
+  },
 ]

@@ -1,7 +1,7 @@
 // Directed stories about what ends by the log's time: keys with a ttl, sessions, idempotency keys
 // (PROTOCOL 6, expiry by log position).
 import { CoppiceError, MAX_SESSION_KEYS } from '@coppice/protocol'
-import { Db } from '@coppice/vkv/core'
+import { Db, type HeldLock } from '@coppice/vkv/core'
 import { FIRST_TXN_PARTS } from '@coppice/vkv/internal'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
@@ -55,13 +55,12 @@ async function refusalOf(work: Promise<unknown>): Promise<string | undefined> {
   }
 }
 
-/** A record waits for a slow disk and grows; its last operation puts a key that ends. */
-async function inOldRecord(s: Script, putLasting: (db: Db) => Promise<void>): Promise<void> {
+/** What `call` sends meets a record that was begun long before, and waits for a disk. */
+async function besideOldRecord<T>(s: Script, call: () => Promise<T>): Promise<T> {
   const [primary, backup] = s.members
   const writer = s.client('writer')
-  const db = connect(s, writer)
   await writer.puts('x', 2)
-  backup!.disk.slowness = 500
+  backup!.disk.hanging = true
   const next = (): number => primary!.view!.nextIndex
   const begun = next()
   const first = writer.put('x')
@@ -69,12 +68,33 @@ async function inOldRecord(s: Script, putLasting: (db: Db) => Promise<void>): Pr
   await s.sleep(2)
   const second = writer.put('y')
   await s.until(() => next() > begun + 1)
-  await s.sleep(150)
-  const third = putLasting(db)
-  await s.until(() => s.w.endings.expired === 1, 1_500)
-  backup!.disk.slowness = 1
-  await Promise.all([first, second, third])
+  await s.sleep(400)
+  const called = next()
+  const third = call()
+  await s.until(() => next() > called)
+  backup!.disk.release()
+  await Promise.all([first, second])
+  return third
+}
+
+/** A client whose next call is a single entry. */
+async function registered(s: Script, name: string): Promise<{ db: Db; client: Scripted }> {
+  const client = s.client(name)
+  await client.puts('x', 1)
+  return { db: connect(s, client), client }
+}
+
+async function inOldRecord(s: Script, putLasting: (db: Db) => Promise<void>): Promise<void> {
+  const { db } = await registered(s, 'owner')
+  await besideOldRecord(s, () => putLasting(db))
   await s.until(() => s.w.endings.expired === 1)
+}
+
+/** The holder stands still, and another waits for its lock. */
+async function lastsAsBelieved(s: Script, lock: HeldLock, holder: Scripted): Promise<void> {
+  holder.host.pause(3_000)
+  await connect(s, s.client('next')).lock('l', { timeout: 5_000 })
+  check(!lock.valid, 'lock', () => 'a holder believes in its lock while another has it')
 }
 
 export const ENDING_STORIES: readonly Story[] = [
@@ -241,5 +261,27 @@ export const ENDING_STORIES: readonly Story[] = [
     await bind(1)
     await session.close()
     check((await db.kv.count({ prefix: 'e/' })) === 0, 'endings', () => 'keys outlive their session')
+  }),
+  scripted('lock-is-taken-in-a-record-begun-earlier', async (s) => {
+    const { db, client } = await registered(s, 'holder')
+    await lastsAsBelieved(s, await besideOldRecord(s, () => db.lock('l', { ttl: 800 })), client)
+  }),
+  scripted('lock-is-renewed-in-a-record-begun-earlier', async (s) => {
+    const { db, client } = await registered(s, 'holder')
+    const lock = await db.lock('l', { ttl: 800 })
+    await besideOldRecord(s, () => lock.extend())
+    await lastsAsBelieved(s, lock, client)
+  }),
+  // The cache is told how long the key has left, and goes by nothing else: it stands still meanwhile.
+  scripted('key-that-ends-is-cached-in-a-record-begun-earlier', async (s) => {
+    const { db, client } = await registered(s, 'reader')
+    const cache = db.cached({ lease: 10_000 })
+    await cache.get('other')
+    await s.w.endings.put(db, 't/1', 1_000, 5_000)
+    await besideOldRecord(s, () => cache.get('t/1'))
+    client.host.pause(1_000)
+    await s.until(() => s.w.endings.expired === 1)
+    await s.sleep(20)
+    check((await cache.get('t/1')) === undefined, 'endings', () => 'a cache answers a key that has ended')
   }),
 ]

@@ -22,7 +22,7 @@ import { applyIncrement } from './apply-increment.js'
 import { applyTxn, isTxnOverMerged } from './apply-txn.js'
 import { applyWrite, isPutOverMerged } from './apply-write.js'
 import type { CacheLeases } from './cache-leases.js'
-import { cacheOperationProblem, isCacheOperation, prolongsHolder } from './wire/cache-operations.js'
+import { cacheOperationProblem, cacheReadsTime, isCacheOperation } from './wire/cache-operations.js'
 import { FIRST_FORMAT, MERGING_FORMAT, TableCapture, TableLoader, type MachineMarks } from './table/capture.js'
 import { endDue, endSession } from './endings.js'
 import { KeyStore } from './key-store.js'
@@ -197,7 +197,7 @@ export class KvMachine implements StateMachine {
   }
 
   readsTime(buffer: Uint8Array, start: number): boolean {
-    return readsTime(buffer, start) || prolongsHolder(buffer[start]!)
+    return readsTime(buffer, start) || cacheReadsTime(buffer[start]!)
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {

@@ -13,10 +13,9 @@ export function safeSessionMs(ttlMs: Millis, params: Pick<Params, 'drift'>): Mil
 }
 
 /**
- * The same for the holder of a lock or of cached values. Their operations are stamped with the time
- * at which the log record was begun, which is before they arrived: at most T_fail before, because a
- * member whose disk holds records up for longer is replaced. A ttl below four times that keeps a
- * quarter of itself in hand.
+ * The same for the holder of a lock or of cached values, less a margin for older servers. Those stamp
+ * its operations with the time at which the log record was begun, up to T_fail before they arrived.
+ * A ttl below four times that keeps a quarter of itself in hand.
  */
 export function safeTtlMs(ttlMs: Millis, params: Pick<Params, 'drift' | 'failMs'>): Millis {
   return safeSessionMs(ttlMs, params) - Math.min(params.failMs, ttlMs / 4)

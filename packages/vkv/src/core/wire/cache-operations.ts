@@ -22,9 +22,9 @@ export function isCacheOperation(kind: number): boolean {
   return kind >= OP_CACHE_OPEN && kind <= OP_CACHE_CLOSE
 }
 
-/** Whether a holder's time begins anew with it. */
-export function prolongsHolder(kind: number): boolean {
-  return kind === OP_CACHE_OPEN || kind === OP_CACHE_KEEP
+/** Whether its client counts a time from it: that of the holder, or what is left of a leased key's. */
+export function cacheReadsTime(kind: number): boolean {
+  return kind === OP_CACHE_OPEN || kind === OP_CACHE_KEEP || kind === OP_CACHE_LEASE
 }
 
 /** Of a holder, ms. */

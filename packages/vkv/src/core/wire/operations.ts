@@ -362,6 +362,7 @@ export function readsTime(b: Uint8Array, start: number): boolean {
   const kind = b[start]!
   if (kind <= OP_COND_PUT) return (b[start + 1]! & FLAG_TTL) !== 0
   if (kind === OP_INCREMENT) return hasTtl(b, start)
+  if (kind === OP_ACQUIRE || kind === OP_RENEW) return true
   return kind === OP_ONCE || kind === OP_TXN_TIMED || (isSessionOperation(kind) && kind !== OP_END_SESSION)
 }
 
