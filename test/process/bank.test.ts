@@ -35,7 +35,7 @@ test.each(CRASH_POINTS)('clientsKilled_%s_moneyAndLocksAreRight', async (point) 
   let done = false
   let transfers = 0
   const other = (async () => {
-    for (let i = 0; !done; i++) {
+    for (let i = 0; !done || transfers === 0; i++) {
       const source = ACCOUNTS[i % ACCOUNTS.length]!
       const target = ACCOUNTS[(i + 1 + (i % 3)) % ACCOUNTS.length]!
       const { ok } = await bank.transfer(source, target, 1 + (i % 60))

@@ -166,7 +166,7 @@ test('lock_fencesOnlyGrow_noStaleWriteIsDone', async () => {
   process.stdout.write(`  ${journal.grants} grants, ${record.writes.length} writes, ${fenced} refused\n`)
 })
 
-// By the log's time, which stands still while nobody leads: no key ends before its ttl is over, and
+// By the log's time: no key ends before its ttl is over, and
 // none is found by an entry that is stamped 10 ms or more after its end. By the clock of who asked:
 // none ends before its ttl is over. Each ends once.
 test('ttl_neverEarly_atMostOneTickLate', async () => {

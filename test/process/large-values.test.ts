@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 
 const WRITERS = 3
+const STEPS = 2
 let cluster: Cluster
 let db: Db
 
@@ -35,10 +36,13 @@ test('largestValues_atOnce_arriveWhole_smallOperationsGoOn_epochStays', async ()
       expect(await db.kv.get('counter')).toBe(String(steps + 1))
     }
   })()
-  await Promise.all(writers.map((writer, i) => writer.kv.put(`large/${i}`, values[i]!)))
-  writing = false
+  // Large values are under way until the small operations have got through, however fast either is.
+  const written = writers.map(async (writer, i) => {
+    do await writer.kv.put(`large/${i}`, values[i]!)
+    while (writing && steps < STEPS)
+  })
+  await Promise.race([Promise.all(written), counting]).finally(() => (writing = false))
   await counting
-  expect(steps).toBeGreaterThan(1)
   // Each value is read by a client that did not write it, all at once, twice: two replicas may
   // answer.
   const read = (reader: Db, i: number): Promise<Uint8Array | undefined> =>

@@ -63,6 +63,8 @@ test('clientsKilledAndStopped_membersToo_fencesAndQueueAreRight', async () => {
     return true
   })
   await Promise.all(using.map((client) => client.holds()))
+  const grants = (): number => all.reduce((sum, client) => sum + client.times('held'), 0)
+  await until('enough to judge', () => grants() > 20 && record.writes.length > 100)
 
   await Promise.all(using.map((client) => client.end()))
   const journal = await record.finish(db)

@@ -31,9 +31,9 @@ export class Moves {
     await this.#transact(db, changes)
   }
 
-  /** Moves and reads until `stopped`. */
+  /** Moves and reads until `stopped`, and on until a move was made. */
   async run(db: Db, stopped: () => boolean, pace?: () => Promise<void>): Promise<void> {
-    for (let n = 0; !stopped(); n++) {
+    for (let n = 0; !stopped() || this.moves === 0; n++) {
       await pace?.()
       const found = await this.#read(db, n % 2 === 0)
       const [source, target] = [found?.[n % this.keys.length], found?.[(n * 3 + 1) % this.keys.length]]
