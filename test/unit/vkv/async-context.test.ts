@@ -1,15 +1,18 @@
 // Codecs and schemas run in the async context of the call that needs them: a tracer or a tenant
 // found there is that of the caller.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { expect, test } from 'vitest'
+import { startEmbedded } from '@coppice/embedded'
+import { expect, onTestFinished, test } from 'vitest'
 import { Db, type Codec } from '@coppice/vkv/core'
 import { World } from './memory-clerk.js'
 
 const caller = new AsyncLocalStorage<string>()
 
+// With the real clerk, which decodes answers as they arrive, in nobody's context.
 test('codec_runsInTheContextOfItsCaller', async () => {
-  const world = new World(1)
-  const db = new Db(world.client(), world.ports)
+  const cluster = await startEmbedded()
+  onTestFinished(() => cluster.close())
+  const db = await cluster.connect()
   const ran = new Set<string | undefined>()
   const codec: Codec<string> = {
     encode: (value) => {
@@ -28,9 +31,9 @@ test('codec_runsInTheContextOfItsCaller', async () => {
       return value
     },
   })
-  const cache = db.cached({ of: kv })
-  const other = new Db(world.client(), world.ports)
-  await world.run(db.kv.put('k', '"v"'))
+  const cache = db.cached({ of: kv, lease: '1m' })
+  const other = await cluster.connect()
+  await db.kv.put('k', '"v"')
   const watch = kv.watch('k', { from: 1 })
   const calls: Record<string, () => Promise<unknown>> = {
     get: () => kv.get('k'),
@@ -54,15 +57,18 @@ test('codec_runsInTheContextOfItsCaller', async () => {
   }
   for (const [what, call] of Object.entries(calls)) {
     ran.clear()
-    await world.run(caller.run(what, call))
+    await caller.run(what, call)
     // Text stays in a cache as it is.
     expect([what, [...ran]]).toEqual([what, what === 'cached get' ? [] : [what]])
   }
   // A cache elsewhere holds the write up: it is made again when its caller is long gone.
-  await world.run(other.cached({ lease: '10s' }).get('k'))
-  ran.clear()
-  await world.run(caller.run('held up', () => kv.put('k', 'new')))
-  expect([...ran]).toEqual(['held up'])
+  const elsewhere = other.cached({ lease: '1m' })
+  for (const what of ['put', 'typed put', 'condPut', 'update']) {
+    await elsewhere.get('k')
+    ran.clear()
+    await caller.run(what, calls[what]!)
+    expect([...ran]).toEqual([what])
+  }
   // Each of many updates, though one follows on what the other made.
   ran.clear()
   const names = Array.from({ length: 20 }, (_, i) => `update ${i}`)
@@ -70,7 +76,7 @@ test('codec_runsInTheContextOfItsCaller', async () => {
     ran.add(`f in ${caller.getStore()}`)
     return `${value}+`
   }
-  await world.run(Promise.all(names.map((name) => caller.run(name, () => kv.update('u', inOwn)))))
+  await Promise.all(names.map((name) => caller.run(name, () => kv.update('u', inOwn))))
   expect([...ran].sort()).toEqual([...names, ...names.map((name) => `f in ${name}`)].sort())
 })
 

@@ -152,7 +152,7 @@ export class HotPath<K, V> {
     }
     // A codec is asked once: an object may have changed when the write is made again, and nobody's
     // async context is there any more.
-    const made = typeof value === 'string' || this.#byteValues ? undefined : valuePart
+    const made = (typeof value === 'string' && !this.#view.isForeign) || this.#byteValues ? undefined : valuePart
     if (budget === undefined && made === undefined) return this.#direct.submit(end, this.#decodePut, written)
     return this.#direct.submit(end, this.#decoderOfPut(budget, made), written, budget?.next('put'))
   }
