@@ -107,6 +107,7 @@ export class Cluster {
     this.oracle = new Oracle(ports.bytes, () => this.kernel.now)
     this.#makeHosts()
     this.oracle.replicas = this.replicas
+    this.oracle.times.isHandedOn = plan.programs === 'newest'
   }
 
   get hosts(): Host[] {

@@ -30,7 +30,11 @@ export class LogTimes {
    * Of each replica: the newest epoch in which it took part, which process of it, and since when.
    */
   readonly #partOf = new Map<NodeId, { readonly incarnation: number; readonly epoch: Epoch; readonly since: Millis }>()
+  /** Of each replica: the newest epoch of which it has entries from that epoch's primary. */
+  readonly #followed = new Map<NodeId, Epoch>()
   #newest: Epoch = 0
+  /** SEAL and ENTER carry the time, which they do not between older programs. */
+  isHandedOn = true
   /**
    * The monotonic clock of a replica has stood still while its machine slept: from then on nobody
    * can judge the log's time, which runs on it.
@@ -53,11 +57,12 @@ export class LogTimes {
   stepped(host: ReplicaHost, drift: number): void {
     const { view, incarnation } = host
     if (view?.activated !== true) return
-    const { epoch, start } = view.meta
+    const { epoch, start, sealedFor } = view.meta
     if (view.isPrimary && epoch > this.#newest) {
       this.#begins(host, epoch, start, view.elapsedMs, drift)
       this.#newest = epoch
     }
+    if (sealedFor <= epoch && view.nextIndex > start) this.#followed.set(host.id, epoch)
     const part = this.#partOf.get(host.id)
     if (part?.epoch === epoch && part.incarnation === incarnation) return
     this.#partOf.set(host.id, { incarnation, epoch, since: trueTime(host) })
@@ -75,6 +80,7 @@ export class LogTimes {
     })
     // It has not heard the primary that stamped the entry.
     if (part?.incarnation !== host.incarnation || part.epoch !== this.#newest || part.since > last.at) return
+    if (!this.isHandedOn && (this.#followed.get(host.id) ?? 0) < wrote) return
     this.wentOn++
     const least = ((trueTime(host) - last.closedAt) * (1 - drift)) / (1 + drift) - SILENCE_MS
     check(counted >= least, 'time', () => {

@@ -137,6 +137,8 @@ export class LockClients {
   }
 
   #acquired(lock: HeldLock, host: ClientHost): void {
+    // It slept while the answer was on its way, and cannot know how old that is.
+    if (host.deceived && lock.token < this.#token) return
     for (const [other, client] of this.#holders) {
       // Then only the fence is left; it is judged by what is written.
       const deceived = this.#tasks.cluster.deceives(client)
