@@ -12,7 +12,7 @@ import type { Network } from '../kernel/network.js'
 import type { Prng } from '../kernel/prng.js'
 import { brief } from '../kernel/trace.js'
 import type { Trace } from '../kernel/trace.js'
-import { Violation } from '../kernel/violation.js'
+import { check, Violation } from '../kernel/violation.js'
 import type { TokenWitness } from '../oracle/token-witness.js'
 
 /** What every host is given. */
@@ -57,6 +57,8 @@ interface DrivenCore extends Core<never, unknown> {
 
 /** Of the processes that stand still, this part seems to have ended: a proxy says so in their place. */
 const PROXIES = 0.3
+/** In a row; they take 10 ms. */
+const MAX_TICKS_IN_VAIN = 200
 
 export abstract class Host implements LinkServer {
   readonly id: NodeId
@@ -82,6 +84,7 @@ export abstract class Host implements LinkServer {
   #doubtTold = 0
   #tickAt = Infinity
   #tickTimer = 0
+  #ticksInVain = 0
   #turnEndSet = false
   #applySet = false
 
@@ -344,10 +347,18 @@ export abstract class Host implements LinkServer {
       this.post(() => {
         if (timer !== this.#tickTimer) return
         this.#tickAt = Infinity
-        if (this.core !== undefined && this.clock.now() >= this.core.wakeAt) this.input({ kind: 'tick' })
+        if (this.core !== undefined && this.clock.now() >= this.core.wakeAt) this.#tick()
         else this.#afterStep()
       })
     })
+  }
+
+  /** A tick does what was due: a core that asks for the past again and again keeps a processor busy. */
+  #tick(): void {
+    this.input({ kind: 'tick' })
+    const isStillDue = this.core !== undefined && this.core.wakeAt <= this.clock.now()
+    this.#ticksInVain = isStillDue ? this.#ticksInVain + 1 : 0
+    check(this.#ticksInVain < MAX_TICKS_IN_VAIN, 'I10', () => `${this.id} wants to be woken without a pause`)
   }
 
   /** A core was put in place: its timers and its turn are armed. */

@@ -307,4 +307,17 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     story: 'old-primary-returns-with-a-tail-of-its-own',
     seeds: 3,
   },
+  {
+    name: 'woken for a read that has gone',
+    rule: 'PROTOCOL 4',
+    edits: [
+      {
+        file: 'replica/dist/core/reads/early-reads.js',
+        find: 'this.#until = Infinity;\n        return gone',
+        replace: ';\n        return gone',
+      },
+    ],
+    story: 'reader-leaves-between-two-epochs',
+    seeds: 2,
+  },
 ]

@@ -255,6 +255,10 @@ export class Reader {
     this.#link = this.#host.dial(replica.address)
   }
 
+  leave(): void {
+    this.#link.close()
+  }
+
   /** The value, null for none; undefined: no answer, or a refusal. */
   read(key: string, withinMs: number): Promise<string | null | undefined> {
     const { bytes } = this.#c

@@ -94,4 +94,18 @@ export const READ_STORIES: readonly Story[] = [
     const answer = await s.reader(backup).read('x', 200)
     check(answer !== undefined, 'C2', () => `${backup.id} does not answer a read of what its epoch began with`)
   }),
+  // The only read that waits for the next epoch loses its caller: nothing is left to wake the member for.
+  scripted('reader-leaves-between-two-epochs', async (s) => {
+    const [, next, member] = s.members
+    const reader = s.reader(member!)
+    const hasEntered = (): boolean => member!.view!.meta.epoch === 2
+    const mend = s.lose((_from, to) => to === member!.id && hasEntered())
+    s.c.requestHandover(next!)
+    await s.until(hasEntered)
+    await reader.read('x', 20)
+    reader.leave()
+    await s.sleep(20)
+    mend()
+    await s.sleep(500)
+  }),
 ]

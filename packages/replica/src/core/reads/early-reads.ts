@@ -59,6 +59,7 @@ export class EarlyReads {
   clientGone(connection: ConnectionId): readonly EarlyRead[] {
     const gone = this.#reads.filter((read) => read.connection === connection)
     if (gone.length > 0) this.#reads = this.#reads.filter((read) => read.connection !== connection)
+    if (this.#reads.length === 0) this.#until = Infinity
     return gone
   }
 
