@@ -313,8 +313,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/dist/core/reads/early-reads.js',
-        find: 'this.#until = Infinity;\n        return gone',
-        replace: ';\n        return gone',
+        find: 'this.#reads.length === 0 ? Infinity : this.#until',
+        replace: 'this.#until',
       },
     ],
     story: 'reader-leaves-between-two-epochs',

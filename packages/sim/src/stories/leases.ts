@@ -1,9 +1,6 @@
 // Stories of members that hold a lease while the rest of the cluster goes on (PROTOCOL 3, L1–L4; 4,
 // ping).
-import { CoppiceError, NEW_GROUP_PARAMS } from '@coppice/protocol'
-import { Db } from '@coppice/vkv/core'
-import { check } from '../kernel/violation.js'
-import { scripted } from './mutant-kit.js'
+import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { at, backupOf, cutOff, START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
@@ -104,53 +101,5 @@ export const LEASE_STORIES: readonly Story[] = [
       c.kernel.at(START_MS, () => c.requestReconfiguration(c.replicas.slice(0, 2)))
     },
     { params: { ...NEW_GROUP_PARAMS, minReplicas: 1 }, spares: 0 },
-  ),
-  // A primary that is cut off hears of no renewals, and ends a session in a log that nobody will commit.
-  scripted(
-    'deposed-primary-ends-a-session-that-lives-on',
-    async (s) => {
-      const { host, clerk } = s.client('owner')
-      const session = await new Db(clerk, { text: s.c.text }).session({ ttl: 5_000 })
-      s.w.endings.watch()
-      s.w.endings.own(session, host)
-      s.cut(s.members[0]!.id, [...s.c.names, host.id])
-      await s.sleep(6_000)
-      check(session.valid, 'endings', () => 'a session does not outlive a failover')
-    },
-    { healMs: 10_000 },
-  ),
-  // No clock tells how long the answer waited for a sleeping machine: only the fence stops this holder.
-  scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
-    const { host, clerk } = s.client('sleeper')
-    const db = new Db(clerk, { text: s.c.text })
-    await db.kv.put('guarded', 'before')
-    const primary = s.members[0]!.view!
-    const { nextIndex } = primary
-    const asked = db.lock('l', { ttl: 800 })
-    await s.until(() => primary.nextIndex > nextIndex)
-    host.sleeps(2_000, false)
-    const next = await new Db(s.client('next').clerk, { text: s.c.text }).lock('l')
-    const late = await asked
-    const refusal = await late.kv.put('guarded', 'late').catch((error: unknown) => error)
-    const isFenced = refusal instanceof CoppiceError && refusal.code === 'FENCED'
-    check(late.token < next.token && isFenced, 'lock', () => 'a holder writes under a lock that another has')
-  }),
-  // Older programs do not hand the log's time on, and the next primary has never heard the last one: time stands still.
-  scripted(
-    'older-programs-hand-over-to-a-member-that-heard-nothing',
-    async (s) => {
-      const [, second, deaf] = s.members
-      const writer = s.client('writer')
-      await writer.puts('x', 1)
-      s.lose((from, to, { kind }) => from === second!.id && to === deaf!.id && (kind === 'append' || kind === 'commit'))
-      s.c.requestHandover(second!)
-      await s.until(() => s.running(2))
-      await s.sleep(20)
-      const written = writer.puts('x', 1)
-      await s.sleep(50)
-      s.c.requestHandover(deaf!)
-      await written
-    },
-    { programs: 'oldAtFirst' },
   ),
 ]

@@ -1,10 +1,10 @@
 // Directed stories about what ends by the log's time: keys with a ttl, sessions, idempotency keys
 // (PROTOCOL 6, expiry by log position).
-import { CoppiceError, MAX_SESSION_KEYS } from '@coppice/protocol'
+import { MAX_SESSION_KEYS } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { FIRST_TXN_PARTS } from '@coppice/vkv/internal'
 import { check } from '../kernel/violation.js'
-import { scripted } from './mutant-kit.js'
+import { refusalOf, scripted } from './mutant-kit.js'
 import type { Script, Scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
@@ -42,17 +42,6 @@ async function repeated(s: Script, write: (db: Db) => Promise<string>): Promise<
     await other.kv.put('order', 'shipped')
   }
   check(answers.size === 1, 'endings', () => `the order is paid and answered with ${[...answers].join(' and ')}`)
-}
-
-/** How it fails; undefined: it does not. */
-async function refusalOf(work: Promise<unknown>): Promise<string | undefined> {
-  try {
-    await work
-    return undefined
-  } catch (error) {
-    if (error instanceof CoppiceError) return error.code
-    throw error
-  }
 }
 
 /** What `call` sends meets a record that was begun long before, and waits for a disk. */

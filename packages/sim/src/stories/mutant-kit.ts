@@ -2,7 +2,7 @@
 // loses chosen messages, and speaks to chosen replicas. A story is told in order, as one async
 // function in simulated time; every delay in it is a protocol's, not a guess.
 import type { Clerk } from '@coppice/clerk/core'
-import { NEW_GROUP_PARAMS, readU32 } from '@coppice/protocol'
+import { CoppiceError, NEW_GROUP_PARAMS, readU32 } from '@coppice/protocol'
 import type { Epoch, Message, NodeId } from '@coppice/protocol'
 import { decodeGetReply, encodeGet } from '@coppice/vkv/core'
 import type { Cluster } from '../cluster.js'
@@ -55,6 +55,17 @@ export function scripted(name: string, body: (s: Script) => Promise<void>, plan:
     script.tell(body)
   }
   return { name, plan: { ...QUIET, ...plan }, play }
+}
+
+/** How it fails; undefined: it does not. */
+export async function refusalOf(work: Promise<unknown>): Promise<string | undefined> {
+  try {
+    await work
+    return undefined
+  } catch (error) {
+    if (error instanceof CoppiceError) return error.code
+    throw error
+  }
 }
 
 export class Script {

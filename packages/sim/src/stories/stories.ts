@@ -3,6 +3,7 @@
 import { CALL_STORIES } from './calls.js'
 import { CHANGE_STORIES } from './changes.js'
 import { LEASE_STORIES } from './leases.js'
+import { OUT_OF_TOUCH_STORIES } from './out-of-touch.js'
 import { MACHINE_STORIES } from './machines.js'
 import { PLAN_STORIES } from './plans.js'
 import { ROLLING_STORIES } from './rolling.js'
@@ -17,6 +18,7 @@ export const STORIES: readonly Story[] = [
   ...PLAN_STORIES,
   ...ROLLING_STORIES,
   ...LEASE_STORIES,
+  ...OUT_OF_TOUCH_STORIES,
   ...CALL_STORIES,
   ...ZONE_STORIES,
 ]

@@ -34,7 +34,7 @@ export class EarlyReads {
   }
 
   get wakeAt(): Millis {
-    return this.#until
+    return this.#reads.length === 0 ? Infinity : this.#until
   }
 
   add(read: EarlyRead): void {
@@ -51,7 +51,6 @@ export class EarlyReads {
     if (s.now < this.#until && !this.#lease.valid(s.now)) return []
     const reads = this.#reads
     this.#reads = []
-    this.#until = Infinity
     return reads
   }
 
@@ -59,7 +58,6 @@ export class EarlyReads {
   clientGone(connection: ConnectionId): readonly EarlyRead[] {
     const gone = this.#reads.filter((read) => read.connection === connection)
     if (gone.length > 0) this.#reads = this.#reads.filter((read) => read.connection !== connection)
-    if (this.#reads.length === 0) this.#until = Infinity
     return gone
   }
 

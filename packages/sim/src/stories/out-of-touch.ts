@@ -1,0 +1,56 @@
+// Stories of processes that cannot know what became of the log's time, because they were cut off or
+// slept (PROTOCOL 6, 9).
+import { Db } from '@coppice/vkv/core'
+import { check } from '../kernel/violation.js'
+import { refusalOf, scripted } from './mutant-kit.js'
+import type { Story } from './tell.js'
+
+export const OUT_OF_TOUCH_STORIES: readonly Story[] = [
+  // A primary that is cut off hears of no renewals, and ends a session in a log that nobody will commit.
+  scripted(
+    'deposed-primary-ends-a-session-that-lives-on',
+    async (s) => {
+      const { host, clerk } = s.client('owner')
+      const session = await new Db(clerk, { text: s.c.text }).session({ ttl: 5_000 })
+      s.w.endings.watch()
+      s.w.endings.own(session, host)
+      s.cut(s.members[0]!.id, [...s.c.names, host.id])
+      await s.sleep(6_000)
+      check(session.valid, 'endings', () => 'a session does not outlive a failover')
+    },
+    { healMs: 10_000 },
+  ),
+  // No clock tells how long the answer waited for a sleeping machine: only the fence stops this holder.
+  scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
+    const { host, clerk } = s.client('sleeper')
+    const db = new Db(clerk, { text: s.c.text })
+    await db.kv.put('guarded', 'before')
+    const primary = s.members[0]!.view!
+    const { nextIndex } = primary
+    const asked = db.lock('l', { ttl: 800 })
+    await s.until(() => primary.nextIndex > nextIndex)
+    host.sleeps(2_000, false)
+    const next = await new Db(s.client('next').clerk, { text: s.c.text }).lock('l')
+    const late = await asked
+    const isFenced = (await refusalOf(late.kv.put('guarded', 'late'))) === 'FENCED'
+    check(late.token < next.token && isFenced, 'lock', () => 'a holder writes under a lock that another has')
+  }),
+  // Older programs do not hand the log's time on, and the next primary has never heard the last one: time stands still.
+  scripted(
+    'older-programs-hand-over-to-a-member-that-heard-nothing',
+    async (s) => {
+      const [, second, deaf] = s.members
+      const writer = s.client('writer')
+      await writer.puts('x', 1)
+      s.lose((from, to, { kind }) => from === second!.id && to === deaf!.id && (kind === 'append' || kind === 'commit'))
+      s.c.requestHandover(second!)
+      await s.until(() => s.running(2))
+      await s.sleep(20)
+      const written = writer.puts('x', 1)
+      await s.sleep(50)
+      s.c.requestHandover(deaf!)
+      await written
+    },
+    { programs: 'oldAtFirst' },
+  ),
+]
