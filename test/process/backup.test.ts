@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 import { type Ran, runCommand } from './support/command.js'
 import { Load } from './support/load.js'
-import { until } from './support/wait.js'
+import { newsOf, until } from './support/wait.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
 const whole = join(dir, 'whole.backup')
@@ -57,15 +57,13 @@ test('restore_goesOnWithTheSameState_andGivesNoNumberTwice', async () => {
   const charged = await db.kv.put('charge', 'once', { idempotencyKey: 'charge-7', idempotencyTtl: '1h' })
   const hash = await stateHash()
   await done(['backup', whole, '--config', cluster.addresses.join(',')])
-  const watch = db.kv.watch()[Symbol.asyncIterator]()
-  const heard = watch.next().then(
-    () => 'nothing',
-    (error: { code: string }) => error.code,
-  )
+  const watch = db.kv.watch()
+  await watch.ready
+  const heard = newsOf(watch)
 
   await restore(whole)
   expect(await stateHash()).toBe(hash)
-  expect(await heard).toBe('WRONG_CLUSTER')
+  expect(await heard).toMatchObject({ code: 'WRONG_CLUSTER' })
   await expect(db.kv.get('charge')).rejects.toMatchObject({ code: 'WRONG_CLUSTER' })
 
   const anew = await cluster.connect()

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 import { runCommand, type Ran } from './support/command.js'
 import type { ServerProcess } from './support/server-process.js'
-import { until, within } from './support/wait.js'
+import { newsOf, until, within } from './support/wait.js'
 
 const backup = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
 let cluster: Cluster
@@ -52,11 +52,8 @@ test('backupOfAllDirectories_isServedAgain_andWhoKnewNewerDataIsRefused', async 
   for (const key of ['a', 'b', 'c']) await survivor.kv.put(key, 'new')
   const session = await survivor.session({ ttl: '3s' })
   const watch = survivor.kv.watch('')
-  expect(await watch.next()).toMatchObject({ value: { type: 'sync' } })
-  const ended = watch.next().then(
-    () => undefined,
-    (error: unknown) => error,
-  )
+  await watch.ready
+  const ended = newsOf(watch)
   await stop(cluster.replicas)
 
   restore(cluster.replicas)

@@ -33,6 +33,16 @@ export function within<T>(what: string, promise: Promise<T>, deadlineMs = 60_000
   })
 }
 
+/** The first change that a watch tells, or the error that ends it. A `sync` may come at any time. */
+export async function newsOf(watch: AsyncIterable<{ type: string }>): Promise<unknown> {
+  try {
+    for await (const event of watch) if (event.type !== 'sync') return event
+  } catch (error) {
+    return error
+  }
+  return undefined
+}
+
 /**
  * Only for lengths that are part of a scenario (3 s of SIGSTOP, 2 s of load), never to wait for
  * something.
