@@ -169,16 +169,21 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   get wakeAt(): Millis {
-    const parts = Math.min(this.#reporter.wakeAt, this.#replication.wakeAt, this.#reads.wakeAt, this.#fetch.wakeAt)
-    const more = Math.min(
+    const access = Math.min(this.#questions.wakeAt, this.#tokens.wakeAt, this.#standing.wakeAt)
+    const always = Math.min(this.#reads.wakeAt, this.#reporter.wakeAt, this.#watches.wakeAt, access)
+    // The other parts get no tick then, and would stay due.
+    if (this.#s.reloading) return always
+    return Math.min(
+      always,
+      this.#replication.wakeAt,
+      this.#fetch.wakeAt,
       this.#upkeep.wakeAt,
+      this.#switch.wakeAt,
       this.#primary.machineTime.wakeAt,
+      this.#rest.wakeAt,
       this.#snapshots.wakeAt,
       this.#drain.wakeAt,
-      this.#switch.wakeAt,
     )
-    const access = Math.min(this.#questions.wakeAt, this.#tokens.wakeAt, this.#standing.wakeAt)
-    return Math.min(parts, more, access, this.#watches.wakeAt, this.#rest.wakeAt)
   }
 
   /** It says nothing by itself, and need not be looked after, until something stirs it. */

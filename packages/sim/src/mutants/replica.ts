@@ -320,4 +320,11 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     story: 'reader-leaves-between-two-epochs',
     seeds: 2,
   },
+  {
+    name: 'woken for parts that wait for the next core',
+    rule: 'I10',
+    edits: [{ file: 'replica/dist/core/replica-node.js', find: 'return always;', replace: ';' }],
+    story: 'slow-disk-cuts-the-tail-of-an-old-primary',
+    seeds: 2,
+  },
 ]

@@ -93,4 +93,25 @@ export const DISK_STORIES: readonly Story[] = [
     },
     { spares: 1 },
   ),
+  // It is time to rest while the core waits for its disk, to be replaced by another.
+  scripted(
+    'slow-disk-cuts-the-tail-of-an-old-primary',
+    async (s) => {
+      const old = s.members[0]!
+      const writer = s.client('writer')
+      await writer.puts('x', 1)
+      s.cut(old.id, s.c.names)
+      await writer.puts('x', 2)
+      s.hear((_from, to, { kind }) => {
+        if (to === old.id && kind === 'fetchRefused') old.disk.slowness = 500
+      })
+      s.join(old.id, s.c.names)
+      await s.until(() => old.disk.slowness > 1)
+      await s.sleep(300)
+      old.disk.slowness = 1
+      await s.until(() => s.running(3))
+      await writer.puts('x', 1)
+    },
+    { rests: true, healMs: 12_000 },
+  ),
 ]

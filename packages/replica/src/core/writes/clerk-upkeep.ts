@@ -44,7 +44,7 @@ export class ClerkUpkeep {
       this.#begunAt = this.#primary.elapsed()
     }
     // Nothing more enters the log of this epoch; the next primary looks by itself.
-    if (s.draining) return Infinity
+    if (!s.running || s.draining) return Infinity
     return this.#lookedAt + s.params.clerkTtlMs / 3
   }
 
