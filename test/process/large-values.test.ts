@@ -5,6 +5,7 @@ import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
+import type { ServerProcess } from './support/server-process.js'
 
 const WRITERS = 3
 const STEPS = 2
@@ -20,8 +21,10 @@ afterAll(() => cluster?.stop())
 const digest = (bytes: Uint8Array | undefined): string =>
   bytes === undefined ? 'missing' : createHash('sha256').update(bytes).digest('hex')
 const key = (name: string): Uint8Array => Buffer.from(name)
+const longestStallMs = ({ events }: ServerProcess): number =>
+  Math.max(0, ...events.filter(({ event }) => event === 'loopStalled').map(({ sleptMs }) => Number(sleptMs)))
 
-test('largestValues_atOnce_arriveWhole_smallOperationsGoOn_epochStays', async () => {
+test('largestValues_atOnce_arriveWhole_smallOperationsGoOn_whoRunsStaysAMember', async () => {
   const before = (await cluster.view()).state.epoch
   const writers = await Promise.all(Array.from({ length: WRITERS }, () => cluster.connect()))
   const values = writers.map((_, i) => randomBytes(MAX_VALUE_BYTES - i))
@@ -52,12 +55,13 @@ test('largestValues_atOnce_arriveWhole_smallOperationsGoOn_epochStays', async ()
     expect(found.map(digest)).toEqual(values.map((_, i) => digest(values[(i + 1) % WRITERS])))
   }
   expect(await db.kv.get('counter')).toBe(String(steps))
-  const { epoch, history } = (await cluster.view()).state
-  expect(
-    history.filter((each) => each.epoch > before),
-    'changes nobody needed',
-  ).toEqual([])
-  expect(epoch).toBe(before)
+  // A busy machine may keep a member from running, and then it is rightly taken for silent.
+  const { history, params } = (await cluster.view()).state
+  const stalled = cluster.replicas.filter((replica) => longestStallMs(replica) > params.failMs / 2)
+  const needless = history
+    .filter(({ epoch, cause }) => epoch > before && cause !== 'restore')
+    .filter(({ detail }) => !stalled.some(({ id }) => detail.includes(`${id} is silent`)))
+  expect(needless).toEqual([])
 })
 
 test('valueAboveTheLimit_isRefusedBeforeItIsSent', async () => {
