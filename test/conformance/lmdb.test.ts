@@ -250,7 +250,7 @@ function readIfThere(path: string): Buffer | undefined {
 
 test('open_withoutTheMarkBesideIt_asOtherVersionsLeaveIt_isWhole_andAMissingFileIsStillMissed', async () => {
   const { path } = await writtenStore()
-  rmSync(join(dir, 'store', 'written'))
+  rmSync(join(dir, 'store-written'))
   const store = openStore()
   expect([...store.table('log').keys()]).toEqual([1, 2])
   await store.close()

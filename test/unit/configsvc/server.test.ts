@@ -1,9 +1,9 @@
 // The config server as a process would run it: real sockets on loopback, lmdb in a temporary
 // directory.
-import { mkdtempSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
 import { hostConfigServer, openRegisterStore, startConfigServer } from '@coppice/configsvc/server'
 import type { RunningConfigServer } from '@coppice/configsvc/server'
@@ -213,6 +213,7 @@ describe('openRegisterStore', () => {
 
   it.each<[string, (path: string) => void]>([
     ['missing', (path) => rmSync(path)],
+    ['missingWithItsFolder', (path) => rmSync(dirname(path), { recursive: true })],
     ['cut', (path) => truncateSync(path, 8_192)],
     ['withoutItsFirstPage', (path) => writeFileSync(path, readFileSync(path).fill(0, 0, 4_096))],
     ['withoutItsSecondPage', (path) => writeFileSync(path, readFileSync(path).fill(0, 4_096, 8_192))],
@@ -223,6 +224,17 @@ describe('openRegisterStore', () => {
     await store.close()
     damage(join(dir, 'register', 'data.mdb'))
     await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/register.*must not vote with it/)
+  })
+
+  it('register_olderCopyOfItsFolder_isRefusedByName', async () => {
+    const [dir, copy] = [directory(), directory()]
+    await (await openRegisterStore(dir, 'c1')).close()
+    cpSync(join(dir, 'register'), copy, { recursive: true })
+    const store = await openRegisterStore(dir, 'c1')
+    await new Promise<void>((durable) => store.write([{ kind: 'promised', ballot }], durable))
+    await store.close()
+    cpSync(copy, join(dir, 'register'), { recursive: true })
+    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/it is older than it was.*must not vote with it/)
   })
 
   it('directoryOfAReplica_isRefused', async () => {

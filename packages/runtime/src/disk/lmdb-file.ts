@@ -2,10 +2,9 @@
 // error, when the first pages are damaged or when the file is shorter than its pages; and where one
 // of its two meta pages is lost it goes on with the other one, which is older.
 //
-// So the file is checked here, and a second place beside it (`-written`, or `written` in a
-// directory) knows the last transaction that was durable: a store that has forgotten some is
-// refused, and a missing one is not taken for new. Other versions of this package pass that file
-// by.
+// So the file is checked here, and a second place beside it (`-written`) knows the last
+// transaction that was durable: a store that has forgotten some is refused, and a missing one is
+// not taken for new. Other versions of this package pass that file by.
 import { closeSync, existsSync, fdatasyncSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { extname, join } from 'node:path'
@@ -38,8 +37,10 @@ const CHECKED_BYTES = 8
  * path has an extension.
  */
 export function lmdbPaths(path: string): { readonly data: string; readonly lock: string; readonly written: string } {
-  if (extname(path) !== '') return { data: path, lock: `${path}-lock`, written: `${path}-written` }
-  return { data: join(path, 'data.mdb'), lock: join(path, 'lock.mdb'), written: join(path, 'written') }
+  // Never inside: it would be lost, or put back, together with what it speaks of.
+  const written = `${path}-written`
+  if (extname(path) !== '') return { data: path, lock: `${path}-lock`, written }
+  return { data: join(path, 'data.mdb'), lock: join(path, 'lock.mdb'), written }
 }
 
 interface Meta {
