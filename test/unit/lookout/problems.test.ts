@@ -1,6 +1,6 @@
 // What `coppice status` says when servers are missing.
 import { problemsOf, type Seen } from '@coppice/lookout/words'
-import { DEFAULT_PARAMS } from '@coppice/protocol'
+import { DEFAULT_PARAMS, STORE_NOT_KNOWN } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
@@ -107,4 +107,40 @@ test('spareDead_theGroupIsWhole_butNobodyCanStepIn', () => {
 
 test('noConfigServerAnswers_saysWhatStillWorks', () => {
   expect(problemsOf(undefined, without('c1', 'c2', 'c3'), 'server')[0]).toContain('clients that know it go on')
+})
+
+/** They answer, but their data directories were lost. */
+function emptied(seen: Seen[], ...ids: string[]): Seen[] {
+  return seen.map((each) => {
+    if (!ids.includes(each.id)) return each
+    if (each.kind === 'replica') return { ...each, role: 'spare', epoch: 0 }
+    return { ...each, role: 'configsvc', note: `the store of ${each.id} ${STORE_NOT_KNOWN}, so it has no vote` }
+  })
+}
+
+test('configServerWithoutItsData_isNamed_andCountsAsFailed', () => {
+  const lost = expect.stringMatching(/^c3 is a config server, but .* coppice configsvc replace c3 --with/)
+  expect(problemsOf(state(), emptied(without(), 'c3'), 'server')).toEqual([lost])
+  expect(problemsOf(state(), emptied(without('c2'), 'c3'), 'server')).toEqual([
+    expect.stringMatching(
+      /^the config service is stopped: 1 of 3 config servers answers with its data \(c1\), 2 are needed\. Missing: c2, c3\..* --id c2 /,
+    ),
+    lost,
+  ])
+})
+
+test('memberWithoutItsData_isNamed_andCountsAsFailed', () => {
+  const lost = expect.stringMatching(/^r3 is a member, but its data directory is empty.* reconfigure --to r1,r2,/)
+  expect(problemsOf(state(), emptied(without(), 'r3'), 'server')).toEqual([lost])
+  expect(problemsOf(state(), emptied(without('r2'), 'r3'), 'server')).toEqual([
+    expect.stringMatching(/^the group main is stopped: 1 of 3 members answers with its data \(r1\).* --to r1,/),
+    lost,
+  ])
+})
+
+test('allMembersWithoutTheirData_nobodySaysThatNothingIsLost', () => {
+  const said = problemsOf(state(), emptied(without(), 'r1', 'r2', 'r3'), 'server').join('\n')
+  expect(said).toContain('none of 3 members answer with their data')
+  expect(said).toContain('coppice restore')
+  expect(said).not.toMatch(/nothing of it is lost|reconfigure/)
 })

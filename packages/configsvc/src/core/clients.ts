@@ -1,6 +1,13 @@
 // Answers to clerks and to the command (PROTOCOL P6). Any server answers from the newest value it
 // knows and names the leader. Only the leader takes operators' requests.
-import { DEFAULT_GROUP, NO_LEADER_KNOWN, NO_STATUS, configurationOf, unreachable } from '@coppice/protocol'
+import {
+  DEFAULT_GROUP,
+  NO_LEADER_KNOWN,
+  NO_STATUS,
+  STORE_NOT_KNOWN,
+  configurationOf,
+  unreachable,
+} from '@coppice/protocol'
 import type {
   ClientToConfig,
   ConfigState,
@@ -117,7 +124,7 @@ function noteOf(k: Knowledge): string {
       return `${id} was removed from the config servers and can be stopped`
     if (!k.voters.servers.some((s) => s.id === id))
       return `${id} has no vote; it waits to be added: coppice configsvc add, or replace`
-    return `the store of ${id} is not the one the cluster knows under this name, so it has no vote; its data was lost or replaced: coppice configsvc replace ${id} --with NEW=HOST:PORT`
+    return `the store of ${id} ${STORE_NOT_KNOWN}, so it has no vote; its data was lost or replaced: coppice configsvc replace ${id} --with NEW=HOST:PORT`
   }
   if (k.leader !== '') return ''
   const need = k.voters.formed ? 'a majority of' : 'all of'

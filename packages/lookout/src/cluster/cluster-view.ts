@@ -192,9 +192,11 @@ export class ClusterView {
       standing: last?.standing ?? null,
       silence: silence ?? (last === undefined ? 'does not answer' : null),
     }))
-    const seen = servers.map((server) =>
-      seenOf(server, server.silence === null ? (server.status ?? undefined) : undefined),
-    )
+    const seen = servers.map((server) => ({
+      ...seenOf(server, server.silence === null ? (server.status ?? undefined) : undefined),
+      // The last word of a new member may be from before it entered: it would look like one without its data.
+      epoch: null,
+    }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
     const { by = 'server' } = this.#server.keeper ?? {}
     const history = [...(state?.history ?? [])].sort((x, y) => y.epoch - x.epoch)

@@ -1,7 +1,8 @@
 // Config servers that are missing, and what the others can still do.
 import type { ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
-import { byRemedy, countOf, countWords, reasonsOf, remedyOf, type Seen, type StartedBy } from './seen.js'
+import { emptyConfigServers } from './lost-data.js'
+import { byRemedy, countOf, countWords, missingWords, reasonsOf, remedyOf, type Seen, type StartedBy } from './seen.js'
 
 const NAME = 'config-servers'
 const ELECTION: Finding = {
@@ -17,15 +18,14 @@ export function configServerFindings(
   by: StartedBy,
 ): Finding[] {
   const ids = configServers.map(({ id }) => id)
-  const count = countOf(ids, seen)
+  const count = countOf(ids, seen, emptyConfigServers(seen))
   const { up, gone } = count
   const needed = Math.floor(ids.length / 2) + 1
   if (up.length < needed) {
-    const missing = `Missing: ${gone.join(', ')}${reasonsOf(gone, seen)}`
     return [
       {
         name: NAME,
-        cause: `the config service is stopped: ${countWords(count, 'config server')}, ${needed} are needed. ${missing}`,
+        cause: `the config service is stopped: ${countWords(count, 'config server')}, ${needed} are needed. ${missingWords(count, seen)}`,
         effect:
           'Until that is mended no failed member is replaced, no change of members is possible, and no lease is renewed: writes go on, and ' +
           `reads that ask all members, as long as ${listOf(members)} all stay up`,

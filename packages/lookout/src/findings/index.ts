@@ -6,6 +6,7 @@ import { wordsOfFinding, type Finding } from './finding.js'
 import { linkFindings } from './links.js'
 import { loadFindings } from './load.js'
 import type { LookedAt } from './looked.js'
+import { forgottenCluster, lostDataFindings } from './lost-data.js'
 import { memberFindings, silentReplicas } from './members.js'
 import { nameFindings } from './names.js'
 import { noteFindings } from './notes.js'
@@ -31,6 +32,7 @@ function statusFindings(state: ConfigState | undefined, seen: readonly Seen[], b
       : [
           ...configServerFindings(state, seen, by),
           ...memberFindings(state, seen, by),
+          ...lostDataFindings(state, seen),
           ...removedConfigServers(state, seen),
         ]
   return [...ofServers, ...roomFindings(seen)]
@@ -43,6 +45,7 @@ export function findingsOf(looked: LookedAt, by: StartedBy): Finding[] {
   const seen = servers.map((server) => seenOf(server, server.status, server.diagnosis))
   const closer = [
     ...nameFindings(looked),
+    ...forgottenCluster(looked),
     ...linkFindings(looked),
     ...slowDisks(looked),
     ...loadFindings(looked),

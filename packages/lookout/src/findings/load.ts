@@ -1,13 +1,12 @@
 // Processes that have too little: time of the processor, memory, open files, or room for watches.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import type { Finding } from './finding.js'
-import type { Looked, LookedAt } from './looked.js'
+import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
 /** Stalls shorter than this hurt nobody: members are given up after a second. */
 const STALL_MS = 500
-const LATELY_MS = 60_000
 /** No program needs so many by one connection: one watch tells of a whole prefix. */
 const MANY_WATCHES = MAX_WATCHES_PER_CONNECTION / 10
 

@@ -3,6 +3,9 @@ import type { ConfigState, NodeId, ProcessStatus } from '@coppice/protocol'
 import type { PeerLink } from '@coppice/runtime/server'
 import type { Happened } from '../event-words.js'
 
+/** What happened within this time is taken to go on. */
+export const LATELY_MS = 60_000
+
 /** What a process tells of itself at /process. */
 export interface Vitals {
   /** '' until it knows it. */

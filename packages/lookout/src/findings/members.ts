@@ -1,7 +1,18 @@
 // Members and spares that are missing, and whether the group goes on without them.
 import type { ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
-import { byRemedy, countOf, countWords, reasonsOf, remedyOf, type Count, type Seen, type StartedBy } from './seen.js'
+import { emptyMembers } from './lost-data.js'
+import {
+  byRemedy,
+  countOf,
+  countWords,
+  missingWords,
+  reasonsOf,
+  remedyOf,
+  type Count,
+  type Seen,
+  type StartedBy,
+} from './seen.js'
 
 const NAME = 'members'
 
@@ -13,7 +24,7 @@ export function minReplicasOf({ params }: Pick<ConfigState, 'params'>, wanted: n
 export function memberFindings(state: ConfigState, seen: readonly Seen[], by: StartedBy): Finding[] {
   const { group, members, wanted, servers } = state
   if (members.length === 0) return []
-  const count = countOf(members, seen)
+  const count = countOf(members, seen, emptyMembers(state, seen))
   const others = servers.map(({ id }) => id).filter((id) => !members.includes(id))
   const spares = countOf(others, seen)
   const needed = Math.min(minReplicasOf(state, wanted), members.length)
@@ -65,15 +76,19 @@ function stopped(
   seen: readonly Seen[],
   by: StartedBy,
 ): Finding {
-  const { up, gone } = count
+  const { up, gone, empty } = count
   const start = remedyOf(gone, needed - up.length, 'replica', by, seen)
   const add = spares.length === 0 ? '' : `, then coppice replica add ${spares.join(' ')}`
   const without = `If they are gone for good, go on with what is there: coppice reconfigure --to ${up.join(',')}${add}`
   return {
     name: NAME,
-    cause: `the group ${group} is stopped: ${countWords(count, 'member')}, ${needed} are needed. Missing: ${gone.join(', ')}${reasonsOf(gone, seen)}`,
-    effect: 'Every member has all that was acknowledged, so nothing of it is lost',
-    next: up.length === 0 ? start : `${start}. ${without}`,
+    cause: `the group ${group} is stopped: ${countWords(count, 'member')}, ${needed} are needed. ${missingWords(count, seen)}`,
+    effect:
+      empty.length === 0
+        ? 'Every member has all that was acknowledged, so nothing of it is lost'
+        : 'Every member that still has its data has all that was acknowledged',
+    // What helps those without their data is said of each.
+    next: up.length === 0 || gone.length === 0 ? start : `${start}. ${without}`,
   }
 }
 

@@ -1,14 +1,13 @@
-// Servers that are not who they are taken for: two processes under one name, a member that came back
-// without its data, an address that leads to another server.
+// Servers that are not who they are taken for: two processes under one name, an address that leads
+// to another server.
 import type { Finding } from './finding.js'
-import type { Looked, LookedAt } from './looked.js'
+import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
 
-const LATELY_MS = 60_000
 /** A server registers once; two under one name take turns. */
 const TURNS = 3
 
 export function nameFindings(looked: LookedAt): Finding[] {
-  return [...astray(looked), ...elsewhere(looked), ...withoutData(looked), ...twice(looked)]
+  return [...astray(looked), ...elsewhere(looked), ...twice(looked)]
 }
 
 /** Of an address that whoever looks was given; a registered one is named as the server that it misses. */
@@ -34,25 +33,6 @@ function elsewhere({ servers }: LookedAt): Finding[] {
         cause: `${address} is registered as the address of ${id}, but ${status.id} answers there`,
         effect: `Nobody finds ${id}`,
         next: `Start ${id} on an address of its own, and name that: ${option}`,
-      },
-    ]
-  })
-}
-
-/** An empty store never stands in for a lost one. */
-function withoutData({ state, servers }: LookedAt): Finding[] {
-  if (state === undefined || state.epoch === 0) return []
-  return servers.flatMap(({ id, status }) => {
-    if (!state.members.includes(id) || status?.role !== 'spare' || status.epoch !== 0) return []
-    const others = state.members.filter((each) => each !== id)
-    return [
-      {
-        name: 'lost-data',
-        cause: `${id} is a member, but its data directory is empty: it was lost, deleted or not mounted`,
-        effect: 'It counts as failed until it is brought in anew',
-        next:
-          `Start it with the directory it had, if that is still there. If not, go on without it: coppice reconfigure --to ${others.join(',') || 'ID,…'}, ` +
-          `then coppice replica add ${id}`,
       },
     ]
   })

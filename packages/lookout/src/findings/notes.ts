@@ -1,6 +1,6 @@
 // What config servers say about themselves and the group: they know their own trouble best. Notes of
 // replicas tell how a change of members goes on.
-import { NO_LEADER_KNOWN, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
+import { NO_LEADER_KNOWN, STATE_DIFFERS, STORE_NOT_KNOWN, UPGRADE_FAILED } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
 
@@ -10,8 +10,9 @@ export function noteFindings({ state, servers }: LookedAt, isTold: boolean): Fin
     const { note = '', role } = status ?? {}
     if (kind === 'replica' && note.includes(STATE_DIFFERS)) return [statesDiffer(id, note, spareIn(servers))]
     if (kind === 'replica' && note.includes(UPGRADE_FAILED)) return [notUpgraded(note)]
-    // That nobody leads is found by looking at all of them.
-    if (kind !== 'config' || note === '' || note.startsWith(NO_LEADER_KNOWN)) return []
+    if (kind !== 'config' || note === '') return []
+    // These have findings of their own.
+    if (note.startsWith(NO_LEADER_KNOWN) || (state !== undefined && note.includes(STORE_NOT_KNOWN))) return []
     if ((role === 'leader' && isTold) || state?.formerConfigServers.includes(id) === true) return []
     return [{ name: 'note', cause: `${id} says: ${note}`, effect: '', next: '' }]
   })

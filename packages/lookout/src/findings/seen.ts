@@ -7,6 +7,10 @@ export interface Seen {
   readonly id: NodeId
   readonly kind: 'config' | 'replica'
   readonly role: string
+  /** The last one it has entered; null: that is not known, or may be older than what is known of the group. */
+  readonly epoch?: number | null
+  /** What it says of itself. */
+  readonly note?: string
   /** Room on its disk, if it has said. */
   readonly freeDiskBytes?: number | null
   readonly memory?: MemoryRoom | null
@@ -20,8 +24,15 @@ export function seenOf(
   status: ProcessStatus | undefined,
   diagnosis?: Diagnosis,
 ): Seen {
-  const { role = 'unreachable', freeDiskBytes = null, memory = null, fullIn = {} } = status ?? {}
-  return { id, kind, role, freeDiskBytes, memory, fullIn, diagnosis }
+  const {
+    role = 'unreachable',
+    epoch = null,
+    note = '',
+    freeDiskBytes = null,
+    memory = null,
+    fullIn = {},
+  } = status ?? {}
+  return { id, kind, role, epoch, note, freeDiskBytes, memory, fullIn, diagnosis }
 }
 
 /** The command that started the servers, and has to start them again. */
@@ -32,18 +43,27 @@ export interface Count {
   readonly ids: readonly NodeId[]
   readonly up: readonly NodeId[]
   readonly gone: readonly NodeId[]
+  /** Neither: they answer without their data. */
+  readonly empty: readonly NodeId[]
 }
 
-export function countOf(ids: readonly NodeId[], seen: readonly Seen[]): Count {
+export function countOf(ids: readonly NodeId[], seen: readonly Seen[], empty: readonly NodeId[] = []): Count {
   const answering = new Set(seen.filter(({ role }) => role !== 'unreachable').map(({ id }) => id))
-  return { ids, up: ids.filter((id) => answering.has(id)), gone: ids.filter((id) => !answering.has(id)) }
+  const up = ids.filter((id) => answering.has(id) && !empty.includes(id))
+  return { ids, up, gone: ids.filter((id) => !answering.has(id)), empty }
 }
 
 /** "2 of 3 members answer (r1, r2)" */
-export function countWords({ ids, up }: Count, what: string): string {
+export function countWords({ ids, up, empty }: Count, what: string): string {
   const who = up.length === 0 ? '' : ` (${up.join(', ')})`
   const verb = up.length === 1 ? 'answers' : 'answer'
-  return `${up.length === 0 ? 'none' : up.length} of ${ids.length} ${what}s ${verb}${who}`
+  const how = empty.length === 0 ? '' : ` with ${up.length === 1 ? 'its' : 'their'} data`
+  return `${up.length === 0 ? 'none' : up.length} of ${ids.length} ${what}s ${verb}${how}${who}`
+}
+
+/** "Missing: r2, r3", and why. */
+export function missingWords({ ids, up, gone }: Count, seen: readonly Seen[]): string {
+  return `Missing: ${ids.filter((id) => !up.includes(id)).join(', ')}${reasonsOf(gone, seen)}`
 }
 
 /** Why some do not answer, as far as it is known: ": its process …", or ": r1: its process …; r2: …". */

@@ -1,0 +1,80 @@
+// A server that comes back without its data counts for nothing, the operator is told so, and all is
+// well again when the data is back.
+import { renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import { Cluster } from './support/cluster.js'
+import { runCommand } from './support/command.js'
+import type { ServerProcess } from './support/server-process.js'
+import { until } from './support/wait.js'
+
+let cluster: Cluster
+afterEach(() => cluster?.stop())
+
+/** Starts it on an empty directory, as when its volume was not mounted. Answers what brings the data back. */
+async function startEmpty(server: ServerProcess): Promise<() => Promise<void>> {
+  const aside = `${server.dataDir}.aside`
+  await server.kill()
+  renameSync(server.dataDir, aside)
+  await server.start()
+  return async () => {
+    await server.kill()
+    rmSync(server.dataDir, { recursive: true })
+    renameSync(aside, server.dataDir)
+    await server.start()
+  }
+}
+
+function untilSaid(verb: string, words: string): Promise<unknown> {
+  return until(`"${words}" from ${verb}`, async () =>
+    (await runCommand([verb, '--config', cluster.addresses.join()])).out.includes(words),
+  )
+}
+
+async function read(key: string): Promise<string | undefined> {
+  return (await cluster.connect()).kv.get(key)
+}
+
+test('configServer_withoutItsRegister_isRefusedByName', async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  const server = cluster.configServers[0]!
+  await server.kill()
+  rmSync(join(server.dataDir, 'register'), { recursive: true })
+  const { code, words } = await server.runToEnd()
+  expect(code).toBeGreaterThan(0)
+  expect(words).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: it is missing`)
+})
+
+test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {
+  cluster = await Cluster.start({ replicas: 1, wanted: 1 })
+  await (await cluster.connect()).kv.put('k', 'v')
+  const [first, second, third] = cluster.configServers as [ServerProcess, ServerProcess, ServerProcess]
+  const bringBack = await startEmpty(third)
+  await untilSaid('status', 'c3 is a config server, but its register is not the one it had')
+  await second.kill()
+  await untilSaid('status', 'the config service is stopped: 1 of 3 config servers answers with its data (c1)')
+  await until('the first to be without a leader', async () =>
+    (await cluster.admin.status(first.address, 'config')).note.startsWith('no leader is known'),
+  )
+  await bringBack()
+  await cluster.leader()
+  expect(await read('k')).toBe('v')
+})
+
+test('allConfigServers_onEmptyDirectories_doctorSaysSo_andTheReplicaKeepsItsData', async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  await (await cluster.connect()).kv.put('k', 'v')
+  const bringBack = await startEmpty(cluster.configServers[0]!)
+  await untilSaid('doctor', 'the config servers have begun a new cluster')
+  await bringBack()
+  expect(await read('k')).toBe('v')
+})
+
+test('onlyMember_onAnEmptyDirectory_groupIsSaidToBeStopped', async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  await (await cluster.connect()).kv.put('k', 'v')
+  const bringBack = await startEmpty(cluster.replicas[0]!)
+  await untilSaid('status', 'the group main is stopped: none of 1 members answer with their data')
+  await bringBack()
+  expect(await read('k')).toBe('v')
+})
