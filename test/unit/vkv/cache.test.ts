@@ -196,3 +196,19 @@ test('get_holderHasEnded_anotherIsOpened', async () => {
   await world.run(cache.get('k'))
   expect(cache.hits).toBe(hits + 1)
 })
+
+test.each([10, 40_000])('get_holderEndsMeanwhile_valueOf%iBytes_isFound', async (length) => {
+  const world = new World(1)
+  const { clerk, db } = open(world)
+  clerk.delayMs = 0
+  await world.run(db.kv.put('k', 'x'.repeat(length)))
+  const cache = db.cached({ lease: '1s' })
+  await world.run(cache.get('other'))
+  const submit = clerk.submit.bind(clerk)
+  // Everything is on its way for longer than the holder lives.
+  clerk.submit = async (...call) => {
+    await new Promise<void>((resolve) => void world.after(3_000, resolve))
+    return submit(...call)
+  }
+  expect((await world.run(cache.get('k')))?.length).toBe(length)
+})

@@ -156,7 +156,9 @@ export class Cache<V = string> {
         await this.#clerk.submit(encodeCacheLease(holder, keyBytes), budget.next('cached read')),
       )
       if (reply.status === LEASE_UNKNOWN) this.#holder.lose(holder)
-      if (reply.status === LEASE_NEVER) return await this.#kv.get(key, budget.rest('cached read'))
+      // The answer leaves out a value that is too large to be leased, also to a holder that has ended.
+      const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
+      if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
       const bytes = reply.found?.value
       const value = bytes === undefined ? undefined : this.#kv.view.decode(keyBytes, bytes)
       const known = first && reply.index > flight.revokedAt && this.#holder.id === holder
