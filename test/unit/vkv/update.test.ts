@@ -137,3 +137,37 @@ test('update_asyncFunction_isRefusedAndWritesNothing', async () => {
   await expect(world.run(kv.update('n', async () => 2))).rejects.toThrow('value is a promise')
   expect(await world.run(kv.get('n'))).toBe(1)
 })
+
+const pay = (n: string | undefined): string => {
+  if (Number(n) < 10) throw new Error('too little')
+  return String(Number(n) - 10)
+}
+
+test('update_repeated_functionRefusesWhatItMade_getsTheFirstAnswer', async () => {
+  const world = new World(1)
+  const kv = textKv(world.client(), world.ports)
+  await world.run(kv.put('n', '10'))
+  const paid = (idempotencyKey: string) => kv.update('n', pay, { idempotencyKey })
+  const [first, beside] = await world.run(Promise.all([paid('a'), paid('a')]))
+  expect(first?.value).toBe('0')
+  expect([beside, await world.run(paid('a'))]).toEqual([first, first])
+  await expect(world.run(paid('b'))).rejects.toThrow('too little')
+  await world.run(kv.put('other', '1', { idempotencyKey: 'c' }))
+  await expect(world.run(paid('c'))).rejects.toThrow('too little')
+  // What was refused is not remembered.
+  expect(await world.run(kv.getEntry('n'))).toEqual(first)
+  await world.run(kv.put('n', '15'))
+  expect((await world.run(paid('b')))?.value).toBe('5')
+})
+
+test('update_repeatedAfterTheKeyWasDeleted_getsTheFirstAnswer', async () => {
+  const world = new World(1)
+  const kv = textKv(world.client(), world.ports)
+  await world.run(kv.put('n', '1'))
+  const counted = (idempotencyKey: string) => world.run(kv.update('n', (n) => n && more(n), { idempotencyKey }))
+  const first = await counted('a')
+  await world.run(kv.delete('n'))
+  expect(first?.value).toBe('2')
+  expect(await counted('a')).toEqual(first)
+  expect(await counted('b')).toBeUndefined()
+})

@@ -7,10 +7,7 @@ import type { Budget } from '../calls/budget.js'
 import type { View } from '../values/view.js'
 import type { PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
-import { lifetimeOf, underKey } from './write-options.js'
-
-/** A version that no key ever has. */
-const NO_VERSION: Index = Number.MAX_SAFE_INTEGER
+import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
 
 /**
  * What it came to, and the value as it was written: the caller may have written over its own bytes

@@ -1,5 +1,6 @@
 // An update: the value becomes f(present value), whatever others write meanwhile. Those of one
 // client and key take turns (update-line.ts).
+import { CoppiceError } from '@coppice/protocol'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
 import { encodeGet } from '../../core/wire/queries.js'
 import { decodeGetReply } from '../../core/wire/replies.js'
@@ -8,13 +9,15 @@ import type { View } from '../values/view.js'
 import type { KeyLike, KvEntry, PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
 import { lineOf, type Base, type Place, type UpdateLine } from './update-line.js'
-import { lifetimeOf, underKey } from './write-options.js'
+import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
 
 /** What f has made of a value, or thrown. */
 type Made<V> =
   | { readonly kind: 'write'; readonly next: V | undefined; readonly bytes: Uint8Array | undefined }
   | { readonly kind: 'nothing' }
   | { readonly kind: 'error'; readonly error: unknown }
+
+type Done = Extract<Written, { kind: 'ok' }>
 
 /** Makes the value of a key f(present value). */
 export async function update<K, V>(
@@ -80,9 +83,11 @@ class Update<K, V> {
         line.leave(place)
         const isOfThisCall = base.version !== undefined && base.since > place.enteredAt
         if (!isOfThisCall) made = this.#make(await this.#read(line))
+        if (made.kind === 'write') continue
+        const earlier = await this.#earlier()
+        if (earlier !== undefined) return this.#entryOf(earlier)
         if (made.kind === 'error') throw made.error
-        if (made.kind === 'nothing') return undefined
-        continue
+        return undefined
       }
       const since = line.now()
       const operation = this.#operation(base, made.bytes)
@@ -95,12 +100,34 @@ class Update<K, V> {
       })
       line.answered(learned(reply, value, since))
       if (reply.kind === 'mismatch') continue
-      // Done before, with what f made then.
-      const { version, before } = reply
-      if (before !== undefined)
-        return before.value && this.#view.entry(this.#key, { version, value: before.value }, 'applied')
+      if (reply.before !== undefined) return this.#entryOf(reply)
+      const { version } = reply
       return made.next === undefined ? undefined : { key: this.#view.userKey(this.#key), value: made.next, version }
     }
+  }
+
+  /**
+   * The answer to an update under the same idempotency key, if one has written: f may have refused
+   * the very value that it made then.
+   */
+  async #earlier(): Promise<Done | undefined> {
+    if (this.#options.idempotencyKey === undefined) return undefined
+    const never = encodeDelete(this.#key, { ifVersion: NO_VERSION, guards: [] })
+    const asking = underKey(never, this.#options, this.#writing.text, true)
+    try {
+      const reply = await submitWrite(this.#writing, asking, this.#budget, 'update')
+      return reply.kind === 'ok' ? reply : undefined
+    } catch (error) {
+      // Both say that this update was not done before, and it has nothing to keep.
+      if (error instanceof CoppiceError && ['IDEMPOTENCY_CONFLICT', 'LIMIT_REACHED'].includes(error.code))
+        return undefined
+      throw error
+    }
+  }
+
+  /** Of an update that was done before, with what f made then. */
+  #entryOf({ version, before }: Done): KvEntry<K, V> | undefined {
+    return before?.value && this.#view.entry(this.#key, { version, value: before.value }, 'applied')
   }
 
   async #read(line: UpdateLine): Promise<Base> {

@@ -20,6 +20,9 @@ import type { LifetimeOptions, OnceOptions, WriteOptions } from './kv-types.js'
 /** For so long the answer to a write is kept under its idempotency key. */
 const DEFAULT_KEEP_MS = 24 * 3_600_000
 
+/** A version that no key ever has: a write that asks for it only learns what its idempotency key has done. */
+export const NO_VERSION: Index = Number.MAX_SAFE_INTEGER
+
 /** Whether a put with these options is nothing but a put. */
 export function isPlain(options: WriteOptions): boolean {
   const { ifVersion, ifAbsent, ttl, session, idempotencyKey } = options
