@@ -73,6 +73,21 @@ test('extend_renewalSentBeforeItsAnswer_countsForTheOldTtl', async () => {
   expect(world.now + lock.leftMs).toBeCloseTo(until)
 })
 
+test('extend_answeredWhenTheLockIsLostHere_rejects_andTheNextOneNeedNotWait', async () => {
+  const world = new World(1)
+  const clerk = world.client()
+  const lock = await world.run(new Db(clerk, world.ports).lock('job', { ttl: 500 }))
+  const submit = clerk.submit.bind(clerk)
+  clerk.submit = async (...call) => {
+    const reply = await submit(...call)
+    await new Promise<void>((resolve) => void world.after(600, resolve))
+    return reply
+  }
+  await expect(world.run(lock.extend('1m'))).rejects.toMatchObject({ code: 'LOCK_LOST' })
+  const next = new Db(world.client(), world.ports).lock('job', { wait: 0 })
+  expect(await world.run(next)).toMatchObject({ taken: 'expired' })
+})
+
 test('releaseLock_formerHolderIsFenced_nextOneKnows_ownerIsListed', async () => {
   const { world, first, second } = setUp()
   const lock = await world.run(first.lock('job', { ttl: 2_000 }))

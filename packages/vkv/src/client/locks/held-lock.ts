@@ -131,6 +131,11 @@ export class HeldLock {
     this.#ttlMs = ttlMs
     this.#hold.prolong(sentAt, this.#safe(ttlMs))
     this.#renewIn(ttlMs / RENEWALS)
+    if (this.valid || this.#detached || this.#releasedInTime) return
+    // The store would keep it for the whole new ttl, for nobody. If it cannot be told, it does.
+    const why = 'it ended before the renewal was answered'
+    await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
+    throw lost(this.#holding.what, why)
   }
 
   /**
