@@ -10,6 +10,7 @@ import { type EmbeddedCluster, startEmbedded } from '@coppice/embedded'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { isPaused, startTimeOf } from '../../packages/cli/src/dev/processes.js'
+import { giveBack } from '../../packages/cli/src/verbs/lock.js'
 import { paramsOf, safeTtlMs } from '../../packages/vkv/src/client/calls/safe-time.js'
 import { type Ran, runCommand } from './support/command.js'
 import { COMMAND } from './support/server-process.js'
@@ -271,4 +272,29 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each
   const line = `exec ${process.execPath} ${COMMAND} --config ${config} lock ${lock} --grace 2s -- sh -c '${shell}'`
   const terminal = spawn('/usr/bin/script', ['-qec', line, '/dev/null'], { env: { ...process.env, SHELL: '/bin/sh' } })
   expect((await once(terminal, 'exit'))[0]).toBe(code)
+})
+
+test.each(['lock', 'elect'])('%sCommand_getsSIGUSR1WhileItWaits_waitsOn', async (verb) => {
+  const name = `waits-${verb}`
+  const held = await db.lock(name)
+  let waiter!: ChildProcess
+  const ran = runCommand(['--config', config, verb, name, '--', 'sh', '-c', 'exit 7'], {
+    onStarted: (child) => (waiter = child),
+  })
+  await until('its place in the queue', async () => (await db.locks({ prefix: name }).next()).value?.waiters === 1)
+  waiter.kill('SIGUSR1')
+  await held.release()
+  const { code, err } = await ran
+  expect(code).toBe(7)
+  expect(err).not.toMatch(/debugger|inspector/i)
+})
+
+test.each([
+  ['free', 'free'],
+  ['expired', 'expired'],
+])('giveBack_commandNeverRan_lockWas_%s_nextFindsIt_%s', async (was, next) => {
+  const name = `never-ran-${was}`
+  if (was === 'expired') await (await db.lock(name)).abandon()
+  await giveBack(await db.lock(name), undefined)
+  expect(await db.withLock(name, ({ taken }) => taken)).toBe(next)
 })

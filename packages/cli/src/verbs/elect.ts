@@ -4,11 +4,10 @@ import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../base/context.js'
 import { CliError, EXIT } from '../base/exit.js'
-import { interruptible } from '../base/interruption.js'
 import { durationOption } from '../base/options.js'
 import { endWithReader, noteAside, printJson, print } from '../base/output.js'
 import { runUnder, type Ended } from '../hold/run-under.js'
-import { FOREVER_MS, giveBack, graceOption, UNDER_HELP } from './lock.js'
+import { asHolder, FOREVER_MS, giveBack, graceOption, UNDER_HELP } from './lock.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
@@ -51,9 +50,7 @@ Examples:
     )
     .action(async (name: string, argv: string[], _flags, command: Command) => {
       const flags = command.opts<ElectFlags>()
-      await interruptible((signal) =>
-        withDb(settingsFor(command), DEFAULT_TIMEOUT_MS, (db) => campaign(db, name, argv, flags, signal), signal),
-      )
+      await asHolder(command, (db, signal) => campaign(db, name, argv, flags, signal))
     })
   program
     .command('leader')

@@ -63,10 +63,15 @@ Examples:
     )
     .action(async (name: string, argv: string[], _flags, command: Command) => {
       const flags = command.opts<LockFlags>()
-      await interruptible((signal) =>
-        withDb(settingsFor(command), DEFAULT_TIMEOUT_MS, (db) => holding(db, name, argv, flags, signal), signal),
-      )
+      await asHolder(command, (db, signal) => holding(db, name, argv, flags, signal))
     })
+}
+
+/** Runs a verb that waits for something to hold; `signal` is aborted when this process is told to end. */
+export function asHolder(command: Command, work: (db: Db, signal: AbortSignal) => Promise<void>): Promise<void> {
+  // It is meant for the command, also while none runs: Node would open its inspector for it.
+  process.on('SIGUSR1', () => undefined)
+  return interruptible((signal) => withDb(settingsFor(command), DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
 }
 
 async function holding(
