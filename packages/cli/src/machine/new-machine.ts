@@ -1,5 +1,7 @@
 // What a machine begins with, from its settings and the names that its servers got; and what changes
 // when it moves.
+import { dialProblem } from '@coppice/protocol'
+import { CliError, EXIT } from '../base/exit.js'
 import type { Settings } from '../base/settings.js'
 import type { Machine, MachineServer } from './machine-file.js'
 import type { Place } from './place.js'
@@ -29,4 +31,19 @@ export function movedTo(place: Place, machine: Machine): Machine {
   const replica = { ...machine.replica, address: place.replica }
   const configServers = machine.configServers.map((each) => (each.id === configServer.id ? configServer : each))
   return { ...machine, configServer, replica, configServers }
+}
+
+/** The same machine, told where config servers are now. Throws a usage error for one that it does not know. */
+export function withPeers(peers: readonly MachineServer[], machine: Machine): Machine {
+  const ids = machine.configServers.map(({ id }) => id)
+  for (const { id, address } of peers) {
+    const problem = ids.includes(id) ? dialProblem(address) : `${id} is no config server; they are ${ids.join(', ')}`
+    if (problem !== undefined) throw new CliError(EXIT.usage, `--peers: ${problem}`)
+  }
+  // Where its own one is, the machine knows best.
+  const known = [machine.configServer, ...peers]
+  return {
+    ...machine,
+    configServers: machine.configServers.map((each) => known.find(({ id }) => id === each.id) ?? each),
+  }
 }

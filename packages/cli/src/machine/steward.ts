@@ -7,7 +7,7 @@ import { messageOf } from '../base/exit.js'
 import { note } from '../base/output.js'
 import { needsConfigServer, nextStep, SURVIVING } from './growth.js'
 import { writeMachine } from './machine-file.js'
-import type { Machine } from './machine-file.js'
+import type { Machine, MachineServer } from './machine-file.js'
 import { renewReserve } from './reserve.js'
 import type { MachineServers } from './servers.js'
 
@@ -50,7 +50,8 @@ export class Steward {
   async #look(): Promise<void> {
     const { state } = await this.#admin.getGroup()
     if (this.#stopped) return
-    const known = state.configServers.map(({ id, address }) => ({ id, address }))
+    const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
+    if (this.#stopped) return
     const settled = this.#machine.settled || state.members.length >= SURVIVING
     this.#keep({ ...this.#machine, configServers: known, settled })
     await this.#configServerAsNeeded(needsConfigServer(this.#machine, state))
@@ -71,6 +72,14 @@ export class Steward {
           )
     // A config server is added one at a time: who came second asks again.
     if (!result.ok) this.#say(result.message)
+  }
+
+  /** The register learns of a move later than the machines that were told of it. */
+  async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
+    const before = this.#machine.configServers.find((each) => each.id === id)
+    if (before === undefined || before.address === address) return { id, address }
+    const answer = await askServer(this.#admin, 'config', address)
+    return 'silence' in answer || answer.id !== id ? before : { id, address }
   }
 
   async #configServerAsNeeded(needed: boolean): Promise<void> {

@@ -3,11 +3,11 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { settingsFor } from '../base/context.js'
 import { CliError, EXIT } from '../base/exit.js'
-import { logLevelOption } from '../base/options.js'
+import { logLevelOption, namedAddresses } from '../base/options.js'
 import { withDirectory } from '../machine/directory.js'
 import { print, printJson } from '../base/output.js'
-import { readMachine, writeMachine } from '../machine/machine-file.js'
-import { movedTo } from '../machine/new-machine.js'
+import { readMachine, writeMachine, type MachineServer } from '../machine/machine-file.js'
+import { movedTo, withPeers } from '../machine/new-machine.js'
 import { placeOption } from '../machine/place.js'
 import type { Place } from '../machine/place.js'
 import { runMachine } from '../machine/run-machine.js'
@@ -17,16 +17,18 @@ export function addRun(program: Command): void {
     .command('run')
     .description('run the servers of this machine, as "init" or "join" set it up')
     .option('--listen <host>', 'when this machine has got another address', placeOption)
+    .option('--peers <id=host:port,…>', 'the config servers, when they have all got other addresses', namedAddresses)
     .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
     .addHelpText(
       'after',
       `
 One line for every machine of a cluster, in its unit file: what the machine runs stands in DATA/machine.json.
 
-Example:
-  coppice run --data /var/lib/coppice`,
+Examples:
+  coppice run --data /var/lib/coppice
+  coppice run --data /var/lib/coppice --listen 10.1.0.1 --peers c1=10.1.0.1:7101,c2=10.1.0.2:7101,c3=10.1.0.3:7101`,
     )
-    .action(async (flags: { listen?: Place; logLevel?: string }, command: Command) => {
+    .action(async (flags: { listen?: Place; peers?: MachineServer[]; logLevel?: string }, command: Command) => {
       const settings = settingsFor(command)
       const dataDir = resolve(settings.data)
       const known = readMachine(dataDir)
@@ -35,7 +37,8 @@ Example:
           EXIT.notFound,
           `${dataDir} is of no machine of a cluster; set it up with "coppice init" or "coppice join", or name its directory with --data`,
         )
-      const machine = flags.listen === undefined ? known : movedTo(flags.listen, known)
+      const moved = flags.listen === undefined ? known : movedTo(flags.listen, known)
+      const machine = flags.peers === undefined ? moved : withPeers(flags.peers, moved)
       const whenReady = (): void => {
         const { configServers, configServer, replica } = machine
         const ids = [...configServers.filter(({ id }) => id === configServer.id), replica].map(({ id }) => id)

@@ -135,7 +135,7 @@ async function statusOf(settings: Settings): Promise<{ status: Status; failure: 
       unreachable: lines.filter(({ role }) => role === 'unreachable').map(({ id }) => id),
       problems:
         view === undefined
-          ? problemsOf(undefined, lines, startedBy(settings))
+          ? problemsOf(undefined, lines.map(named), startedBy(settings))
           : [
               ...problemsOf(view.state, lines, startedBy(settings)),
               ...[...doorFindings(lines), ...certificates].map(wordsOfFinding),
@@ -145,6 +145,11 @@ async function statusOf(settings: Settings): Promise<{ status: Status; failure: 
     }
     return { status, failure }
   })
+}
+
+/** For sentences: a server whose id is not known is called by its address. */
+function named(line: Line): Line {
+  return line.id === UNKNOWN ? { ...line, id: line.address } : line
 }
 
 /** How this command comes to the servers. */

@@ -1,10 +1,13 @@
 // Config servers that are missing, and what the others can still do.
-import type { ConfigState } from '@coppice/protocol'
+import { NO_LEADER_KNOWN, type ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
 import { emptyConfigServers } from './lost-data.js'
 import { byRemedy, countOf, countWords, missingWords, reasonsOf, remedyOf, type Seen, type StartedBy } from './seen.js'
 
 const NAME = 'config-servers'
+const WITHOUT_THEM =
+  'clients that know it go on, and writes are taken as long as all its members are up. But no failed member is replaced, ' +
+  'and a client that starts now does not find the group'
 const ELECTION: Finding = {
   name: NAME,
   cause: 'no config server leads: an election is under way',
@@ -75,6 +78,15 @@ export function unknownGroup(all: readonly Seen[], by: StartedBy): Finding[] {
       },
     ]
   if (silent.length === 0) return [ELECTION]
+  if (seen.some(({ note = '' }) => note.startsWith(`${NO_LEADER_KNOWN}; a majority`)))
+    return [
+      {
+        name: NAME,
+        cause: `no config server leads, for that needs a majority of them. Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`,
+        effect: `That does not stop the group: ${WITHOUT_THEM}`,
+        next: `${next}. If they run at other addresses now, start all with --peers ID=HOST:PORT,…`,
+      },
+    ]
   if (silent.length < seen.length)
     return [
       {
@@ -88,9 +100,7 @@ export function unknownGroup(all: readonly Seen[], by: StartedBy): Finding[] {
     {
       name: NAME,
       cause: `no config server answers, so it is not known how the group is${reasonsOf(silent, seen)}`,
-      effect:
-        'That does not stop it: clients that know it go on, and writes are taken as long as all its members are up. But no failed member is replaced, ' +
-        'and a client that starts now does not find the group',
+      effect: `That does not stop it: ${WITHOUT_THEM}`,
       next,
     },
   ]

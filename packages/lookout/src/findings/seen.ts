@@ -1,5 +1,5 @@
 // Servers as anybody sees them who asks for their status.
-import type { FullIn, MemoryRoom, NodeId, ProcessStatus } from '@coppice/protocol'
+import { isName, type FullIn, type MemoryRoom, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import type { Diagnosis } from './looked.js'
 
 /** A server, as far as somebody has seen it. */
@@ -111,7 +111,8 @@ export function remedyOf(
 }
 
 function startOf(gone: readonly NodeId[], kind: 'configsvc' | 'replica', by: StartedBy): string {
-  const id = gone.length === 1 ? gone[0]! : 'ID'
+  // One that has never answered is known by its address alone.
+  const id = gone.length === 1 && isName(gone[0]!) ? gone[0]! : 'ID'
   // What dev killed by accident it starts again by itself.
   if (by === 'dev') return `coppice chaos resume ${id}`
   if (by === 'run') return `coppice run, on the machine of ${id}`

@@ -1,0 +1,55 @@
+// Machines of `init` and `join` that all get other addresses at the same time.
+import { afterAll, expect, test } from 'vitest'
+import { readMachine } from '../../packages/cli/src/machine/machine-file.js'
+import { Machine } from './support/machine.js'
+import { freeAddress } from './support/ports.js'
+import { until } from './support/wait.js'
+
+const machines = [1, 2, 3].map(() => new Machine([]))
+const [first, ...others] = machines as [Machine, Machine, Machine]
+afterAll(() => Promise.all(machines.map((machine) => machine.remove())))
+
+/** Three config servers and three members answer, all at hosts that begin so. */
+function wholeAt(hosts: string): Promise<unknown> {
+  return until(`a whole cluster at ${hosts}`, async () => {
+    const { processes } = JSON.parse((await first.coppice(['status', '-o', 'json'])).out) as {
+      processes: { role: string; address: string }[]
+    }
+    const serving = processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role))
+    return serving.length === 6 && processes.every(({ address }) => address.startsWith(hosts))
+  })
+}
+
+// Other systems have one address on loopback.
+test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_andWithItEverythingIsThere', async () => {
+  const port = (await freeAddress()).split(':')[1]!
+  const at = (net: number, i: number): string => `127.0.${net}.${i + 1}:${port}`
+  const { join } = JSON.parse(await first.start(['init', '--listen', at(71, 0), '-o', 'json'])) as { join: string }
+  for (const [i, machine] of others.entries()) await machine.start(['join', '--listen', at(71, i + 1)], `${join}\n`)
+  await wholeAt('127.0.71.')
+  await until('each machine to know all', () =>
+    machines.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
+  )
+  expect(await first.coppice(['kv', 'put', 'kept', 'yes'])).toMatchObject({ code: 0 })
+  await Promise.all(machines.map((machine) => machine.stop()))
+
+  await first.start(['run', '--listen', at(72, 0)])
+  const { out } = await first.coppice(['status', '--timeout', '2s'])
+  expect(out).toContain(`needs a majority of them. Missing: ${at(71, 1)}, ${at(71, 2)}`)
+  expect(out).toContain('start all with --peers')
+  await first.stop()
+  expect(await first.coppice(['run', '--peers', `c9=${at(72, 1)}`])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--peers: c9 is no config server'),
+  })
+
+  const peers = machines.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
+  await Promise.all(machines.map((machine, i) => machine.start(['run', '--listen', at(72, i), '--peers', peers])))
+  await wholeAt('127.0.72.')
+  expect(await first.coppice(['kv', 'get', 'kept'])).toMatchObject({ code: 0, out: expect.stringContaining('yes') })
+
+  // Once is enough, however soon they are stopped.
+  await Promise.all(machines.map((machine) => machine.stop()))
+  await Promise.all(machines.map((machine) => machine.start(['run'])))
+  await wholeAt('127.0.72.')
+})
