@@ -3,19 +3,20 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 import { runCommand, type Ran } from './support/command.js'
 import type { ServerProcess } from './support/server-process.js'
 import { newsOf, until, within } from './support/wait.js'
 
-const backup = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
+let backup: string
 let cluster: Cluster
 
-beforeAll(async () => {
+beforeEach(async () => {
+  backup = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
   cluster = await Cluster.start({ replicas: 2, wanted: 2 })
 })
-afterAll(async () => {
+afterEach(async () => {
   await cluster?.stop()
   rmSync(backup, { recursive: true, force: true })
 })
@@ -79,4 +80,31 @@ test('backupOfAllDirectories_isServedAgain_andWhoKnewNewerDataIsRefused', async 
   await expect(survivor.kv.put('a', 'newer')).rejects.toMatchObject({ ...refused, outcome: 'not-applied' })
   await until('end of the session', () => session.signal.aborted)
   expect(await fresh.kv.get('a')).toBe('old')
+})
+
+test('allMembersOlder_oneComesBackWithItsNewerData_theAdviceWorks', async () => {
+  const [first, second] = cluster.replicas as [ServerProcess, ServerProcess]
+  const config = ['--config', cluster.addresses.join(',')]
+  const said = (words: RegExp): Promise<RegExpExecArray> =>
+    until('advice', async () => words.exec((await runCommand(['status', ...config])).out) ?? undefined)
+  await stopAll()
+  for (const { id, dataDir } of cluster.replicas) cpSync(dataDir, join(backup, id), { recursive: true })
+  await start(cluster.processes)
+  await (await cluster.connect()).kv.put('a', 'newest')
+  await stopAll()
+  const newer = join(backup, 'newer')
+  cpSync(second.dataDir, newer, { recursive: true })
+  restore([first, second])
+  await start(cluster.processes)
+  await said(/One member with its newer data directory is enough/)
+
+  await second.stop()
+  rmSync(second.dataDir, { recursive: true })
+  cpSync(newer, second.dataDir, { recursive: true })
+  await second.start()
+  const [, ...commands] = await said(/coppice (reconfigure --to r2), then .*: coppice (replica add r1)/)
+  for (const command of commands)
+    expect(await runCommand([...command.split(' '), ...config])).toMatchObject({ code: 0 })
+  await cluster.whole(['r2', 'r1'])
+  expect(await (await cluster.connect()).kv.get('a')).toBe('newest')
 })

@@ -14,6 +14,7 @@ import { isClearlyFaster } from './slow-disks.js'
 import type { SlowDisk } from './slow-disks.js'
 import { adminProblem } from './operators.js'
 import type { PendingAdmin } from './operators.js'
+import { partlyOldNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
   failoverTrigger,
@@ -183,7 +184,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
   if (next.length < least) {
     const tooOld = tooOldNote(chosen, detector)
     if (tooOld !== undefined) return { ...NOTHING, tooFew: true, note: tooOld }
-    return { ...bySpares(at, trigger, next, least), tooFew: true, note: tooFewNote(chosen, next, least, trigger) }
+    const note = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, next, least, trigger)
+    return { ...bySpares(at, trigger, next, least), tooFew: true, note }
   }
   // After there were too few, those that return one by one get a moment to return together.
   const waitUntil = at.enoughSince === undefined ? undefined : at.enoughSince + chosen.params.failMs / 2
@@ -336,30 +338,4 @@ function mostAdvanced(ids: readonly NodeId[], detector: Detector): NodeId {
 
 function countOf(ids: readonly NodeId[], set: ReadonlySet<NodeId>): number {
   return ids.filter((id) => set.has(id)).length
-}
-
-/**
- * Every member forgot epochs that ran: a backup was restored. None may be a source, so no change of
- * members can help.
- */
-function tooOldNote({ group, epoch, members }: ConfigState, detector: Detector): string | undefined {
-  const remembered = members.map((id) => detector.report(id)?.epoch ?? Infinity)
-  const newest = Math.max(...remembered)
-  if (newest >= epoch) return undefined
-  return (
-    `group ${group} is stopped: the data of ${members.join(', ')} is older than the group. It ends in epoch ${newest}, and epoch ${epoch} has run, ` +
-    'whose writes were acknowledged. No change of members goes on with older data. One member with its newer data directory is enough: start it ' +
-    'with that, and the others learn from it. To go back to a backup instead, and lose what was written after it, stop all servers, restore the ' +
-    'directories of all config servers and replicas from it, run "coppice restored" on them, and start them'
-  )
-}
-
-function tooFewNote(chosen: ConfigState, able: readonly NodeId[], least: number, trigger: Trigger): string {
-  const gone = chosen.members.filter((id) => !able.includes(id))
-  const have =
-    able.length === 0 ? 'no member is well' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} well`
-  return (
-    `group ${chosen.group} is stopped: ${have}, ${least} of its members are needed (${trigger.detail}). ` +
-    `Start ${gone.join(', ')} again; or go on with what is there: coppice reconfigure --to ${able.join(',') || 'ID,…'}`
-  )
 }

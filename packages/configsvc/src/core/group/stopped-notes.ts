@@ -1,0 +1,52 @@
+// What the operator is told of a group that cannot go on by itself: why, and a way that works.
+import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
+import type { Detector } from './detector.js'
+import type { Trigger } from './triggers.js'
+
+/**
+ * Every member forgot epochs that ran: a backup was restored. None may be a source, so no change of
+ * members can help.
+ */
+export function tooOldNote({ group, epoch, members }: ConfigState, detector: Detector): string | undefined {
+  const remembered = members.map((id) => detector.report(id)?.epoch ?? Infinity)
+  const newest = Math.max(...remembered)
+  if (newest >= epoch) return undefined
+  return (
+    `group ${group} is stopped: the data of ${members.join(', ')} is older than the group. It ends in epoch ${newest}, and epoch ${epoch} has run, ` +
+    'whose writes were acknowledged. No change of members goes on with older data. One member with its newer data directory is enough: start it ' +
+    'with that, and "coppice status" tells how to go on. To go back to a backup instead, and lose what was written after it, stop all servers, restore the ' +
+    'directories of all config servers and replicas from it, run "coppice restored" on them, and start them'
+  )
+}
+
+/**
+ * Some members forgot epochs that ran, and others have the newest one. These may have been among
+ * the first a moment ago: it is what they report now that counts here, and SEAL checks it again.
+ */
+export function partlyOldNote(
+  { group, epoch, members }: ConfigState,
+  detector: Detector,
+  now: Millis,
+): string | undefined {
+  const up = members.filter((id) => detector.alive(now, id) && detector.report(id) !== undefined)
+  const old = up.filter((id) => detector.report(id)!.epoch < epoch && detector.lostData(now, id))
+  const whole = up.filter((id) => {
+    const report = detector.report(id)!
+    return report.epoch === epoch && report.durableIndex >= detector.leastNext(epoch, id)
+  })
+  if (old.length === 0 || whole.length === 0) return undefined
+  return (
+    `group ${group} is stopped: the data of ${old.join(', ')} is older than the group, that of ${whole.join(', ')} is not. Go on with the newer data: ` +
+    `coppice reconfigure --to ${whole.join(',')}, then let the others learn from it: coppice replica add ${old.join(' ')}`
+  )
+}
+
+export function tooFewNote(chosen: ConfigState, able: readonly NodeId[], least: number, trigger: Trigger): string {
+  const gone = chosen.members.filter((id) => !able.includes(id))
+  const have =
+    able.length === 0 ? 'no member is well' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} well`
+  return (
+    `group ${chosen.group} is stopped: ${have}, ${least} of its members are needed (${trigger.detail}). ` +
+    `Start ${gone.join(', ')} again; or go on with what is there: coppice reconfigure --to ${able.join(',') || 'ID,…'}`
+  )
+}
