@@ -1,7 +1,8 @@
 // The command among others: readers that have gone or never read, and signals that come while it
 // waits for something.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -85,4 +86,24 @@ test.each([
   child.kill('SIGTERM')
   expect(await ended).toBe(130)
   silent.close()
+})
+
+test('backup_nobodyReads_endsWhenItIsTold', async () => {
+  for (let i = 0; i < 4; i++) await db.kv.bytes.put(`noise/${i}`, randomBytes(1_000_000))
+  const child = start(['backup', '-'])
+  const ended = exitOf(child)
+  await until('a full pipe', () => child.stdout!.readableLength >= child.stdout!.readableHighWaterMark)
+  child.kill('SIGTERM')
+  expect(await ended).toBe(130)
+})
+
+test.runIf(existsSync('/proc/self/syscall'))('lock_toldToEndWhileItWaitsForItsToken_ends', async () => {
+  const args = [COMMAND, '--config', config, '--token-file', '-', 'lock', 'x', '--', 'true']
+  const child = spawn(process.execPath, args, { env: withoutSettings() })
+  const ended = exitOf(child)
+  // Only the kernel can tell: a system call on descriptor 0, for one byte.
+  await until('it to read stdin', () => /^\d+ 0x0 \S+ 0x1 /.test(readFileSync(`/proc/${child.pid}/syscall`, 'utf8')))
+  child.kill('SIGTERM')
+  await ended
+  expect(child.signalCode).toBe('SIGTERM')
 })

@@ -38,12 +38,23 @@ export function backupAt(path: string): AsyncIterable<Uint8Array> {
 
 const STDOUT: BackupTarget = {
   canRepeat: false,
-  async write(parts) {
-    for await (const part of parts)
-      await new Promise<void>((resolve, reject) =>
-        process.stdout.write(part, (error) => (error ? reject(new NotWritten('stdout', error)) : resolve())),
-      )
+  async write(parts, signal) {
+    for await (const part of parts) await toStdout(part, signal)
   },
+}
+
+/** Whoever should read it may never do so. */
+function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted()
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(signal.reason as Error)
+    signal.addEventListener('abort', onAbort)
+    process.stdout.write(part, (error) => {
+      signal.removeEventListener('abort', onAbort)
+      if (error) reject(new NotWritten('stdout', error))
+      else resolve()
+    })
+  })
 }
 
 async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {

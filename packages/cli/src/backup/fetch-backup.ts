@@ -17,7 +17,7 @@ const PRIORITY = 10
 /** Takes the bytes of a backup; whether they are whole is known when it has returned. */
 export interface BackupTarget {
   /** Begins anew: what was written before was of a replica that went away. */
-  write(parts: AsyncIterable<Uint8Array>): Promise<void>
+  write(parts: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   /** Whether it can begin anew. */
   readonly canRepeat: boolean
 }
@@ -43,7 +43,9 @@ export async function fetchBackup(
     try {
       return await fetching.run(settings, address, target, signal)
     } catch (error) {
-      if (signal.aborted || error instanceof NotWritten) throw error
+      // What was cut off by it looks like a replica that went away.
+      signal.throwIfAborted()
+      if (error instanceof NotWritten) throw error
       if (error instanceof CliError) exitCode = error.exitCode
       problems.push(`${address}: ${messageOf(error)}`)
       if (fetching.begun && !target.canRepeat) break
@@ -83,7 +85,7 @@ class Fetching {
         yield part
       }
     }
-    await target.write(parts()).catch((error: unknown) => {
+    await target.write(parts(), signal).catch((error: unknown) => {
       if (error instanceof BackupError) throw new CliError(EXIT.error, `what it sent ${error.message}`)
       if ((error as NodeJS.ErrnoException).code === 'ECONNRESET')
         throw new CliError(EXIT.error, 'it went away before all was there')

@@ -71,7 +71,9 @@ Examples:
 export function asHolder(command: Command, work: (db: Db, signal: AbortSignal) => Promise<void>): Promise<void> {
   // It is meant for the command, also while none runs: Node would open its inspector for it.
   process.on('SIGUSR1', () => undefined)
-  return interruptible((signal) => withDb(settingsFor(command), DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
+  // A token may come on stdin: while that is waited for, signals must end this process by themselves.
+  const settings = settingsFor(command)
+  return interruptible((signal) => withDb(settings, DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
 }
 
 async function holding(
