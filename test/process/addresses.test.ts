@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
+import { runCommand } from './support/command.js'
 import { freeAddress } from './support/ports.js'
 import { COMMAND, ServerProcess } from './support/server-process.js'
 import { until } from './support/wait.js'
@@ -76,4 +77,26 @@ test('addressThatNobodyCanDial_isRefusedWithTheFlagThatMendsIt', async () => {
   const command = [COMMAND, 'server', 'replica', ...args, '--advertise', '0.0.0.0:7111']
   const refused = await new ServerProcess({ id: 'r8', kind: 'replica', address: '', dataDir }, command).runToEnd()
   expect(refused).toMatchObject({ code: 2, words: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 leads each/) })
+})
+
+test('newReplica_noConfigServerAnswers_saysWhomItWaitsFor_butFirstWhatIsWrong', async () => {
+  const nobody = await freeAddress()
+  const args = [
+    'server',
+    'replica',
+    '--id',
+    'r7',
+    '--listen',
+    '127.0.0.1:0',
+    '--config',
+    nobody,
+    '--data',
+    join(dir, 'r7'),
+  ]
+  expect(await runCommand([...args, '--advertise', '*:7111'])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--advertise: *:7111 names no single machine'),
+  })
+  const { err } = await runCommand(args, { onStarted: (child) => child.stderr!.once('data', () => child.kill()) })
+  expect(err).toContain(`no config server answers at ${nobody}`)
 })

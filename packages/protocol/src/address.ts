@@ -40,9 +40,24 @@ export function dialProblem(address: string): string | undefined {
   const at = parseHostPort(address)
   if (at === undefined) return `${JSON.stringify(address)} is not host:port`
   if (isEveryInterface(at.host)) return `${address} leads each machine to itself`
+  if (at.host.includes('*') || isGroupAddress(at.host)) return `${address} names no single machine`
   if (at.port === 0) return `${address} has no port`
   if (at.host.includes('%')) return `${address} means something on one machine only`
   return undefined
+}
+
+/**
+ * What is wrong with the option `advertise` of a server, with what mends it.
+ * @internal
+ */
+export function advertiseProblem(address: string): string | undefined {
+  const problem = dialProblem(address)
+  return problem === undefined ? undefined : `advertise: ${problem}; name the address at which others reach this server`
+}
+
+/** Multicast or broadcast: no connection can be made to it. */
+function isGroupAddress(host: string): boolean {
+  return /^(22[4-9]|23\d)(\.\d+){3}$|^255\.255\.255\.255$|^ff[\da-f]{2}:/i.test(host)
 }
 
 /** What a URL takes for a host: its last label is a number in an IPv4 address alone. */

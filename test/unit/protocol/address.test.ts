@@ -57,6 +57,10 @@ describe('dialProblem', () => {
     expect(dialProblem('[::]:7101')).toContain('leads each machine to itself')
     expect(dialProblem('10.0.0.1:0')).toContain('has no port')
     expect(dialProblem('[fe80::1%eth0]:7101')).toContain('one machine only')
+    for (const host of ['*', '224.0.0.1', '239.1.2.3', '255.255.255.255', '[FF02::1]'])
+      expect(dialProblem(`${host}:7101`)).toContain('names no single machine')
+    for (const host of ['223.0.0.1', '224.example', 'ff02', '[ff::1]'])
+      expect(dialProblem(`${host}:7101`)).toBeUndefined()
     expect(dialProblem('x')).toContain('is not host:port')
   })
 

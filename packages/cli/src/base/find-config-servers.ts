@@ -1,19 +1,25 @@
 // Names of the config servers that a server is told of by address alone: those that answer say who
 // they are, and who else there is. Some of the addresses may be of config servers that were
 // replaced since somebody wrote them down.
-import { readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'
 import { addressOption, namedAddress } from './options.js'
+import { note } from './output.js'
 
 export interface NamedServer {
   readonly id: string
   readonly address: string
 }
 
+/** Of a replica and of a config server. Other files, such as the lost+found of a new volume, know nobody. */
+const STORES = ['replica.lmdb', 'register']
 const FIND_TIMEOUT_MS = 60_000
 /** A server whose store knows the config servers need not find one before it starts. */
 const FIND_WITH_STORE_MS = 3_000
+/** Before it is said who is waited for. */
+const QUIET_MS = 5_000
 const PAUSE_MS = 300
 /** Some of the addresses may be nobody's any more. */
 const ASK_MS = 1_000
@@ -34,8 +40,9 @@ export async function findConfigServers(
   const addresses = given.map((entry) => addressOption(entry.slice(entry.indexOf('=') + 1)))
   const dial = credentials === undefined ? undefined : secureDial({ credentials })
   const admin = connectAdmin(addresses, { group, timeout: ASK_MS }, dial)
-  const hasStore = filesIn(dataDir) > 0
+  const hasStore = STORES.some((name) => existsSync(join(dataDir, name)))
   const deadline = performance.now() + (hasStore ? FIND_WITH_STORE_MS : FIND_TIMEOUT_MS)
+  let tellAt = performance.now() + QUIET_MS
   try {
     for (;;) {
       const answers = await Promise.allSettled(addresses.map((address) => idOf(admin, address)))
@@ -46,6 +53,11 @@ export async function findConfigServers(
       if (performance.now() > deadline) {
         if (hasStore) return found
         throw (answers.find((a) => a.status === 'rejected') as PromiseRejectedResult).reason
+      }
+      if (performance.now() > tellAt) {
+        tellAt = Infinity
+        const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
+        note(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
       }
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }
@@ -62,13 +74,4 @@ async function idOf(admin: AdminClient, address: string): Promise<NamedServer> {
 async function chosenServers(admin: AdminClient): Promise<readonly NamedServer[]> {
   const configuration = await admin.getConfig().catch(() => undefined)
   return (configuration?.configServers ?? []).map(({ id, address }) => ({ id, address }))
-}
-
-function filesIn(dir: string): number {
-  try {
-    return readdirSync(dir).length
-  } catch {
-    // Not there yet: made when the server starts.
-    return 0
-  }
 }

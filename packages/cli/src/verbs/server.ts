@@ -1,5 +1,5 @@
 // coppice server: one config server or one replica in this process, as it runs in production.
-import { DEFAULT_AFFINITY } from '@coppice/protocol'
+import { advertiseProblem, DEFAULT_AFFINITY } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
 import type { Command } from 'commander'
@@ -244,6 +244,9 @@ async function runServer(
   start: Start,
 ): Promise<void> {
   const flags = command.opts<ServerFlags>()
+  // Before config servers are waited for.
+  const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
+  if (problem !== undefined) throw new CliError(EXIT.usage, `--${problem}`)
   const { createLogger, onShutdownSignals, tuneCollector } = await import('@coppice/runtime/server')
   tuneCollector()
   const group = role === 'replica' ? { group: settings.group } : {}

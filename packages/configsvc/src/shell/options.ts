@@ -1,5 +1,5 @@
 // The options with which a host starts a config server, and what it gets back.
-import { dialProblem, isEveryInterface, parseHostPort } from '@coppice/protocol'
+import { advertiseProblem, isEveryInterface, parseHostPort } from '@coppice/protocol'
 import type { ElectionParams, NodeId, Params } from '@coppice/protocol'
 import type { Keeper } from '@coppice/lookout'
 import type { Transport } from '@coppice/runtime'
@@ -63,9 +63,8 @@ export function optionsProblem(o: Omit<StartConfigServerOptions, 'dataDir'>): st
   const ids = o.peers.map((p) => p.id)
   const { wanted = DEFAULT_WANTED } = o
   if (!Number.isInteger(wanted) || wanted < 1 || wanted > 15) return `wanted: ${wanted} is not between 1 and 15`
-  const undialable = o.advertise === undefined ? undefined : dialProblem(o.advertise)
-  if (undialable !== undefined && parseHostPort(o.advertise!) !== undefined)
-    return `advertise: ${undialable}; name the address at which others reach this server`
+  const undialable = o.advertise === undefined ? undefined : advertiseProblem(o.advertise)
+  if (undialable !== undefined && parseHostPort(o.advertise!) !== undefined) return undialable
   const self = o.peers.find((p) => everywhereAt(p.address) !== undefined && p.id !== o.id)
   if (self !== undefined && everywhereAt(self.address) === parseHostPort(o.listen)?.port)
     return `peers: ${self.id} is somewhere else, but ${self.address} leads to this server; name its own address`

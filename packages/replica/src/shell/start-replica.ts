@@ -1,5 +1,5 @@
 // Starts a replica of any state machine in this process (PROTOCOL 2–5, 7).
-import { dialProblem } from '@coppice/protocol'
+import { advertiseProblem } from '@coppice/protocol'
 import { refuseHalfRestored } from './backup/restore-mark.js'
 import { groupRoutes } from './groups/group-routes.js'
 import { ReplicaProcess } from './groups/replica-process.js'
@@ -14,9 +14,8 @@ import type { ReplicaStorage } from './storage.js'
  */
 export async function startReplica(options: StartReplicaOptions): Promise<RunningReplica> {
   const { dataDir, id, group, clusterId, advertise } = options
-  const problem = advertise === undefined ? undefined : dialProblem(advertise)
-  if (problem !== undefined)
-    throw new RangeError(`advertise: ${problem}; name the address at which others reach this server`)
+  const problem = advertise === undefined ? undefined : advertiseProblem(advertise)
+  if (problem !== undefined) throw new RangeError(problem)
   refuseHalfRestored(dataDir)
   const opened = await openReplicaStore(dataDir, { id, group, clusterId })
   const store = options.storage?.(opened) ?? opened
