@@ -233,3 +233,12 @@ test('flippedByteInTheLog_isReported_andTheOthersGoOn', async () => {
 test('bystander_noticedNothing', async () => {
   await bystander.finish()
 })
+
+test('checkHistory_ofAnArray_saysWhatIsWanted', async () => {
+  const file = join(cluster.dir, 'array.json')
+  writeFileSync(file, JSON.stringify([{ process: 0, type: 'invoke', f: 'get', key: 'k' }], null, 2))
+  expect(await runCommand(['check-history', file])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('one event a line'),
+  })
+})

@@ -42,8 +42,16 @@ test.each([
   ["{ 'a': 1 }", "line 1, column 3: ' is no quotation mark"],
   ['{ “a”: 1 }', 'line 1, column 3: “ is no quotation mark'],
   ['{ "a": "don\'t }', 'line 1, column 8: a string that does not end'],
+  ['{\n  "timeout":}', 'line 2, column 13: "}" is not expected there'],
+  ['```json\n{}\n```', 'line 1, column 1: "`" is not expected there'],
 ])('parseJsonText_%j_saysWhatIsWrongAndWhere', (text, problem) => {
   expect(() => parseJsonText(text, 'f')).toThrow(`f is not JSON: ${problem}`)
+})
+
+test('parseJsonText_tokenWithoutQuotes_isNotRepeated', () => {
+  expect(() => parseJsonText('{"token": cop_SECRET}', 'f')).toThrow(
+    /^f is not JSON: line 1, column 11: "c" is not expected there$/,
+  )
 })
 
 test('settingsOf_fileSavedByOtherEditors_isRead_orRefusedByName', () => {

@@ -76,16 +76,22 @@ function strangeByte(bytes: Uint8Array): string {
     }
   }
   if (isText(bytes.length)) return 'it ends within a character'
-  let [good, bad] = [0, bytes.length]
-  while (bad - good > 1) {
-    const middle = (good + bad) >> 1
-    if (isText(middle)) good = middle
-    else bad = middle
-  }
+  const good = longestBeginning(bytes.length, isText)
   // What is strange may be the byte before: the first one of a character that does not go on.
   const before = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(0, good), { stream: true })
   const byte = bytes[Buffer.byteLength(before)]!
   return `byte 0x${byte.toString(16).toUpperCase()} at ${placeOf(before.replace(/^\ufeff/, ''), before.length)}`
+}
+
+/** How long the beginning is that `isGood` still takes, of something that it does not take whole. */
+function longestBeginning(length: number, isGood: (end: number) => boolean): number {
+  let [good, bad] = [0, length]
+  while (bad - good > 1) {
+    const middle = (good + bad) >> 1
+    if (isGood(middle)) good = middle
+    else bad = middle
+  }
+  return good
 }
 
 /** Line and column of an offset, from 1. */
@@ -110,8 +116,20 @@ export function jsonProblem(text: string): string | undefined {
   return undefined
 }
 
+/** Messages of Node that name no place and quote the text instead, which may hold a token. */
+const QUOTING = /is not valid JSON$/
+
 // Some versions of Node say the offset alone.
 function messageWithPlace({ message }: Error, text: string): string {
   const offset = /at position (\d+)/.exec(message)?.[1]
-  return offset === undefined ? message : `${placeOf(text, Number(offset))}: ${message}`
+  if (!QUOTING.test(message)) return offset === undefined ? message : `${placeOf(text, Number(offset))}: ${message}`
+  const at = longestBeginning(text.length, (end) => {
+    try {
+      JSON.parse(text.slice(0, end))
+      return true
+    } catch (error) {
+      return !QUOTING.test((error as Error).message)
+    }
+  })
+  return `${placeOf(text, at)}: ${JSON.stringify(text[at])} is not expected there`
 }

@@ -60,6 +60,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
 
 /** What may be wrong with a line that is not JSON. */
 function hint(text: string, line: number): string {
+  if (text.trimStart().startsWith('[')) return '; a history is no array: write one event a line'
   const problem = jsonProblem(text.split('\n')[line - 1] ?? '')
   return problem === undefined ? '' : `; ${problem.replace('line 1, ', '')}`
 }
