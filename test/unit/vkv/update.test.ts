@@ -171,3 +171,12 @@ test('update_repeatedAfterTheKeyWasDeleted_getsTheFirstAnswer', async () => {
   expect(await counted('a')).toEqual(first)
   expect(await counted('b')).toBeUndefined()
 })
+
+test('update_asyncFunctionThatRejects_isRefused_andNothingElseHappens', async () => {
+  const world = new World(1)
+  const kv = textKv(world.client(), world.ports)
+  const f = (): never => Promise.reject(new Error('mine')) as never
+  for (const view of [kv, kv.json(), kv.typed({ parse: (value) => value })])
+    await expect(world.run<unknown>(view.update('k', f))).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  expect(await world.run(kv.get('k'))).toBeUndefined()
+})

@@ -141,6 +141,8 @@ class Update<K, V> {
   #make({ value }: Base): Made<V> {
     try {
       const next = this.#f(value === undefined ? undefined : this.#view.decode(this.#key, value))
+      // It is refused as a value below, and nobody but this has it: its rejection would end the process.
+      if (next instanceof Promise) next.catch(() => undefined)
       if (next === undefined)
         return value === undefined ? { kind: 'nothing' } : { kind: 'write', next, bytes: undefined }
       return { kind: 'write', next, bytes: this.#view.value(this.#key, next, 'value') }

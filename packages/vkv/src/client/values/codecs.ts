@@ -65,20 +65,21 @@ export const bytesCodec: PlaceCodec<Uint8Array> = {
   plain: true,
 }
 
+/** Throws INVALID_ARGUMENT for what has no JSON form. */
+export function jsonText(value: unknown): string {
+  // It would be stored as {}.
+  if (value instanceof Promise) throw invalid('value is a promise: await it; the function of an update cannot be async')
+  const json: string | undefined = JSON.stringify(value)
+  if (json === undefined) throw invalid('value has no JSON form')
+  return json
+}
+
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
-  const toText = (value: T): string => {
-    // It would be stored as {}.
-    if (value instanceof Promise)
-      throw invalid('value is a promise: await it; the function of an update cannot be async')
-    const json: string | undefined = JSON.stringify(value)
-    if (json === undefined) throw invalid('value has no JSON form')
-    return json
-  }
   return {
-    encode: (value) => text.encode(toText(value)),
+    encode: (value) => text.encode(jsonText(value)),
     decode: (bytes) => JSON.parse(text.decode(bytes)) as T,
     decodeAt: (buffer, start, end) => JSON.parse(text.decode(buffer.subarray(start, end))) as T,
-    toText,
+    toText: jsonText,
     means: (stored, given) => sameJson(JSON.parse(text.decode(stored)), JSON.parse(text.decode(given))),
   }
 }

@@ -1,7 +1,7 @@
 // JSON values that a schema checks. The schema is the user's: zod's, or anything with `parse`.
 import type { TextPort } from '@coppice/protocol'
 import type { Codec, Comparing } from './codecs.js'
-import { checkFunction, invalid } from './codecs.js'
+import { checkFunction, jsonText } from './codecs.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
 import { sameJson } from './same-value.js'
 
@@ -27,8 +27,7 @@ export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Co
   if (given?.safeParse === undefined) checkFunction(given?.parse, "typed: the schema's parse")
   return {
     encode: (value) => {
-      const json: string | undefined = JSON.stringify(value)
-      if (json === undefined) throw invalid('value has no JSON form')
+      const json = jsonText(value)
       check(schema, JSON.parse(json))
       return text.encode(json)
     },
