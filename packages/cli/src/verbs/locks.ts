@@ -11,7 +11,7 @@ const DEFAULT_TIMEOUT_MS = 10_000
 export function addLocks(program: Command): void {
   program
     .command('locks')
-    .description('locks that are held or waited for, with their holders')
+    .description('locks that are held or waited for, with their holders; token 0: free, but waited for or not released')
     .argument('[prefix]', 'only names that begin so', '')
     .addHelpText('after', '\nExamples:\n  coppice locks\n  coppice locks orders/ -o json')
     .action(async (prefix: string, _flags, command: Command) => {

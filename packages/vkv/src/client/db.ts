@@ -81,7 +81,7 @@ export class Db {
     return observeLeader(this.clerk, this.ports, name, options)
   }
 
-  /** All locks that are held or waited for, in the order of their names. */
+  /** All locks that are held, waited for, or were not released by their last holder, in the order of their names. */
   locks(options?: Options & { readonly prefix?: string | undefined }): AsyncGenerator<LockInfo, void, undefined> {
     return listLocks(this.clerk, this.ports, options)
   }

@@ -11,7 +11,7 @@ import type { KvPorts } from '../ports.js'
 /** A lock as the store sees it. */
 export interface LockInfo {
   readonly name: string
-  /** Token of the holding; 0: free, with waiters that have not come yet. */
+  /** Token of the holding; 0: free, with waiters that have not come yet, or since a holder that did not release it. */
   readonly token: Index
   /**
    * End of the holding by the log's elapsed time, ms; it may have passed, then the next who asks
@@ -25,7 +25,7 @@ export interface LockInfo {
 
 const PAGE = 1_000
 
-/** Locks that are held or waited for, in the order of their names. */
+/** Locks that are held, waited for, or were not released by their last holder, in the order of their names. */
 export async function* listLocks(
   clerk: ClerkLike,
   ports: KvPorts,
