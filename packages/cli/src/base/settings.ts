@@ -65,6 +65,7 @@ const settingsSchema = z.strictObject({
   mergeables: z.string().min(1, 'is empty').optional(),
   machine: z.string().min(1, 'is empty').optional(),
   machines: z.string().min(1, 'is empty').optional(),
+  acceptMachineChange: z.string().optional(),
   backupTo: z.string().min(1, 'is empty').optional(),
   backupEvery: durationSchema.optional(),
   backupKeep: z.coerce.number('must be a number').int('must be a whole number').min(1, 'must be at least 1').optional(),
@@ -95,6 +96,8 @@ export interface Settings {
   readonly machine: string | undefined
   /** Directory from which a replica takes the machines of further groups. */
   readonly machines: string | undefined
+  /** The ids of changes to state machines that the operator accepts without a new version. */
+  readonly acceptedChanges: readonly string[] | undefined
   /** Where a replica puts backups of itself, how often, and how many stay there. */
   readonly backups: { readonly dir: string; readonly everyMs: number; readonly keep: number } | undefined
   /** Memory of a replica for what keys were before, bytes. */
@@ -139,6 +142,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     mergeables: merged.mergeables,
     machine: merged.machine,
     machines: merged.machines,
+    acceptedChanges: merged.acceptMachineChange?.split(',').map((id) => id.trim()),
     backups:
       merged.backupTo === undefined
         ? undefined

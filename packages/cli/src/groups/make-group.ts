@@ -14,17 +14,20 @@ export interface GroupMakerOptions {
   readonly machines: string | undefined
   /** Machines run as their authors try them out. */
   readonly inDevelopment: boolean
+  /** The ids of changes to machines that the operator accepts without a new version. */
+  readonly acceptedChanges?: readonly string[] | undefined
   /** Of a group without a machine of its own. */
   readonly store: () => Pick<GroupParts, 'machine' | 'shows'>
   readonly loggerOf: (group: GroupName) => Logger
 }
 
-export function groupMaker({ id, machines, inDevelopment, store, loggerOf }: GroupMakerOptions): MakeGroup {
+export function groupMaker({ id, machines, store, loggerOf, ...options }: GroupMakerOptions): MakeGroup {
   return async (group, machine, directory) => {
     const logger = loggerOf(group)
     if (machine === undefined) return { ...store(), logger }
     const { loadMachine } = await import('../base/own-machine.js')
-    return { machine: await loadMachine(fileIn(machines, machine, id), directory, inDevelopment), logger }
+    const warn = (message: string): void => logger.warn(message)
+    return { machine: await loadMachine(fileIn(machines, machine, id), directory, { ...options, warn }), logger }
   }
 }
 

@@ -132,6 +132,7 @@ Example:
     .option('--mergeables <file>', 'module with your own types and rules for mergeable values')
     .option('--machine <file>', 'host the machine that this module defines, in place of the key-value store')
     .option('--machines <dir>', 'take the machines of further groups from here (see "coppice group create")')
+    .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
     .option('--backup-to <dir>', 'write backups of this replica into DIR/ID')
     .option('--backup-every <duration>', 'how often (default 1h)')
     .option('--backup-keep <n>', `how many of the newest stay (default ${BACKUP_KEEP})`)
@@ -156,7 +157,7 @@ Example:
         const { Doorway } = await import('../doors/doorway.js')
         const { id, listen, advertise } = flags
         const door = doorFlags(flags)
-        const { zone, clockErrorMs, historyBytes, machine, machines } = settings
+        const { zone, clockErrorMs, historyBytes, machine, machines, acceptedChanges } = settings
         const optional = {
           ...(advertise === undefined ? {} : { advertise }),
           ...(zone === undefined ? {} : { zone }),
@@ -180,13 +181,20 @@ Example:
         const own =
           machine === undefined
             ? undefined
-            : await (await import('../base/own-machine.js')).loadMachine(machine, dataDir, inDevelopment)
+            : await (
+                await import('../base/own-machine.js')
+              ).loadMachine(machine, dataDir, {
+                inDevelopment,
+                acceptedChanges,
+                warn: (message) => logger.warn(message),
+              })
         const { OwnBackups } = await import('../backup/own-backups.js')
         const backups = settings.backups === undefined ? undefined : new OwnBackups(id, settings, settings.backups)
         const further = groupMaker({
           id,
           machines,
           inDevelopment,
+          acceptedChanges,
           store,
           loggerOf: (of) => createLogger({ id, role: 'replica', level: flags.logLevel, group: of }),
         })

@@ -1,0 +1,83 @@
+// Compares parts of two bundles. The text of a part depends on the rest of its bundle: esbuild writes paths
+// relative to the working directory, and numbers every name that collides with another (`guard2`).
+import { transform } from 'esbuild'
+import { installedPackageOf } from './compile.js'
+
+/** esbuild opens the code of each input file with a comment that names the file. */
+const FILE_COMMENT = /\n\n\/\/ (.+\.(?:[cm]?[jt]sx?|json|txt))(?=\n)/
+const DECLARATION = /^(?:var|let|const|class|(?:async )?function\*?) ([\w$]+)/gm
+const IMPORT = /^import (?:([^;"]+) from )?("[^"]+")(?: with \{[^}]*\})?;$/gm
+/** The packages that a bundle without a manifest can contain. */
+const COPPICE_PACKAGE =
+  /^(?:authority|clerk|configsvc|embedded|lookout|machine|mergeable|protocol|replica|runtime|sim|simulate|vkv)\/dist\//
+
+/** Some of the files of a bundle. */
+export interface Part {
+  readonly bundle: string
+  includes(path: string): boolean
+}
+
+interface Section {
+  readonly path: string
+  readonly code: string
+}
+
+function sectionsOf(bundle: string): Section[] {
+  const pieces = bundle.replace(/^export \{[^}]*\};\n$(?![^])/m, '').split(FILE_COMMENT)
+  const sections = [{ path: '', code: pieces[0]! }]
+  for (let i = 1; i < pieces.length; i += 2) sections.push({ path: pieces[i]!, code: pieces[i + 1]! })
+  return sections
+}
+
+/** The user's own files in a bundle that was stored without a manifest, inferred from their paths. */
+export function inferOwnFiles(bundle: string): string[] {
+  const paths = sectionsOf(bundle)
+    .slice(1)
+    .map((each) => each.path)
+  const home = installedPackageOf(paths.at(-1) ?? '')?.directory
+  const roots = paths.flatMap((path) => /^(.*)protocol\/dist\/ids\.js$/.exec(path)?.[1] ?? [])
+  const isCoppice = (path: string): boolean =>
+    roots.some((root) => path.startsWith(root) && COPPICE_PACKAGE.test(path.slice(root.length)))
+  return paths.filter((path) => !isCoppice(path) && (installedPackageOf(path)?.directory ?? home) === home)
+}
+
+/** Whether two parts are the same program, apart from layout, comments, paths and the names of variables. */
+export async function isSameCode(a: Part, b: Part): Promise<boolean> {
+  const [first, second] = await Promise.all([asFunction(a), asFunction(b)])
+  // Minified together, two functions that differ only in the names of their variables become the same text.
+  const separator = '__coppice_next_part__'
+  const { code } = await transform(`${separator}();${first}${separator}();${second}`, { minifyIdentifiers: true })
+  const [, one, other] = code.split(`${separator}();`)
+  return one === other
+}
+
+/** The part as one call with a function, in which names from the rest of the bundle have lost their numbers. */
+async function asFunction({ bundle, includes }: Part): Promise<string> {
+  const sections = sectionsOf(bundle)
+  const body = sections
+    .filter(({ path }) => includes(path))
+    // The wrapper of a CommonJS module is a method that is named after the file.
+    .map(({ path, code }) => code.replace(`${JSON.stringify(path)}(`, 'file('))
+    .join('\n')
+    .replace(IMPORT, (_, names: string | undefined, from: string) => importAsVariables(names, from))
+    .replace(/^export default /m, 'return ')
+  const declared = new Set([...bundle.matchAll(DECLARATION)].map(([, name]) => name!))
+  // `define` replaces only those names that the part does not declare itself.
+  const define = Object.fromEntries([...declared].map((name) => [name, `__outer_${unnumbered(name, declared)}`]))
+  const { code } = await transform(`part(async function () {${body}\n});`, { define, minifyWhitespace: true })
+  return code
+}
+
+function importAsVariables(names: string | undefined, from: string): string {
+  const patterns = names?.match(/\{[^}]*\}|[\w$]+(?=,|$)/g) ?? ['{}']
+  return patterns.map((each) => `var ${each.replaceAll(' as ', ': ')} = imported(${from});`).join('')
+}
+
+/** `guard` for `guard2` when the bundle has a `guard` too; `sha256` stays as it is. */
+function unnumbered(name: string, declared: ReadonlySet<string>): string {
+  for (let end = name.search(/\d*$/); end < name.length; end++) {
+    const stem = name.slice(0, end)
+    if (declared.has(stem) || stem in globalThis) return stem
+  }
+  return name
+}

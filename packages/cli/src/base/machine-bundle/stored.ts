@@ -1,0 +1,84 @@
+// The stored bundle of one version of a state machine (NAME-VERSION.mjs) and its manifest (NAME-VERSION.json).
+// A bundle is replaced only when an operator accepts a change, so an earlier release still finds the bytes that it wrote.
+import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { z } from 'zod'
+import { inferOwnFiles, isSameCode } from './compare.js'
+import { digestOf, installedPackageOf, type Bundle } from './compile.js'
+
+const manifestSchema = z.object({
+  format: z.literal(1),
+  /** The digest of the bundle that this manifest describes. */
+  bundle: z.string(),
+  ownFiles: z.array(z.string()),
+  /** As in `Bundle`. An empty digest stands for sources that are not known. */
+  sources: z.string(),
+  dependencies: z.record(z.string(), z.string()),
+})
+type Manifest = z.infer<typeof manifestSchema>
+
+export interface Changes {
+  readonly ownCode: boolean
+  /** The names of third-party packages that differ from the stored ones. */
+  readonly dependencies: readonly string[]
+}
+
+const manifestFileOf = (file: string): string => file.replace(/\.mjs$/, '.json')
+
+export function storeBundle(file: string, { code, ownFiles, sources, dependencies }: Bundle): void {
+  writeManifest(file, { format: 1, bundle: digestOf(code), ownFiles: [...ownFiles], sources, dependencies })
+  replace(file, code)
+}
+
+/** Compares a fresh bundle with the one in `file`, and records sources that turn out to be equivalent. */
+export async function changesSince(file: string, fresh: Bundle): Promise<Changes> {
+  const bundle = readFileSync(file, 'utf8')
+  const stored = readManifest(file, bundle) ?? (await inferManifest(bundle, fresh))
+  const ownPart = (code: string, files: readonly string[]) => ({
+    bundle: code,
+    includes: (path: string) => files.includes(path),
+  })
+  const isKnown = stored.sources === fresh.sources
+  const isSame = isKnown || (await isSameCode(ownPart(bundle, stored.ownFiles), ownPart(fresh.code, fresh.ownFiles)))
+  if (isSame && !isKnown) writeManifest(file, { ...stored, sources: fresh.sources })
+  const names = Object.keys(fresh.dependencies)
+  return {
+    ownCode: !isSame,
+    dependencies: names.filter((name) => stored.dependencies[name] !== fresh.dependencies[name]),
+  }
+}
+
+async function inferManifest(bundle: string, fresh: Bundle): Promise<Manifest> {
+  const dependencies: Record<string, string> = {}
+  for (const [name, digest] of Object.entries(fresh.dependencies)) {
+    const includes = (path: string): boolean => installedPackageOf(path)?.name === name
+    dependencies[name] = (await isSameCode({ bundle, includes }, { bundle: fresh.code, includes })) ? digest : ''
+  }
+  return { format: 1, bundle: digestOf(bundle), ownFiles: inferOwnFiles(bundle), sources: '', dependencies }
+}
+
+/** Undefined when there is no manifest, or when it describes another bundle. */
+function readManifest(file: string, bundle: string): Manifest | undefined {
+  const path = manifestFileOf(file)
+  if (!existsSync(path)) return undefined
+  try {
+    const manifest = manifestSchema.parse(JSON.parse(readFileSync(path, 'utf8')))
+    return manifest.bundle === digestOf(bundle) ? manifest : undefined
+  } catch (cause) {
+    throw new Error(`${path} is not a valid manifest. Remove it, and it is rebuilt from ${file}`, { cause })
+  }
+}
+
+function writeManifest(file: string, manifest: Manifest): void {
+  replace(manifestFileOf(file), `${JSON.stringify(manifest, undefined, 2)}\n`)
+}
+
+function replace(file: string, content: string): void {
+  const descriptor = openSync(`${file}.new`, 'w')
+  try {
+    writeFileSync(descriptor, content)
+    fsyncSync(descriptor)
+  } finally {
+    closeSync(descriptor)
+  }
+  renameSync(`${file}.new`, file)
+}
