@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { root } from './setup.mjs'
 
 const require = createRequire(import.meta.url)
-const SOURCE = join(root, 'packages', 'runtime', 'src', 'ws.ts')
-const OUTPUT = join(root, 'packages', 'runtime', 'dist', 'ws.js')
+const SOURCE = join(root, 'packages', 'runtime', 'src', 'websocket', 'ws.ts')
+const OUTPUT = join(root, 'packages', 'runtime', 'dist', 'websocket', 'ws.js')
 const REQUIRED = /\b__require\("([^"]+)"\)/g
 
 export function putWsAsModule() {

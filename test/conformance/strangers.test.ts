@@ -5,7 +5,7 @@ import { connect as connectTls } from 'node:tls'
 import { secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { plainTransport, secureTransport, type ListenOptions } from '@coppice/runtime/server'
 import { afterEach, expect, test, vi } from 'vitest'
-import { accepted } from '../../packages/runtime/src/open-files.js'
+import { accepted } from '../../packages/runtime/src/process/open-files.js'
 import { TestCa } from './tls-kit.js'
 import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
 

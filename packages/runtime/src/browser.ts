@@ -2,8 +2,8 @@
 // that others take the place of.
 import { CoppiceError } from '@coppice/protocol'
 
-export { holdProcess, systemClock } from './clock.js'
-export { wsDialer } from './dialer.js'
+export { holdProcess, systemClock } from './time/clock.js'
+export { wsDialer } from './link/dialer.js'
 export { nodeText } from './browser/bytes.js'
 export { randomId, randomSecret, systemRandom } from './browser/random.js'
 export { environment, processName } from './browser/this-process.js'

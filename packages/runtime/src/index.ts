@@ -1,9 +1,9 @@
 // What any process may load, clients included: clock, bytes, randomness and a dialer. No lmdb, no
 // pino, no WebSocket server.
-export { holdProcess, systemClock } from './clock.js'
-export { randomId, randomSecret, randomSeed, systemRandom } from './random.js'
-export { environment, processName } from './this-process.js'
-export { nodeBytes, nodeText } from './node-bytes.js'
+export { holdProcess, systemClock } from './time/clock.js'
+export { randomId, randomSecret, randomSeed, systemRandom } from './process/random.js'
+export { environment, processName } from './process/this-process.js'
+export { nodeBytes, nodeText } from './process/node-bytes.js'
 export {
   clearInterval,
   clearTimeout,
@@ -14,7 +14,7 @@ export {
   setTimeout,
   wallMs,
   type Timer,
-} from './timers.js'
+} from './time/timers.js'
 export {
   askHttp,
   openHttp,
@@ -23,15 +23,15 @@ export {
   type Connect,
   type HttpAnswer,
   type HttpQuestion,
-} from './ask-http.js'
-export { pathOfGroup } from './group-in-path.js'
-export type { Channel, ChannelOwner, Dial, Doorkeeper, Listener, OnRefused, Transport } from './channel.js'
-export type { Knock } from './knock.js'
-export { wsDialer, type WsDialerOptions } from './dialer.js'
-export { makeDirectory } from './make-directory.js'
+} from './http/client.js'
+export { pathOfGroup } from './http/group-in-path.js'
+export type { Channel, ChannelOwner, Dial, Doorkeeper, Listener, OnRefused, Transport } from './link/channel.js'
+export type { Knock } from './websocket/probe-port.js'
+export { wsDialer, type WsDialerOptions } from './link/dialer.js'
+export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
 export { Credentials, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
 export { certificateFrom } from './tls/proof.js'
-export { secureConnect, secureDial, type Trust } from './tls/secure-dial.js'
+export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'

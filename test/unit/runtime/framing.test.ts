@@ -3,7 +3,13 @@
 import { DecodeError, FRAGMENT_BYTES, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, writeU32 } from '@coppice/protocol'
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
-import { FRAME_FIRST, FRAME_LAST, FRAME_MIDDLE, Fragmenter, Reassembly } from '../../../packages/runtime/src/framing.js'
+import {
+  FRAME_FIRST,
+  FRAME_LAST,
+  FRAME_MIDDLE,
+  Fragmenter,
+  Reassembly,
+} from '../../../packages/runtime/src/link/framing.js'
 
 const filled = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)

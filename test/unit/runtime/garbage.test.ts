@@ -4,8 +4,8 @@ import { DecodeError, decodeMessage, encodeMessage, type LinkKind, type Message 
 import { nodeText } from '@coppice/runtime'
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
-import { Reassembly } from '../../../packages/runtime/src/framing.js'
-import { decodeHello, decodeRefusal } from '../../../packages/runtime/src/hello.js'
+import { Reassembly } from '../../../packages/runtime/src/link/framing.js'
+import { decodeHello, decodeRefusal } from '../../../packages/runtime/src/link/hello.js'
 
 const LINKS: LinkKind[] = ['config-config', 'replica-config', 'replica-replica', 'client-config', 'client-replica']
 const KINDS = [0, 1, 2, 3, 4, 5, 16, 17, 18, 19, 20, 32, 33, 34, 35, 36, 48, 49, 200]

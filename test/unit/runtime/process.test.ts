@@ -2,7 +2,7 @@
 import { systemClock } from '@coppice/runtime'
 import { createLogger, onShutdownSignals } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
-import { afterTurn } from '../../../packages/runtime/src/turn.js'
+import { afterTurn } from '../../../packages/runtime/src/time/turn.js'
 
 test('logger_neverWritesBytes_andCutsLongText', () => {
   const lines: string[] = []

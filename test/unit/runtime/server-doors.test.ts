@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { Knock } from '../../../packages/runtime/src/knock.js'
-import { ServerDoors } from '../../../packages/runtime/src/server-doors.js'
+import type { Knock } from '../../../packages/runtime/src/websocket/probe-port.js'
+import { ServerDoors } from '../../../packages/runtime/src/server/port-prober.js'
 
 const SERVER = { id: 'r1', storeId: 's1' }
 

@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { Strangers } from '../../../packages/runtime/src/strangers.js'
+import { Strangers } from '../../../packages/runtime/src/websocket/unauthenticated.js'
 
 /** From one port to the same port of one of the server's addresses. */
 function socketTo(localAddress: string): Socket {

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
 const docs = fileURLToPath(new URL('../../../docs', import.meta.url))
-/** A server that was told to end does so within this (runtime/src/shutdown.ts). */
+/** A server that was told to end does so within this (runtime/src/process/shutdown.ts). */
 const ORDERLY_END_S = 10
 
 test('serviceUnits_neverGivenUp_andGivenTimeToEnd', () => {

@@ -1,5 +1,5 @@
 // Timers and clocks of a page, taken when this module is loaded: the place of timers.ts in browsers.
-import type { Timer } from '../timers.js'
+import type { Timer } from '../time/timers.js'
 
 const page = globalThis as unknown as {
   setTimeout(run: () => void, delayMs: number): number

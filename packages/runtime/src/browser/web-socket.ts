@@ -1,8 +1,8 @@
 // The browser's own WebSocket as the channel of a link: the place of ws-channel.ts in browsers.
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
-import type { Channel, ChannelOwner } from '../channel.js'
-import { CLOSE_NORMAL, shortReason } from '../close-codes.js'
-import type { Timer } from '../timers.js'
+import type { Channel, ChannelOwner } from '../link/channel.js'
+import { CLOSE_NORMAL, shortReason } from '../link/close-codes.js'
+import type { Timer } from '../time/timers.js'
 import { clearInterval, setInterval } from './timers.js'
 
 // The few words of the platform that are used here; this package is compiled without those of pages.

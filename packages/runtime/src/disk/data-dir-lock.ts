@@ -9,8 +9,8 @@
 // that was taken.
 import { closeSync, constants, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeDirectory } from '../make-directory.js'
-import { StartupError } from '../startup-error.js'
+import { makeDirectory } from '../process/make-directory.js'
+import { StartupError } from '../process/startup-error.js'
 import { lockByName } from './abstract-lock.js'
 import { DirectoryWatch, type OpenFile } from './directory-watch.js'
 import { lockBySocket } from './socket-lock.js'

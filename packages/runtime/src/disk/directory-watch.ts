@@ -3,7 +3,7 @@
 // Asked in the background: a disk that hangs must not stop the event loop.
 import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
-import { clearTimeout, setTimeout, type Timer } from '../timers.js'
+import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
 /**
  * The first directory of a process is looked at every second, the second one every two, and so on: that of the server

@@ -10,13 +10,13 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { open, type Database, type RootDatabase } from 'lmdb'
-import { plain } from '../node-bytes.js'
-import { makeDirectory } from '../make-directory.js'
-import { StartupError } from '../startup-error.js'
+import { plain } from '../process/node-bytes.js'
+import { makeDirectory } from '../process/make-directory.js'
+import { StartupError } from '../process/startup-error.js'
 import type { OpenFile } from './directory-watch.js'
 import { checkLmdbFile, LmdbDamaged, lmdbPaths, WrittenMark } from './lmdb-file.js'
 import { LmdbLockFile } from './lmdb-lock-file.js'
-import { setImmediate } from '../timers.js'
+import { setImmediate } from '../time/timers.js'
 
 /**
  * A key of a table; lists are ordered by their elements. Not lmdb's own type: whoever compiles

@@ -1,6 +1,6 @@
 // The cluster that a store belongs to, read and changed while its server does not run.
 import type { ClusterId } from '@coppice/protocol'
-import { StartupError } from '../startup-error.js'
+import { StartupError } from '../process/startup-error.js'
 import { lockDataDir } from './data-dir-lock.js'
 import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.js'
 

@@ -1,7 +1,7 @@
 // Who a certificate is for: one URI name, `coppice://CLUSTER/ROLE/ID` (PROTOCOL 10). The names of
 // hosts in it are not looked at: servers move, and their names do not.
 import { isName, type NodeId } from '@coppice/protocol'
-import type { X509Certificate } from '../node-types.js'
+import type { X509Certificate } from '../process/node-types.js'
 
 /** Who a certificate is for. */
 export interface CertificateName {

@@ -2,9 +2,9 @@
 // that starts finds a key and a certificate that belong together.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeDirectory } from '../make-directory.js'
-import { StartupError } from '../startup-error.js'
-import { clearInterval, setInterval, type Timer } from '../timers.js'
+import { makeDirectory } from '../process/make-directory.js'
+import { StartupError } from '../process/startup-error.js'
+import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 import { readSecret, replaceSecret } from './secret-file.js'
 
 /** What the files say. `door`: '' where there is none. */

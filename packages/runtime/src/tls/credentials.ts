@@ -2,8 +2,8 @@
 // listener and dialler of a process. It follows its files, whoever changes them, and connections
 // that are open stay.
 import { createSecureContext } from 'node:tls'
-import type { SecureContext, SecureContextOptions } from '../node-types.js'
-import { StartupError } from '../startup-error.js'
+import type { SecureContext, SecureContextOptions } from '../process/node-types.js'
+import { StartupError } from '../process/startup-error.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { CredentialFiles, filesBelow, type CredentialPaths, type CredentialTexts } from './credential-files.js'
 import { certificatesIn, fingerprintOf, keyFor } from './pem.js'

@@ -1,6 +1,6 @@
 // Certificates and keys as the text that files have them in.
 import { createPrivateKey, X509Certificate as Certificate, type KeyObject } from 'node:crypto'
-import type { X509Certificate } from '../node-types.js'
+import type { X509Certificate } from '../process/node-types.js'
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 const KEY = /-----BEGIN ([A-Z ]*)PRIVATE KEY-----[^-]+-----END \1PRIVATE KEY-----/g

@@ -1,6 +1,6 @@
 // What TLS has shown of the other end of a socket. Without a certificate there is no name; without
 // TLS there is no proof.
-import type { Socket, TLSSocket, X509Certificate } from '../node-types.js'
+import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { fingerprintOf } from './pem.js'
 

@@ -1,6 +1,6 @@
 // Small files that nobody but their own user may read.
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { StartupError } from '../startup-error.js'
+import { StartupError } from '../process/startup-error.js'
 
 /** undefined: there is none. Throws a StartupError for one that cannot be read. */
 export function readSecret(path: string): string | undefined {

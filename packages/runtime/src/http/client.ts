@@ -1,0 +1,86 @@
+// One HTTP request to a server's port, over a connection of the caller's choice.
+import { request } from 'node:http'
+import { connect as connectPlain } from 'node:net'
+import { parseHostPort, whenAborted } from '@coppice/protocol'
+import type { IncomingMessage, Socket } from '../process/node-types.js'
+
+/** Makes a connection for something else than links. Rejects in words. */
+export type Connect = (address: string) => Promise<Socket>
+
+/** What is asked. */
+export interface HttpQuestion {
+  /** Sent as JSON, by POST. */
+  readonly question?: object | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
+}
+/** What was answered. */
+export interface HttpAnswer {
+  readonly status: number
+  readonly body: string
+}
+
+/** A connection without TLS. */
+export const plainConnect: Connect = (address) => {
+  const at = parseHostPort(address)
+  if (at === undefined) return Promise.reject(new Error(`'${address}' is not an address`))
+  return new Promise((resolve, reject) => {
+    const socket = connectPlain(at)
+    socket.once('error', reject)
+    socket.once('connect', () => {
+      // Whoever takes it over hears of its errors a little later.
+      socket.off('error', reject).on('error', () => undefined)
+      resolve(socket)
+    })
+  })
+}
+
+/** Rejects when the whole answer is not there in time. */
+export async function askHttp(
+  address: string,
+  path: string,
+  connect: Connect,
+  { withinMs, ...asked }: HttpQuestion & { readonly withinMs: number },
+): Promise<HttpAnswer> {
+  const response = await openHttp(address, path, connect, AbortSignal.timeout(withinMs), asked)
+  return { status: response.statusCode ?? 0, body: await textOf(response) }
+}
+
+/** The same for an answer of any length, which is read as it comes, until `signal` ends it. */
+export async function openHttp(
+  address: string,
+  path: string,
+  connect: Connect,
+  signal: AbortSignal,
+  { question, headers }: HttpQuestion = {},
+): Promise<IncomingMessage> {
+  const socket = await inTime(connect(address), signal)
+  const text = question === undefined ? undefined : JSON.stringify(question)
+  const all = {
+    // The name of a host in the address proves nothing to the server.
+    host: `localhost:${parseHostPort(address)!.port}`,
+    ...headers,
+    ...(text === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }),
+  }
+  const method = text === undefined ? 'GET' : 'POST'
+  return new Promise((resolve, reject) => {
+    request({ createConnection: () => socket, path, method, headers: all, signal }, resolve)
+      .once('error', reject)
+      .end(text)
+  })
+}
+
+function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(signal.reason as Error)
+    const stop = whenAborted(signal, giveUp)
+    if (signal.aborted) giveUp()
+    made.then((socket) => (signal.aborted ? void socket.destroy() : resolve(socket)), reject).finally(stop)
+  })
+}
+
+/** The whole of an answer. */
+export async function textOf(response: IncomingMessage): Promise<string> {
+  const parts: Buffer[] = []
+  for await (const part of response as AsyncIterable<Buffer>) parts.push(part)
+  return Buffer.concat(parts).toString()
+}

@@ -1,0 +1,150 @@
+// The first frame of each end of a link: who it is, and which cluster and group it belongs to
+// (PROTOCOL 0). It is judged here once, so no message repeats it.
+import {
+  commonVersion,
+  DecodeError,
+  PROTOCOL_VERSION,
+  type ClusterId,
+  type GroupName,
+  type LinkKind,
+  type NodeId,
+  type StoreId,
+} from '@coppice/protocol'
+import { frameOf, FRAME_HELLO, FRAME_REFUSED } from './framing.js'
+import { knowsGroups } from './group-frames.js'
+import { nodeText } from '../process/node-bytes.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+
+export type LinkRole = 'client' | 'config' | 'replica'
+
+export interface Hello {
+  readonly version: number
+  /**
+   * Highest version of the protocol that this end speaks; an end of the first release does not say
+   * it, and ignores it.
+   */
+  readonly speaks: number
+  readonly role: LinkRole
+  /** '' for a client. */
+  readonly id: NodeId
+  readonly storeId: StoreId
+  /** Random per process start: tells a restarted peer from a second connection of the same one. */
+  readonly incarnation: string
+  /** '' while not yet known. */
+  readonly clusterId: ClusterId
+  readonly group: GroupName
+  readonly token: string
+  /** Where a server is reached, as it says; one of the first release does not say it. */
+  readonly address?: string
+}
+
+/**
+ * Why a hello was refused. WRONG_SERVER: the address leads to another server than was meant.
+ * OVERLOADED: there is no room for a client now. NOT_PROVED: no certificate, or none that says who it is.
+ */
+export type RefusalCode =
+  'PROTOCOL_VERSION' | 'WRONG_CLUSTER' | 'WRONG_SERVER' | 'UNKNOWN_STORE' | 'BAD_HELLO' | 'OVERLOADED' | 'NOT_PROVED'
+export interface Refusal {
+  readonly code: RefusalCode
+  readonly reason: string
+}
+
+/** Why `own` may not speak with `theirs`, or undefined; the same at both ends. */
+export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
+  if (theirs.version !== own.version) {
+    return { code: 'PROTOCOL_VERSION', reason: `protocol version ${theirs.version} met version ${own.version}` }
+  }
+  // '' is a server that has not been told its cluster yet, or a client that asks for it.
+  if (own.clusterId !== '' && theirs.clusterId !== '' && own.clusterId !== theirs.clusterId) {
+    return { code: 'WRONG_CLUSTER', reason: `cluster ${theirs.clusterId} met cluster ${own.clusterId}` }
+  }
+  // One config service serves many groups, and replicas that host several say for which one they speak.
+  const grouped = own.role !== 'config' && theirs.role !== 'config'
+  const several = own.role === theirs.role && knowsGroups(commonVersion(own.speaks, theirs.speaks))
+  if (grouped && !several && own.group !== theirs.group) {
+    return { code: 'WRONG_CLUSTER', reason: `group ${theirs.group} met group ${own.group}` }
+  }
+  return undefined
+}
+
+/**
+ * Why a hello is not that of whom the certificate names. A server's certificate may speak as a
+ * client: an operator on its machine has it.
+ */
+export function certificateRefusal(peer: CertificateName | undefined, theirs: Hello): Refusal | undefined {
+  if (peer === undefined || theirs.role === 'client') return undefined
+  if (peer.role === theirs.role && peer.id === theirs.id) return undefined
+  const reason = `who says to be ${theirs.role} ${theirs.id} has the certificate of ${peer.role} ${peer.id}`
+  return { code: 'NOT_PROVED', reason }
+}
+
+/**
+ * Which messages are known between two ends, or undefined when they have nothing to say to each
+ * other.
+ */
+export function linkKindOf(a: LinkRole, b: LinkRole): LinkKind | undefined {
+  if (a === 'client' && b === 'client') return undefined
+  if (a === 'client' || b === 'client') return a === 'config' || b === 'config' ? 'client-config' : 'client-replica'
+  if (a === 'config' && b === 'config') return 'config-config'
+  return a === 'replica' && b === 'replica' ? 'replica-replica' : 'replica-config'
+}
+
+export function encodeHello(hello: Hello): Uint8Array {
+  return frameOf(FRAME_HELLO, nodeText.encode(JSON.stringify(hello)))
+}
+
+export function encodeRefusal(refusal: Refusal): Uint8Array {
+  return frameOf(FRAME_REFUSED, nodeText.encode(JSON.stringify(refusal)))
+}
+
+const LONGEST_FIELD = 255
+
+/**
+ * Reads the body of a hello frame. Of another version only the number is read: the refusal names
+ * it.
+ */
+export function decodeHello(body: Uint8Array): Hello {
+  const json = jsonOf(body, 'hello')
+  const version = json['version']
+  if (typeof version !== 'number') throw new DecodeError('hello without a protocol version')
+  const known = version === PROTOCOL_VERSION
+  const role = known ? json['role'] : 'client'
+  if (role !== 'client' && role !== 'config' && role !== 'replica') throw new DecodeError('hello with an unknown role')
+  const text = (name: string): string => {
+    const value = known ? (json[name] ?? '') : ''
+    if (typeof value === 'string' && value.length <= LONGEST_FIELD) return value
+    throw new DecodeError(`hello with a malformed ${name}`)
+  }
+  const speaks = json['speaks'] ?? PROTOCOL_VERSION
+  if (typeof speaks !== 'number' || !(speaks >= PROTOCOL_VERSION))
+    throw new DecodeError('hello with a malformed speaks')
+  const address = text('address')
+  return {
+    version,
+    speaks,
+    role,
+    id: text('id'),
+    storeId: text('storeId'),
+    incarnation: text('incarnation'),
+    clusterId: text('clusterId'),
+    group: text('group'),
+    token: text('token'),
+    ...(address === '' ? {} : { address }),
+  }
+}
+
+export function decodeRefusal(body: Uint8Array): Refusal {
+  const { code, reason } = jsonOf(body, 'refusal')
+  if (typeof code !== 'string' || typeof reason !== 'string') throw new DecodeError('malformed refusal')
+  return { code: code as RefusalCode, reason }
+}
+
+function jsonOf(body: Uint8Array, what: string): Record<string, unknown> {
+  try {
+    const json: unknown = JSON.parse(nodeText.decode(body))
+    if (typeof json === 'object' && json !== null) return json as Record<string, unknown>
+  } catch {
+    // Said below.
+  }
+  throw new DecodeError(`${what} is not JSON`)
+}

@@ -1,0 +1,326 @@
+// One connection: hello, heartbeat, frames to messages and back, and the reasons for closing it.
+// Both ends use it.
+import {
+  asKnownBy,
+  commonVersion,
+  DecodeError,
+  decodeMessage,
+  encodeMessage,
+  MAX_SEND_QUEUE_BYTES,
+  NEWEST_PROTOCOL,
+  type ClusterId,
+  type LinkKind,
+  type Message,
+} from '@coppice/protocol'
+import type { Channel } from './channel.js'
+import {
+  CLOSE_GOING_AWAY,
+  CLOSE_MALFORMED,
+  CLOSE_NORMAL,
+  CLOSE_NOT_BINARY,
+  CLOSE_POLICY,
+  CLOSE_TOO_SLOW,
+} from './close-codes.js'
+import {
+  FIRST_TRANSPORT_KIND,
+  FRAME_HELLO,
+  FRAME_PING,
+  FRAME_REFUSED,
+  frameOf,
+  isFragment,
+  Reassembly,
+} from './framing.js'
+import { DEAD_BEATS, joinHeartbeat, leaveHeartbeat, PING_BEATS } from './heartbeat.js'
+import { headerLength, knowsGroups, speakerIn, type Speaker } from './group-frames.js'
+import {
+  certificateRefusal,
+  decodeHello,
+  decodeRefusal,
+  encodeHello,
+  encodeRefusal,
+  linkKindOf,
+  refusalOf,
+  type Hello,
+  type Refusal,
+} from './hello.js'
+import { joined } from '../process/concat-bytes.js'
+import { nodeText } from '../process/node-bytes.js'
+import type { SendBudget } from './send-budget.js'
+import { SendQueue } from './send-queue.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+import { clearTimeout, setTimeout } from '../time/timers.js'
+
+export interface LinkOwner {
+  /** What this end says of itself, read when it is said. `theirs`: to whom, where that is known. */
+  hello(theirs?: Hello): Hello
+  /** A further reason of the owner against the other end, beyond those of hello.ts. */
+  refuse(theirs: Hello): Refusal | undefined
+  onOpen(link: Link): void
+  /** `speaker`: for whom a server says it; undefined: for the group of its hello. */
+  onMessage(link: Link, message: Message, speaker: Speaker | undefined): void
+  /** Once. `refusal`: the hello of one end was refused by the other. */
+  onClose(link: Link, reason: string, refusal: Refusal | undefined): void
+  /** The other end says its cluster while ours is not known yet. */
+  onClusterId?(clusterId: ClusterId): void
+}
+
+/** What came, and for whom it was said. */
+interface Said {
+  readonly message: Message
+  readonly speaker: Speaker | undefined
+}
+
+/** A closed socket whose other end does not answer is cut after this. */
+const CLOSE_PATIENCE_MS = 1_000
+
+export class Link {
+  /** Whether this end opened the connection. */
+  readonly dialed: boolean
+  /** The other end's hello, once it is accepted. */
+  theirs: Hello | undefined
+  /**
+   * Version of the protocol that both ends speak; the newest until the other end has said its own.
+   */
+  version = NEWEST_PROTOCOL
+  readonly #channel: Channel
+  readonly #owner: LinkOwner
+  readonly #reassembly = new Reassembly()
+  readonly #pendingLimit: number
+  readonly #queue: SendQueue
+  #cancelCut: (() => void) | undefined
+  #kind: LinkKind | undefined
+  #hearsGroups = false
+  #state: 'hello' | 'open' | 'draining' | 'closed' = 'hello'
+  #pending: Uint8Array[] = []
+  #pendingBytes = 0
+  #heard = false
+  /** Bytes of all frames received, fragments of an unfinished message included. */
+  receivedBytes = 0
+  #silentBeats = 0
+  #beats = 0
+  #failure = ''
+  #isRefused = false
+
+  /** `pendingLimit`: bytes of messages kept while it is not open; more are dropped. */
+  constructor(channel: Channel, dialed: boolean, owner: LinkOwner, pendingLimit = MAX_SEND_QUEUE_BYTES) {
+    this.#channel = channel
+    this.#owner = owner
+    this.#pendingLimit = pendingLimit
+    this.dialed = dialed
+    this.#queue = new SendQueue(channel, () => this.close('does not take what is sent to it', CLOSE_TOO_SLOW))
+    channel.owner = {
+      onOpen: () => {
+        if (this.#state === 'hello') this.#queue.frame(encodeHello(owner.hello()))
+      },
+      onFrame: this.#onFrame,
+      onDrain: this.#queue.onTaken,
+      onError: (reason, refused = false) => {
+        this.#failure ||= reason
+        this.#isRefused ||= refused
+      },
+      onClose: (code, reason) => this.#onChannelClose(code, reason),
+    }
+    joinHeartbeat(this)
+  }
+
+  /** From now on it shares a bound with others. */
+  shareBudget(budget: SendBudget): void {
+    this.#queue.budget = budget
+  }
+
+  get open(): boolean {
+    return this.#state === 'open'
+  }
+
+  /** Whether it is encrypted. */
+  get secure(): boolean {
+    return this.#channel.secure === true
+  }
+
+  /** Who the other end has proved to be by its certificate. */
+  get peer(): CertificateName | undefined {
+    return this.#channel.peer
+  }
+
+  /** It keeps its place from now on, however many others come. */
+  admit(): void {
+    this.#channel.admit?.()
+  }
+
+  get queuedBytes(): number {
+    return this.#pendingBytes + this.#queue.queuedBytes
+  }
+
+  /** Sends a message as the other end knows it; not at all when it does not know it. */
+  send(message: Message): void {
+    const known = asKnownBy(message, this.version)
+    if (known !== undefined) this.sendBytes(encodeMessage(known, nodeText))
+  }
+
+  /**
+   * Sends a message encoded for `version`, see `SendQueue.send`; kept until the link is open,
+   * dropped when it is closed.
+   */
+  sendBytes(bytes: Uint8Array, tail?: Uint8Array): void {
+    if (this.#state === 'open') return this.#queue.send(bytes, tail)
+    if (this.#state !== 'hello') return
+    const length = bytes.length + (tail?.length ?? 0)
+    if (this.#pendingBytes + length > this.#pendingLimit) return
+    this.#pending.push(tail === undefined ? bytes : joined(bytes, tail))
+    this.#pendingBytes += length
+  }
+
+  /** Whether a big message with this very tail is still being sent. */
+  isSending(tail: Uint8Array): boolean {
+    return this.#queue.isSending(tail)
+  }
+
+  /** Sends what waited for a link, encoded for the newest version, once this one is open. */
+  sendPending(pending: readonly Uint8Array[]): void {
+    for (const bytes of pending) {
+      if (this.version === NEWEST_PROTOCOL) this.sendBytes(bytes)
+      else this.#sendAsKnown(bytes)
+    }
+  }
+
+  #sendAsKnown(bytes: Uint8Array): void {
+    const length = headerLength(bytes)
+    if (length > 0 && !knowsGroups(this.version)) return
+    const known = asKnownBy(decodeMessage(bytes.subarray(length), this.#kind!, nodeText), this.version)
+    if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), encodeMessage(known, nodeText)))
+  }
+
+  /** Takes back what waits for the link to open. */
+  takePending(): Uint8Array[] {
+    const pending = this.#pending
+    this.#pending = []
+    this.#pendingBytes = 0
+    return pending
+  }
+
+  close(reason: string, code = CLOSE_NORMAL): void {
+    this.#finish(reason, undefined, code)
+  }
+
+  /** Sends nothing more, but hears what the other end has sent until it closes too. */
+  drain(reason: string): void {
+    if (this.#state !== 'open') return this.close(reason)
+    this.#state = 'draining'
+    this.#failure = reason
+    this.#endChannel(reason, CLOSE_NORMAL)
+  }
+
+  onBeat(): void {
+    this.#silentBeats = this.#heard ? 0 : this.#silentBeats + 1
+    this.#heard = false
+    this.#beats++
+    if (this.#silentBeats >= DEAD_BEATS) {
+      const reason = this.#state === 'open' ? 'nothing heard for 3 s' : 'no hello within 3 s'
+      this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)
+    } else if (this.#state === 'open' && this.#beats % PING_BEATS === 0) {
+      this.#queue.frame(frameOf(FRAME_PING, nodeText.encode(this.#owner.hello().clusterId)))
+    }
+  }
+
+  readonly #onFrame = (frame: Uint8Array, isBinary: boolean): void => {
+    if (this.#state === 'closed') return
+    this.#heard = true
+    this.receivedBytes += frame.length
+    if (!isBinary) return this.close('text frame; only binary frames are spoken here', CLOSE_NOT_BINARY)
+    let said: Said | undefined
+    try {
+      said = this.#messageOf(frame)
+    } catch (error) {
+      // Only what the other end sent wrong is its fault; a defect of ours must stop the process.
+      if (!(error instanceof DecodeError)) throw error
+      return this.close(`bad frame: ${error.message}`, CLOSE_MALFORMED)
+    }
+    if (said !== undefined) this.#owner.onMessage(this, said.message, said.speaker)
+  }
+
+  #messageOf(frame: Uint8Array): Said | undefined {
+    const kind = frame[0]
+    if (kind === undefined) throw new DecodeError('empty frame')
+    if (this.#state === 'hello') {
+      this.#onHandshake(kind, frame.subarray(1))
+      return undefined
+    }
+    if (kind < FIRST_TRANSPORT_KIND) return this.#decode(frame)
+    if (isFragment(kind)) {
+      const whole = this.#reassembly.add(frame)
+      return whole === undefined ? undefined : this.#decode(whole)
+    }
+    if (kind !== FRAME_PING) throw new DecodeError(`frame kind ${kind} after the hello`)
+    this.#onPing(nodeText.decode(frame.subarray(1)))
+    return undefined
+  }
+
+  #decode(bytes: Uint8Array): Said {
+    // Only servers host groups; for a client it is a kind that nobody knows.
+    const length = this.#hearsGroups ? headerLength(bytes) : 0
+    const message = decodeMessage(length === 0 ? bytes : bytes.subarray(length), this.#kind!, nodeText)
+    const speaker = length === 0 ? undefined : speakerIn(bytes, length)
+    if (asKnownBy(message, this.version) === message) return { message, speaker }
+    throw new DecodeError(`${message.kind} as it is since a later version than ${this.version}, which is spoken here`)
+  }
+
+  #onHandshake(kind: number, body: Uint8Array): void {
+    if (kind === FRAME_REFUSED && this.dialed) {
+      const refusal = decodeRefusal(body)
+      return this.#finish(refusal.reason, refusal, CLOSE_NORMAL)
+    }
+    if (kind !== FRAME_HELLO) throw new DecodeError('the first frame must be a hello')
+    const theirs = decodeHello(body)
+    const own = this.#owner.hello(theirs)
+    const linkKind = linkKindOf(own.role, theirs.role)
+    const refusal = refusalOf(own, theirs) ?? certificateRefusal(this.peer, theirs) ?? this.#owner.refuse(theirs)
+    if (refusal !== undefined || linkKind === undefined) return this.#refuseHello(refusal ?? NOTHING_TO_SAY)
+    this.theirs = theirs
+    this.#kind = linkKind
+    this.version = commonVersion(own.speaks, theirs.speaks)
+    this.#hearsGroups = own.role !== 'client' && theirs.role !== 'client' && knowsGroups(this.version)
+    this.#state = 'open'
+    if (!this.dialed) this.#queue.frame(encodeHello(own))
+    if (own.clusterId === '' && theirs.clusterId !== '') this.#owner.onClusterId?.(theirs.clusterId)
+    this.#owner.onOpen(this)
+    this.sendPending(this.takePending())
+  }
+
+  #refuseHello(refusal: Refusal): void {
+    if (!this.dialed) this.#queue.frame(encodeRefusal(refusal))
+    this.#finish(refusal.reason, refusal, CLOSE_POLICY)
+  }
+
+  // Both ends may learn their cluster after the hello; then they must still agree.
+  #onPing(clusterId: ClusterId): void {
+    if (clusterId === '') return
+    const own = this.#owner.hello().clusterId
+    if (own === '') this.#owner.onClusterId?.(clusterId)
+    else if (own !== clusterId) this.close(`cluster ${clusterId} met cluster ${own}`, CLOSE_POLICY)
+  }
+
+  #onChannelClose(code: number, reason: string): void {
+    this.#cancelCut?.()
+    const why = this.#failure || reason || `connection closed (${code})`
+    this.#finish(why, this.#isRefused ? { code: 'NOT_PROVED', reason: why } : undefined, CLOSE_NORMAL)
+  }
+
+  #finish(reason: string, refusal: Refusal | undefined, code: number): void {
+    if (this.#state === 'closed') return
+    this.#state = 'closed'
+    leaveHeartbeat(this)
+    this.takePending()
+    this.#endChannel(reason, code)
+    this.#owner.onClose(this, reason, refusal)
+  }
+
+  #endChannel(reason: string, code: number): void {
+    this.#queue.end()
+    this.#cancelCut?.()
+    const cut = setTimeout(() => this.#channel.cut(), CLOSE_PATIENCE_MS).unref()
+    this.#cancelCut = () => clearTimeout(cut)
+    this.#channel.close(code, reason)
+  }
+}
+
+const NOTHING_TO_SAY: Refusal = { code: 'BAD_HELLO', reason: 'two clients have nothing to say to each other' }

@@ -1,0 +1,190 @@
+// Another server as this process reaches it. It is dialled, with backoff, when there is something
+// to send. An inbound link is used as well, and when both ends dial at once, the link of the lower
+// id stays.
+import { NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
+import type { Dial } from './channel.js'
+import { Link, type LinkOwner } from './link.js'
+import { systemRandom } from '../process/random.js'
+import { monotonicMs } from '../time/timers.js'
+
+const FIRST_BACKOFF_MS = 20
+const LONGEST_BACKOFF_MS = 500
+/** Messages kept while a peer is dialed; the cores repeat what matters. */
+const DIAL_QUEUE_BYTES = 4 * 1024 * 1024
+/** Places where a peer is looked for. */
+const MAX_ADDRESSES = 4
+
+/** How a peer's dialed link is owned: made by the wire, which judges hellos and hears messages. */
+export type OwnerOfDialed = (peer: Peer) => LinkOwner
+
+/** Another server, as this one reaches it. */
+export interface PeerLink {
+  readonly id: NodeId
+  /** Where it was dialed last; '': it never was. */
+  readonly address: string
+  readonly connected: boolean
+  /** The last attempt to connect, if it failed: why, and how long ago. */
+  readonly failure?: { readonly reason: string; readonly agoMs: number }
+}
+
+export class Peer {
+  readonly id: NodeId
+  readonly #ownId: NodeId
+  readonly #dialChannel: Dial
+  readonly #ownerOf: OwnerOfDialed
+  /**
+   * Where it may be found, the likeliest place first: what was told last, or the next after one
+   * where it was not.
+   */
+  #addresses: readonly string[] = []
+  #outbound: Link | undefined
+  #inbound: Link | undefined
+  #backoffMs = FIRST_BACKOFF_MS
+  #dialNotBefore = 0
+  /** Where it was dialed last. */
+  dialedAt = ''
+  /** Where and why dials failed lately, as many as there are places. */
+  #problems: readonly string[] = []
+  /** Of the last dial, if nobody was there. */
+  #failure: { readonly reason: string; readonly atMs: number } | undefined
+
+  constructor(id: NodeId, ownId: NodeId, dialChannel: Dial, ownerOf: OwnerOfDialed) {
+    this.id = id
+    this.#ownId = ownId
+    this.#dialChannel = dialChannel
+    this.#ownerOf = ownerOf
+  }
+
+  /** The peer is known by nothing but links, and has none. */
+  get forgettable(): boolean {
+    return this.#addresses.length === 0 && this.#outbound === undefined && this.#inbound === undefined
+  }
+
+  get state(): PeerLink {
+    const link = { id: this.id, address: this.dialedAt, connected: this.#openLink() !== undefined }
+    if (link.connected || this.#failure === undefined) return link
+    const { reason, atMs } = this.#failure
+    return { ...link, failure: { reason, agoMs: Math.round(monotonicMs() - atMs) } }
+  }
+
+  /** The version that it speaks with this process; the newest while that is not known. */
+  get version(): number {
+    return this.#openLink()?.version ?? NEWEST_PROTOCOL
+  }
+
+  setAddress(address: string): void {
+    // Who tells of an address may know less than who told of another: none is forgotten at once.
+    if (this.#addresses.includes(address)) return
+    // A dial of the old address may hang; an open link has proved itself by its hello. The dial ends
+    // first, so that the new address is the next one.
+    if (this.#outbound?.open === false) this.#outbound.close('the address changed')
+    this.#addresses = [address, ...this.#addresses].slice(0, MAX_ADDRESSES)
+    this.#backoffMs = FIRST_BACKOFF_MS
+    this.#dialNotBefore = 0
+  }
+
+  /** Whether the last dial failed for a new reason. Places take turns, each with its own reason. */
+  isNews(reason: string): boolean {
+    const problem = `${this.dialedAt}: ${reason}`
+    if (this.#problems.includes(problem)) return false
+    this.#problems = [problem, ...this.#problems].slice(0, MAX_ADDRESSES)
+    return true
+  }
+
+  /** Sends a message that was encoded for `version`. */
+  send(bytes: Uint8Array, tail?: Uint8Array): void {
+    const link = this.#openLink() ?? this.#outbound ?? this.#dial()
+    link?.sendBytes(bytes, tail)
+  }
+
+  /** Dials, unless there is a link or one is being made. */
+  connect(): void {
+    if (this.#openLink() === undefined && this.#outbound === undefined) this.#dial()
+  }
+
+  isSending(tail: Uint8Array): boolean {
+    return this.#openLink()?.isSending(tail) ?? false
+  }
+
+  close(reason: string, code: number): void {
+    this.#addresses = []
+    this.#outbound?.close(reason, code)
+    this.#inbound?.close(reason, code)
+  }
+
+  /** Ends links whose other end has shown no certificate; the next dial asks for one. */
+  closeUnproved(reason: string, code: number): void {
+    for (const link of [this.#outbound, this.#inbound]) if (link?.peer === undefined) link?.close(reason, code)
+  }
+
+  /** A link of this peer has exchanged hellos. */
+  onOpen(link: Link): void {
+    const previous = link.dialed ? this.#outbound : this.#inbound
+    if (link.dialed) this.#outbound = link
+    else this.#inbound = link
+    this.#backoffMs = FIRST_BACKOFF_MS
+    this.#problems = []
+    this.#failure = undefined
+    if (previous !== undefined && previous !== link) previous.close('replaced by a newer connection')
+    const outbound = this.#outbound
+    const inbound = this.#inbound
+    if (outbound?.open === true && inbound?.open === true) this.#resolveTwo(link, outbound, inbound)
+    // What waited for a dial need not wait for it any longer.
+    else if (!link.dialed && outbound !== undefined) link.sendPending(outbound.takePending())
+  }
+
+  onClose(link: Link, reason: string): void {
+    if (link === this.#inbound) this.#inbound = undefined
+    if (link !== this.#outbound) return
+    this.#outbound = undefined
+    // It was not there.
+    if (link.theirs === undefined) {
+      this.#failure = { reason, atMs: monotonicMs() }
+      this.#lookElsewhere()
+    }
+    const jitter = 0.5 + systemRandom()
+    this.#dialNotBefore = monotonicMs() + this.#backoffMs * jitter
+    this.#backoffMs = Math.min(this.#backoffMs * 2, LONGEST_BACKOFF_MS)
+  }
+
+  #openLink(): Link | undefined {
+    const outbound = this.#outbound?.open === true ? this.#outbound : undefined
+    const inbound = this.#inbound?.open === true ? this.#inbound : undefined
+    // Both ends prefer the same one.
+    return this.#keepsOutbound ? (outbound ?? inbound) : (inbound ?? outbound)
+  }
+
+  get #keepsOutbound(): boolean {
+    return this.#ownId < this.id
+  }
+
+  #resolveTwo(newest: Link, outbound: Link, inbound: Link): void {
+    // The older link leads to a process that is no more.
+    if (outbound.theirs?.incarnation !== inbound.theirs?.incarnation) {
+      const stale = newest === outbound ? inbound : outbound
+      stale.close('replaced by a newer process')
+    } else if (!this.#keepsOutbound) {
+      // Whoever dialed the surplus link closes it; the other end keeps reading it until then, so
+      // nothing sent on it is lost.
+      outbound.drain('both ends dialed; one connection stays')
+    }
+  }
+
+  #lookElsewhere(): void {
+    this.#addresses = [...this.#addresses.slice(1), ...this.#addresses.slice(0, 1)]
+  }
+
+  #dial(): Link | undefined {
+    const [address] = this.#addresses
+    if (address === undefined || monotonicMs() < this.#dialNotBefore) return undefined
+    this.dialedAt = address
+    try {
+      this.#outbound = new Link(this.#dialChannel(address), true, this.#ownerOf(this), DIAL_QUEUE_BYTES)
+    } catch {
+      // Not an address; the configuration that named it must be changed.
+      this.#lookElsewhere()
+      this.#dialNotBefore = monotonicMs() + LONGEST_BACKOFF_MS
+    }
+    return this.#outbound
+  }
+}

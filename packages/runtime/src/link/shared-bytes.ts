@@ -1,0 +1,38 @@
+// A message that goes to several servers in one turn is encoded once, for all that speak the same
+// version.
+import { EMPTY_BYTES, encodeMessage, type Message } from '@coppice/protocol'
+import { joined } from '../process/concat-bytes.js'
+import { nodeText } from '../process/node-bytes.js'
+import { afterTurn } from '../time/turn.js'
+
+export class SharedBytes<M extends Message> {
+  readonly #isSame: (a: M, b: M) => boolean
+  #last: M | undefined
+  #version = 0
+  #bytes: Uint8Array = EMPTY_BYTES
+
+  readonly #header: Uint8Array | undefined
+
+  /** `isSame`: whether two messages are the same for ends of the same version. `header` goes before each. */
+  constructor(isSame: (a: M, b: M) => boolean, header?: Uint8Array) {
+    this.#isSame = isSame
+    this.#header = header
+  }
+
+  /** The bytes of a message as an end that speaks `version` knows it. */
+  of(message: M, version: number): Uint8Array {
+    const last = this.#last
+    if (last === undefined) afterTurn(this.#forget)
+    else if (version === this.#version && this.#isSame(last, message)) return this.#bytes
+    this.#last = message
+    this.#version = version
+    const bytes = encodeMessage(message, nodeText)
+    this.#bytes = this.#header === undefined ? bytes : joined(this.#header, bytes)
+    return this.#bytes
+  }
+
+  readonly #forget = (): void => {
+    this.#last = undefined
+    this.#bytes = EMPTY_BYTES
+  }
+}

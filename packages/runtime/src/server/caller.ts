@@ -1,0 +1,30 @@
+// Who a client is to the cores (PROTOCOL 10), from what its connection has shown and what the door
+// asks for.
+import type { Caller, GroupName } from '@coppice/protocol'
+import type { Door } from '../tls/credentials.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+import { tokenHash } from '../tls/token-hash.js'
+
+const ANYBODY: Caller = { kind: 'anybody' }
+const WITHOUT_TLS: Caller = { kind: 'anybody', lacks: 'tls' }
+const WITHOUT_TOKEN: Caller = { kind: 'anybody', lacks: 'token' }
+const SERVER: Caller = { kind: 'server' }
+
+/** What a client has shown of itself. */
+export interface Shown {
+  readonly peer?: CertificateName | undefined
+  readonly secure: boolean
+  /** '': none. */
+  readonly token: string
+  readonly group: GroupName
+}
+
+export function callerWho({ peer, secure, token, group }: Shown, door: Door): Caller {
+  if (door === 'open') return ANYBODY
+  const isServer = peer !== undefined && peer.role !== 'client'
+  // Before the door closes somebody must be able to make tokens.
+  if (isServer) return SERVER
+  if (door === 'closed') return { kind: 'token', hash: tokenHash(token), group }
+  if (!secure) return WITHOUT_TLS
+  return token === '' ? WITHOUT_TOKEN : ANYBODY
+}

@@ -1,0 +1,65 @@
+// The groups that one server process hosts, as its wire sees them: who hears what is said to each, and
+// who its clients are.
+import type { GroupName, Message, Sender } from '@coppice/protocol'
+import type { Speaker } from '../link/group-frames.js'
+import { groupInPath } from '../http/group-in-path.js'
+import type { Hello } from '../link/hello.js'
+import type { OnRequest } from '../http/request.js'
+import type { ServerClients } from './server-clients.js'
+import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
+
+/** A group's place on the wire of its process. */
+export interface Seat<R extends ServerRole> extends Speaker {
+  readonly handlers: WireHandlers<R>
+  readonly clients: ServerClients<R>
+  readonly requests?: OnRequest | undefined
+}
+
+export class GroupSeats<R extends ServerRole> {
+  /** The one of the server's hello. */
+  readonly #first: Seat<R>
+  readonly #role: R
+  readonly #further = new Map<GroupName, Seat<R>>()
+
+  constructor(role: R, first: Seat<R>) {
+    this.#role = role
+    this.#first = first
+  }
+
+  get all(): readonly Seat<R>[] {
+    return [this.#first, ...this.#further.values()]
+  }
+
+  add(seat: Seat<R>): void {
+    if (this.of(seat.group) !== undefined) throw new Error(`group ${seat.group} is hosted here already`)
+    this.#further.set(seat.group, seat)
+  }
+
+  remove(seat: Seat<R>): void {
+    this.#further.delete(seat.group)
+  }
+
+  /** undefined: this server does not host it. */
+  of(group: GroupName): Seat<R> | undefined {
+    return group === this.#first.group ? this.#first : this.#further.get(group)
+  }
+
+  /** Gives a message of another server to the group that it is for; one that is not here hears nothing. */
+  hear(theirs: Hello, sender: Sender, message: Message, speaker: Speaker | undefined): void {
+    const from = speaker === undefined ? sender : { ...sender, storeId: speaker.storeId }
+    const seat = this.#role === 'config' ? this.#first : this.of(groupOf(theirs, message, speaker) ?? this.#first.group)
+    seat?.handlers.onMessage(from, message as WireMessages[R]['hears'])
+  }
+
+  /** Who asks for a group that is not here hears so from the first one, which knows whether they may. */
+  readonly onRequest: OnRequest = (request, response, asker) => {
+    const seat = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
+    return seat.requests?.(request, response, asker) ?? false
+  }
+}
+
+/** A config server serves all groups, and names the one it means in the message. */
+function groupOf(theirs: Hello, message: Message, speaker: Speaker | undefined): GroupName | undefined {
+  if (theirs.role !== 'config') return speaker?.group ?? theirs.group
+  return 'group' in message ? message.group : undefined
+}

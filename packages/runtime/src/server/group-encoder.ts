@@ -1,0 +1,62 @@
+// What a server says to other servers for one of its groups: in words that the other end knows, encoded
+// once for all who hear the same.
+import {
+  asKnownBy,
+  encodeHead,
+  encodeMessage,
+  FRAGMENT_BYTES,
+  tailOf,
+  type BulkMessage,
+  type FromReplicaServer,
+  type Message,
+} from '@coppice/protocol'
+import { groupHeader, knowsGroups, type Speaker } from '../link/group-frames.js'
+import { joined } from '../process/concat-bytes.js'
+import { nodeText } from '../process/node-bytes.js'
+import type { Peer } from '../link/peer.js'
+import { SharedBytes } from '../link/shared-bytes.js'
+
+type Append = Extract<FromReplicaServer, { kind: 'append' }>
+
+export class Voice {
+  readonly #header: Uint8Array | undefined
+  readonly #appends: SharedBytes<Append>
+  readonly #proposals: SharedBytes<Message>
+
+  /** `speaker`: undefined: it speaks for the group of the server's hello. */
+  constructor(speaker?: Speaker) {
+    this.#header = speaker === undefined ? undefined : groupHeader(speaker)
+    this.#appends = new SharedBytes<Append>(isSameAppend, this.#header)
+    this.#proposals = new SharedBytes<Message>((a, b) => a === b, this.#header)
+  }
+
+  /** Lost when the other end cannot be reached now, or knows one group only and means another. */
+  say(peer: Peer, message: Message): void {
+    const { version } = peer
+    if (this.#header !== undefined && !knowsGroups(version)) return
+    const known = asKnownBy(message, version)
+    if (known === undefined) return
+    const tail = tailOf(known)
+    if (tail === undefined || tail.length <= FRAGMENT_BYTES) return peer.send(this.#encode(known, version))
+    // A record that is still on its way is not queued again: on a slow link repetitions would only
+    // delay it further.
+    if (!peer.isSending(tail)) peer.send(this.#headed(encodeHead(known as BulkMessage, nodeText)), tail)
+  }
+
+  #encode(message: Message, version: number): Uint8Array {
+    // The same record goes to every backup of the turn.
+    if (message.kind === 'append') return this.#appends.of(message, version)
+    // A register with its history is the largest of the control messages, and goes to all config
+    // servers while writes wait.
+    if (message.kind === 'propose') return this.#proposals.of(message, version)
+    return this.#headed(encodeMessage(message, nodeText))
+  }
+
+  #headed(bytes: Uint8Array): Uint8Array {
+    return this.#header === undefined ? bytes : joined(this.#header, bytes)
+  }
+}
+
+function isSameAppend(a: Append, b: Append): boolean {
+  return a.record === b.record && a.commitIndex === b.commitIndex && a.epoch === b.epoch
+}

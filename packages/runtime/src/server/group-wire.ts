@@ -1,0 +1,78 @@
+// The wire of a further group: it has clients of its own, and shares the port of its process and the
+// links to other servers.
+import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
+import type { Shown } from './caller.js'
+import type { Doorkeeper } from '../link/channel.js'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
+import type { Seat } from './group-bindings.js'
+import type { PeerLink } from '../link/peer.js'
+import type { Door } from '../tls/credentials.js'
+import { Voice } from './group-encoder.js'
+import type { HostWire, ServerRole, WireMessages } from './wire-types.js'
+
+/** What a group has of the process that hosts it. */
+export interface SharedWire {
+  readonly address: string
+  readonly links: readonly PeerLink[]
+  readonly door: Door
+  readonly certificate: Doorkeeper['certificate']
+  setAddress(id: NodeId, address: string, dial?: boolean): void
+  say(to: NodeId, message: Message, voice: Voice): void
+}
+
+export class GroupWire<R extends ServerRole> implements HostWire<R> {
+  readonly #shared: SharedWire
+  readonly #seat: Seat<R>
+  readonly #voice: Voice
+  readonly #leave: () => void
+  #closed = false
+
+  /** `leave` gives its place up. */
+  constructor(shared: SharedWire, seat: Seat<R>, leave: () => void) {
+    this.#shared = shared
+    this.#seat = seat
+    this.#voice = new Voice(seat)
+    this.#leave = leave
+  }
+
+  /** The process listens already. */
+  async listen(): Promise<string> {
+    return this.#shared.address
+  }
+
+  get links(): readonly PeerLink[] {
+    return this.#shared.links
+  }
+
+  get door(): Door {
+    return this.#shared.door
+  }
+
+  get certificate(): Doorkeeper['certificate'] {
+    return this.#shared.certificate
+  }
+
+  setAddress(id: NodeId, address: string, dial = false): void {
+    this.#shared.setAddress(id, address, dial)
+  }
+
+  send(to: NodeId, message: WireMessages[R]['says']): void {
+    if (!this.#closed) this.#shared.say(to, message as Message, this.#voice)
+  }
+
+  reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
+    this.#seat.clients.reply(connection, message)
+  }
+
+  ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+    return this.#seat.clients.ask(who, message)
+  }
+
+  /** Ends its clients; the links to other servers stay. */
+  async close(): Promise<void> {
+    if (this.#closed) return
+    this.#closed = true
+    this.#leave()
+    this.#seat.clients.close(`group ${this.#seat.group} ends here`, CLOSE_GOING_AWAY)
+  }
+}

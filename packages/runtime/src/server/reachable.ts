@@ -1,0 +1,72 @@
+// The address under which others reach a server that listens on all interfaces: the one from which
+// it would speak to them. The kernel says which that is when a datagram socket is connected;
+// nothing is sent.
+import { createSocket } from 'node:dgram'
+import { networkInterfaces } from 'node:os'
+import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { StartupError } from '../process/startup-error.js'
+import { monotonicMs, setTimeout } from '../time/timers.js'
+
+const PATIENCE_MS = 10_000
+const PAUSE_MS = 500
+
+/**
+ * `bound`, or for a server that is bound to all interfaces its address on the way to one of
+ * `others`. Rejects with a StartupError that names the flag when nothing tells.
+ */
+export async function reachableAddress(bound: string, others: readonly string[]): Promise<string> {
+  const at = parseHostPort(bound)
+  // A transport without TCP has addresses of its own.
+  if (at === undefined || !isEveryInterface(at.host)) return bound
+  const { port } = at
+  const hosts = others.flatMap((address) => parseHostPort(address) ?? [])
+  if (hosts.length === 0) {
+    const [own = '127.0.0.1', another] = ownAddresses()
+    if (another === undefined) return textOfHostPort({ host: own, port })
+    throw unknown(bound, `this machine has several addresses (${own}, ${another}, …)`)
+  }
+  const deadline = monotonicMs() + PATIENCE_MS
+  for (;;) {
+    for (const { host, port: theirs } of hosts) {
+      const own = await addressTowards(host, theirs)
+      if (own !== undefined) return textOfHostPort({ host: own, port })
+    }
+    // A machine that has just started may not have its network yet.
+    if (monotonicMs() > deadline) throw unknown(bound, `there is no way to ${others.join(', ')}`)
+    await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))
+  }
+}
+
+function unknown(bound: string, why: string): StartupError {
+  const what = `listening on ${bound} does not say where others reach this server, and ${why}`
+  return new StartupError('ADDRESS_UNUSABLE', `${what}; name it with --advertise HOST:PORT`)
+}
+
+/** From which address this machine speaks to `host`; undefined: it cannot. */
+async function addressTowards(host: string, port: number): Promise<string | undefined> {
+  for (const type of ['udp4', 'udp6'] as const) {
+    const own = await new Promise<string | undefined>((resolve) => {
+      const socket = createSocket(type)
+      const end = (address: string | undefined): void => {
+        socket.removeAllListeners()
+        // What a late answer of the resolver says is nobody's business any more.
+        socket.on('error', () => undefined)
+        socket.close()
+        resolve(address)
+      }
+      socket.once('error', () => end(undefined))
+      socket.once('connect', () => end(socket.address().address))
+      socket.connect(port === 0 ? 1 : port, host)
+    })
+    if (own !== undefined && !isEveryInterface(own)) return own
+  }
+  return undefined
+}
+
+/** Addresses of this machine that others may know, IPv4 first if there is one. */
+function ownAddresses(): readonly string[] {
+  const all = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
+  const outward = all.filter((each) => !each.internal && !each.address.startsWith('fe80'))
+  const ipv4 = outward.filter((each) => each.family === 'IPv4')
+  return (ipv4.length > 0 ? ipv4 : outward).map((each) => each.address)
+}

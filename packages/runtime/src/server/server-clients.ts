@@ -1,0 +1,134 @@
+// The clients of one server: who each of them is to the core (PROTOCOL 10), and what they share.
+import {
+  asKnownBy,
+  encodeHead,
+  encodeMessage,
+  FRAGMENT_BYTES,
+  NEWEST_PROTOCOL,
+  tailOf,
+  type BulkMessage,
+  type ConnectionId,
+  type Message,
+} from '@coppice/protocol'
+import { callerWho, type Shown } from './caller.js'
+import { CLOSE_POLICY } from '../link/close-codes.js'
+import type { Hello, Refusal } from '../link/hello.js'
+import type { Link } from '../link/link.js'
+import type { Logger } from '../process/logger.js'
+import { nodeText } from '../process/node-bytes.js'
+import { clientBudget } from '../link/send-budget.js'
+import type { Door } from '../tls/credentials.js'
+import { tokenHash } from '../tls/token-hash.js'
+import { clearTimeout, setTimeout } from '../time/timers.js'
+import { TokenShares } from './token-shares.js'
+import type { InboundRole, ServerRole, WireHandlers, WireMessages } from './wire-types.js'
+
+/** Whoever asks without a connection of its own waits so long for an answer. */
+const VISIT_MS = 5_000
+
+const REFUSALS: ReadonlySet<Message['kind']> = new Set(['denied', 'refused', 'watchEnd'])
+
+export class ServerClients<R extends ServerRole> {
+  readonly #handlers: WireHandlers<R>
+  readonly #logger: Logger
+  readonly #links = new Map<ConnectionId, Link>()
+  readonly #shares = new TokenShares()
+  /** Those who must show a token, and were not served yet: it may be none. */
+  readonly #guests = new Set<ConnectionId>()
+  /** Those who ask once, without a link: by HTTP. */
+  readonly #visitors = new Map<ConnectionId, (answer: WireMessages[R]['answer']) => void>()
+  #door: Door
+  #nextConnection = 1
+
+  constructor(handlers: WireHandlers<R>, logger: Logger, door: Door) {
+    this.#handlers = handlers
+    this.#logger = logger
+    this.#door = door
+  }
+
+  /** Why there is no place for one more client that says this. */
+  refuse({ token }: Hello): Refusal | undefined {
+    const reason = token === '' || this.#door === 'open' ? undefined : this.#shares.problem(tokenHash(token))
+    return reason === undefined ? undefined : { code: 'OVERLOADED', reason }
+  }
+
+  enter(link: Link): InboundRole {
+    const handlers = this.#handlers
+    const connection = this.#nextConnection++
+    this.#links.set(connection, link)
+    const { token } = link.theirs!
+    const share = token === '' || this.#door === 'open' ? undefined : tokenHash(token)
+    link.shareBudget(share === undefined ? clientBudget : this.#shares.enter(share))
+    const caller = callerWho(shownOn(link), this.#door)
+    if (caller.kind === 'token') this.#guests.add(connection)
+    else link.admit()
+    // Of whom nobody asks anything, nothing is said.
+    if (this.#door !== 'open') handlers.onCaller(connection, caller)
+    return {
+      onMessage: (message: Message) =>
+        handlers.onClient(connection, message as WireMessages[R]['client'], link.version),
+      onClose: (reason) => {
+        this.#links.delete(connection)
+        this.#guests.delete(connection)
+        if (share !== undefined) this.#shares.leave(share)
+        this.#logger.debug('client gone', { connection, reason })
+        handlers.onClientGone(connection)
+      },
+    }
+  }
+
+  /** Asks the server one thing as this client would. Rejects when it does not answer. */
+  async ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+    const connection = this.#nextConnection++
+    if (this.#door !== 'open') this.#handlers.onCaller(connection, callerWho(who, this.#door))
+    try {
+      return await new Promise((resolve, reject) => {
+        const timer = setTimeout(() => reject(new Error('the server does not answer')), VISIT_MS)
+        this.#visitors.set(connection, (answer) => {
+          clearTimeout(timer)
+          resolve(answer)
+        })
+        this.#handlers.onClient(connection, message, NEWEST_PROTOCOL)
+      })
+    } finally {
+      this.#visitors.delete(connection)
+      this.#handlers.onClientGone(connection)
+    }
+  }
+
+  /** Answers a client; dropped when it is gone. */
+  reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
+    const link = this.#links.get(connection)
+    if (link === undefined) return this.#visitors.get(connection)?.(message)
+    this.#tells(connection, message)
+    const known = asKnownBy(message as Message, link.version)
+    if (known === undefined) return
+    const tail = tailOf(known)
+    // Many watchers are told of one large change: it is sent from where it lies.
+    if (tail === undefined || tail.length <= FRAGMENT_BYTES) link.sendBytes(encodeMessage(known, nodeText))
+    else link.sendBytes(encodeHead(known as BulkMessage, nodeText), tail)
+  }
+
+  /** A client is answered: unless that is a refusal, its token is good. */
+  #tells(connection: ConnectionId, { kind }: WireMessages[R]['answer']): void {
+    if (this.#guests.size === 0 || REFUSALS.has(kind) || !this.#guests.delete(connection)) return
+    this.#links.get(connection)?.admit()
+  }
+
+  /** Connections stay, but for plain ones when the door closes. */
+  onDoor(door: Door, tlsOnly: string): void {
+    this.#door = door
+    if (door === 'closed')
+      for (const link of [...this.#links.values()]) if (!link.secure) link.close(tlsOnly, CLOSE_POLICY)
+    for (const [connection, link] of this.#links) this.#handlers.onCaller(connection, callerWho(shownOn(link), door))
+  }
+
+  close(reason: string, code: number): void {
+    for (const link of this.#links.values()) link.close(reason, code)
+  }
+}
+
+function shownOn({ peer, secure = false, theirs }: Link): Shown {
+  const { token, group } = theirs!
+  return { peer, secure, token, group }
+}

@@ -1,0 +1,337 @@
+// All connections of one server process: accepts peers and clients, dials peers on demand, and
+// hands messages to the process. Cores decide what to send; what cannot be sent now is dropped, as
+// a network would.
+import {
+  isName,
+  NEWEST_PROTOCOL,
+  PROTOCOL_VERSION,
+  type ConnectionId,
+  type Message,
+  type NodeId,
+  type Sender,
+} from '@coppice/protocol'
+import type { Shown } from './caller.js'
+import type { Channel, Doorkeeper, Listener, Transport } from '../link/channel.js'
+import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.js'
+import { GroupSeats, type Seat } from './group-bindings.js'
+import { GroupWire } from './group-wire.js'
+import type { Hello, Refusal } from '../link/hello.js'
+import { Link, type LinkOwner } from '../link/link.js'
+import { wsTransport } from '../websocket/listener.js'
+import { Peer, type PeerLink } from '../link/peer.js'
+import { randomId } from '../process/random.js'
+import { ServerClients } from './server-clients.js'
+import { ServerDoors } from './port-prober.js'
+import type { Door } from '../tls/credentials.js'
+import { Voice } from './group-encoder.js'
+import type { GroupOnWire, HostWire, InboundRole, ServerRole, ServerWireOptions, WireMessages } from './wire-types.js'
+
+/**
+ * All connections of one server process. What cannot be sent now is dropped, as a network would.
+ */
+export class ServerWire<R extends ServerRole> implements HostWire<R> {
+  readonly #options: ServerWireOptions<R>
+  readonly #transport: Transport
+  readonly #incarnation = randomId()
+  readonly #peers = new Map<NodeId, Peer>()
+  /** The groups hosted here, and their clients. */
+  readonly #seats: GroupSeats<R>
+  readonly #first: Seat<R>
+  /** Connections that have not finished their hello. */
+  readonly #strangers = new Set<Link>()
+  #listener: Listener | undefined
+  #closed = false
+  #door: Door
+  readonly #forgetDoor: (() => void) | undefined
+  readonly #voice = new Voice()
+  /** Who looks whether replica servers are still there. */
+  readonly #doors: ServerDoors | undefined
+
+  constructor(options: ServerWireOptions<R>) {
+    this.#options = options
+    this.#transport = options.transport ?? wsTransport
+    const { doorkeeper } = this.#transport
+    this.#door = doorkeeper?.door ?? 'open'
+    this.#first = this.#seatOf(options)
+    this.#seats = new GroupSeats(options.role, this.#first)
+    this.#doors = this.#makeDoors()
+    this.#forgetDoor = doorkeeper?.onChange(() => {
+      if (doorkeeper.problem !== undefined) options.logger.warn(`new credentials are not used: ${doorkeeper.problem}`)
+      this.#onDoor(doorkeeper.door)
+    })
+  }
+
+  /**
+   * Begins to accept connections; answers the bound host:port. Rejects with a StartupError naming a
+   * port that is taken.
+   */
+  async listen(): Promise<string> {
+    this.#listener = await this.#transport.listen(
+      this.#options.listen,
+      (channel, from) => this.#onAccepted(channel, from),
+      (from, reason) => this.#noteRefused(from, reason, { code: 'NOT_PROVED', reason }),
+      this.#seats.onRequest,
+    )
+    return this.#listener.address
+  }
+
+  /** The wire of a further group that this process hosts from now on. Throws when it does so already. */
+  join(group: GroupOnWire<R>): HostWire<R> {
+    const seat = this.#seatOf(group)
+    this.#seats.add(seat)
+    const wire = this
+    return new GroupWire(
+      {
+        get address() {
+          return wire.#listener!.address
+        },
+        get links() {
+          return wire.links
+        },
+        get door() {
+          return wire.door
+        },
+        get certificate() {
+          return wire.certificate
+        },
+        setAddress: (id, address, dial) => wire.setAddress(id, address, dial),
+        say: (to, message, voice) => wire.#say(to, message, voice),
+      },
+      seat,
+      () => this.#seats.remove(seat),
+    )
+  }
+
+  /** Where a server can be reached from now on; `dial`: connect now. */
+  setAddress(id: NodeId, address: string, dial = false): void {
+    if (id === this.#options.id || this.#closed) return
+    const peer = this.#peer(id)
+    peer.setAddress(address)
+    if (dial) peer.connect()
+  }
+
+  /**
+   * Sends to another server; lost when it cannot be reached now. A message to oneself is lost too.
+   */
+  send(to: NodeId, message: WireMessages[R]['says']): void {
+    this.#say(to, message as Message, this.#voice)
+  }
+
+  /** The servers that this one speaks with, or would like to. */
+  get links(): readonly PeerLink[] {
+    return [...this.#peers.values()].map((peer) => peer.state)
+  }
+
+  /** Whom it admits. */
+  get door(): Door {
+    return this.#door
+  }
+
+  /** The certificate that it shows; undefined: none. */
+  get certificate(): Doorkeeper['certificate'] {
+    return this.#transport.doorkeeper?.certificate
+  }
+
+  /** Asks this server one thing as a client that has shown this. Rejects when it does not answer. */
+  ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+    return this.#first.clients.ask(who, message)
+  }
+
+  /** Answers a client; dropped when it is gone. */
+  reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
+    this.#first.clients.reply(connection, message)
+  }
+
+  /** Ends all connections in order and stops listening. */
+  async close(): Promise<void> {
+    if (this.#closed) return
+    this.#closed = true
+    this.#forgetDoor?.()
+    for (const peer of this.#peers.values()) peer.close(STOPPING, CLOSE_GOING_AWAY)
+    for (const { clients } of this.#seats.all) clients.close(STOPPING, CLOSE_GOING_AWAY)
+    for (const link of this.#strangers) link.close(STOPPING, CLOSE_GOING_AWAY)
+    await this.#listener?.close()
+  }
+
+  #say(to: NodeId, message: Message, voice: Voice): void {
+    const peer = this.#closed ? undefined : this.#peers.get(to)
+    if (peer !== undefined) voice.say(peer, message)
+  }
+
+  #seatOf({ group, storeId, handlers, requests, logger }: GroupOnWire<R>): Seat<R> {
+    return { group, storeId, handlers, requests, clients: new ServerClients(handlers, logger, this.#door) }
+  }
+
+  /** To a client it is a server of the client's group. */
+  #hello(theirs?: Hello): Hello {
+    const { role, id, clusterId } = this.#options
+    const { group, storeId } = (theirs?.role === 'client' ? this.#seats.of(theirs.group) : undefined) ?? this.#first
+    const incarnation = this.#incarnation
+    const speaks = this.#options.speaks ?? NEWEST_PROTOCOL
+    const address = this.#options.address?.()
+    return {
+      version: PROTOCOL_VERSION,
+      speaks,
+      role,
+      id,
+      storeId,
+      incarnation,
+      clusterId: clusterId(),
+      group,
+      token: '',
+      ...(address === undefined ? {} : { address }),
+    }
+  }
+
+  #makeDoors(): ServerDoors | undefined {
+    const { handlers } = this.#options
+    const { knock } = this.#transport
+    if (handlers.onServerGone === undefined || knock === undefined) return undefined
+    const isLinked = (id: NodeId): boolean => this.#peers.get(id)?.state.connected === true
+    return new ServerDoors(knock, isLinked, (server) => {
+      if (!this.#closed) handlers.onServerGone!(server)
+    })
+  }
+
+  #onLinked({ theirs }: Link): void {
+    if (theirs?.role === 'replica') void this.#doors?.onLinked(theirs.id, theirs.address)
+  }
+
+  #onUnlinked({ theirs }: Link): void {
+    if (theirs?.role === 'replica' && !this.#closed) void this.#doors?.onUnlinked(theirs)
+  }
+
+  #peer(id: NodeId): Peer {
+    let peer = this.#peers.get(id)
+    if (peer === undefined) {
+      peer = new Peer(id, this.#options.id, this.#transport.dial, (each) => this.#ownerOfDialed(each))
+      this.#peers.set(id, peer)
+    }
+    return peer
+  }
+
+  #ownerOfDialed(peer: Peer): LinkOwner {
+    let sender: Sender = { id: peer.id, storeId: '', version: PROTOCOL_VERSION }
+    return {
+      hello: () => this.#hello(),
+      refuse: (theirs) => (theirs.id === peer.id ? this.#refuseServer(theirs) : wrongServer(peer.id, theirs)),
+      onOpen: (link) => {
+        sender = senderOf(link)
+        peer.onOpen(link)
+        this.#onLinked(link)
+      },
+      onMessage: (link, message, speaker) => this.#seats.hear(link.theirs!, sender, message, speaker),
+      onClose: (link, reason, refusal) => {
+        peer.onClose(link, reason)
+        this.#onUnlinked(link)
+        this.#noteDialProblem(peer, reason, refusal)
+      },
+    }
+  }
+
+  #onAccepted(channel: Channel, from: string): void {
+    let role: InboundRole | undefined
+    const link: Link = new Link(channel, false, {
+      hello: (theirs) => this.#hello(theirs),
+      refuse: (theirs) => {
+        if (theirs.role === 'client') return this.#refuseClient(theirs)
+        return this.#refuseUnproved(link, theirs) ?? this.#refuseServer(theirs)
+      },
+      onOpen: () => {
+        this.#strangers.delete(link)
+        role = link.theirs!.role === 'client' ? this.#clientsOf(link.theirs!).enter(link) : this.#serverOn(link)
+      },
+      onMessage: (_, message, speaker) => role!.onMessage(message, speaker),
+      onClose: (_, reason, refusal) => {
+        this.#strangers.delete(link)
+        // Before the hello nobody knows the connection; a bad first frame or a refusal is worth a
+        // line.
+        if (role === undefined) this.#noteRefused(from, reason, refusal)
+        else role.onClose(reason)
+      },
+    })
+    this.#strangers.add(link)
+    if (this.#closed) link.close(STOPPING, CLOSE_GOING_AWAY)
+  }
+
+  #serverOn(link: Link): InboundRole {
+    link.admit()
+    const sender = senderOf(link)
+    const peer = this.#peer(sender.id)
+    peer.onOpen(link)
+    this.#onLinked(link)
+    return {
+      onMessage: (message, speaker) => this.#seats.hear(link.theirs!, sender, message, speaker),
+      onClose: (reason) => {
+        peer.onClose(link, reason)
+        this.#onUnlinked(link)
+        this.#options.logger.debug('peer gone', { peer: peer.id, reason })
+        if (peer.forgettable) this.#peers.delete(peer.id)
+      },
+    }
+  }
+
+  /** A config server has the clients of all groups. */
+  #clientsOf({ group }: Hello): ServerClients<R> {
+    return (this.#seats.of(group) ?? this.#first).clients
+  }
+
+  #refuseClient(theirs: Hello): Refusal | undefined {
+    const reason = this.#listener?.full?.()
+    return reason === undefined ? this.#clientsOf(theirs).refuse(theirs) : { code: 'OVERLOADED', reason }
+  }
+
+  /** In a closed cluster a server is who its certificate says (PROTOCOL 10). */
+  #refuseUnproved(link: Link, theirs: Hello): Refusal | undefined {
+    if (this.#door !== 'closed' || link.peer !== undefined) return undefined
+    return {
+      code: 'NOT_PROVED',
+      reason: `${theirs.role} ${theirs.id} shows no certificate, and this cluster is closed`,
+    }
+  }
+
+  #onDoor(door: Door): void {
+    if (door === this.#door) return
+    this.#door = door
+    if (door === 'closed') {
+      for (const peer of this.#peers.values()) peer.closeUnproved(TLS_ONLY, CLOSE_POLICY)
+      for (const link of this.#strangers) if (!link.secure) link.close(TLS_ONLY, CLOSE_POLICY)
+    }
+    for (const { clients } of this.#seats.all) clients.onDoor(door, TLS_ONLY)
+  }
+
+  #refuseServer(theirs: Hello): Refusal | undefined {
+    if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must say its id' }
+    // Two processes under one name; the newcomer must not be taken for this one.
+    if (theirs.id === this.#options.id)
+      return { code: 'WRONG_SERVER', reason: `${theirs.id} is the name of this server` }
+    const reason = this.#options.refuseStore?.({ id: theirs.id, storeId: theirs.storeId })
+    return reason === undefined ? undefined : { code: 'UNKNOWN_STORE', reason }
+  }
+
+  #noteRefused(from: string, reason: string, refusal: Refusal | undefined): void {
+    if (!this.#closed) this.#options.logger.event('linkRefused', { from, reason, code: refusal?.code })
+  }
+
+  #noteDialProblem(peer: Peer, reason: string, refusal: Refusal | undefined): void {
+    if (this.#closed || !peer.isNews(reason)) return
+    if (refusal === undefined) this.#options.logger.debug('peer gone', { peer: peer.id, reason })
+    else
+      this.#options.logger.event('linkRefused', { peer: peer.id, address: peer.dialedAt, reason, code: refusal.code })
+  }
+}
+
+const STOPPING = 'the server is stopping'
+const TLS_ONLY = 'the cluster is closed now and takes TLS only'
+
+function senderOf(link: Link): Sender {
+  const { id, storeId, address } = link.theirs!
+  return { id, storeId, version: link.version, ...(address === undefined ? {} : { address }) }
+}
+
+function wrongServer(wanted: NodeId, theirs: Hello): Refusal {
+  return {
+    code: 'WRONG_SERVER',
+    reason: `the address of ${wanted} leads to ${theirs.id === '' ? 'a client' : theirs.id}`,
+  }
+}

@@ -1,0 +1,36 @@
+// Monotonic time and timers of this process, behind the port of packages/protocol.
+import type { Clock } from '@coppice/protocol'
+import { MachineClock } from './host-clock.js'
+import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
+import { atEndOfTurn } from './turn.js'
+
+// Node keeps larger delays as 1 ms.
+const LONGEST_TIMER_MS = 2 ** 31 - 1
+
+const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
+
+/** The time that passes on this machine, and timers that do not keep the process alive. */
+export const systemClock: Required<Clock> = {
+  now: () => machine.now(),
+  latest: () => machine.latest(),
+  get doubtMs() {
+    return machine.doubtMs
+  },
+  onJump: (run) => machine.onJump(run),
+  after(delayMs, run) {
+    const timer = setTimeout(run, Math.min(Math.max(Math.ceil(delayMs), 0), LONGEST_TIMER_MS))
+    timer.unref()
+    return () => clearTimeout(timer)
+  },
+  endOfTurn: atEndOfTurn,
+}
+
+/**
+ * Keeps the process alive until the answer is called. Timers of `systemClock` do not, so whoever
+ * owes a user an answer while no socket is open (a call that waits to reconnect) holds this
+ * meanwhile.
+ */
+export function holdProcess(): () => void {
+  const timer = setInterval(() => undefined, LONGEST_TIMER_MS)
+  return () => clearInterval(timer)
+}

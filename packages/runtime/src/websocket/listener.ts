@@ -1,0 +1,164 @@
+// The listening side: a small HTTP server that upgrades connections to WebSocket.
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { WebSocketServer } from './ws.js'
+import { plainConnect } from '../http/client.js'
+import type { Channel, Listener, OnRefused, Transport } from '../link/channel.js'
+import type { OnRequest } from '../http/request.js'
+import type { IncomingMessage, Server, ServerResponse, Socket } from '../process/node-types.js'
+import { accepted } from '../process/open-files.js'
+import { knockAt } from './probe-port.js'
+import { isOwnName, originRefusal } from './origin.js'
+import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
+import { StartupError } from '../process/startup-error.js'
+import { strangers } from './unauthenticated.js'
+import { proofOf } from '../tls/proof.js'
+import { dialWs, WsChannel } from './ws-channel.js'
+
+/** A request that is not complete after this ends its connection; Node looks every so often. */
+const REQUEST_MS = 5_000
+const LOOK_EVERY_MS = 1_000
+
+const SOCKETS = { ...SOCKET_LIMITS, clientTracking: false, WebSocket: CoppiceSocket } as const
+
+/** What a listener does beside taking links. */
+export interface ListenOptions {
+  /** Answers HTTP requests before the server itself is asked. */
+  readonly requests?: OnRequest | undefined
+  /** Web pages that may speak with the server beside its own, as `https://host[:port]`. */
+  readonly allowOrigins?: readonly string[] | undefined
+}
+
+/** What accepts connections in place of a listener's HTTP server, and gives it those that may speak. */
+export interface Entrance {
+  readonly server: Server
+  /** Why somebody is not heard, in one line, when a request comes; it has told of it. */
+  refuse(socket: Socket): string | undefined
+}
+
+const itself: (http: Server) => Entrance = (http) => ({ server: http, refuse: () => undefined })
+
+/** Accepts WebSockets on host:port; port 0 takes a free one. */
+export async function listenOn(
+  address: string,
+  onChannel: (channel: Channel, from: string) => void,
+  onRefused: OnRefused = () => undefined,
+  { requests = nobody, allowOrigins }: ListenOptions = {},
+  onRequest: OnRequest = nobody,
+  entranceOf = itself,
+): Promise<Listener> {
+  const at = parseHostPort(address)
+  if (at === undefined) throw new StartupError('ADDRESS_UNUSABLE', `'${address}' is not an address; write host:port`)
+  const { host, port } = at
+  const timing = { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS, connectionsCheckingInterval: LOOK_EVERY_MS }
+  const http = createServer(timing)
+  const { server, refuse } = entranceOf(http)
+  void accepted.limits
+  server.on('connection', takePlace)
+  const upgrader = new WebSocketServer({ ...SOCKETS, noServer: true })
+  const refusalOf = ({ socket, headers }: IncomingMessage): string | undefined => {
+    const refusal = refuse(socket)
+    if (refusal !== undefined) return refusal
+    const foreign = originRefusal(headers, allowOrigins)
+    if (foreign !== undefined) onRefused(nameOf(socket), foreign)
+    return foreign
+  }
+  http.on('request', (request, response) => {
+    const { socket } = request
+    strangers.asks(request)
+    // Node itself ends those that stay silent only where the HTTP server is the one that listens.
+    response.setHeader('connection', 'close')
+    const refusal = refusalOf(request)
+    if (refusal !== undefined) return void response.writeHead(403, refusal).end(`${refusal}\n`)
+    const proof = proofOf(socket)
+    const asker = {
+      peer: proof?.name,
+      secure: proof !== undefined,
+      byOwnName: isOwnName(request.headers, allowOrigins),
+    }
+    if (!requests(request, response, asker) && !onRequest(request, response, asker)) sayWhatIsSpoken(response)
+  })
+  http.on('upgrade', (request, _, head) => {
+    const { socket } = request
+    const refusal = refusalOf(request)
+    if (refusal !== undefined) return turnAway(socket, 403, refusal)
+    upgrader.handleUpgrade(request, socket, head, (ws) => onChannel(new WsChannel(ws, socket), nameOf(socket)))
+  })
+  await bound(server, host, port)
+  const { address: ip, port: boundPort } = server.address() as AddressInfo
+  return {
+    address: textOfHostPort({ host: ip, port: boundPort }),
+    full: () => (accepted.count - strangers.count > accepted.limits.clients ? wordsOfFull() : undefined),
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve())
+        strangers.leave(boundPort)
+        http.closeAllConnections()
+      }),
+  }
+}
+
+const nobody: OnRequest = () => false
+
+/** The answer to HTTP that nobody here has an answer for. */
+function sayWhatIsSpoken(response: ServerResponse): void {
+  response
+    .writeHead(426, { 'content-type': 'text/plain', upgrade: 'websocket' })
+    .end('Coppice speaks WebSocket here.\n')
+}
+
+function nameOf(socket: Socket): string {
+  return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`
+}
+
+/**
+ * Above the limit nobody else is heard out: whoever waits there takes the place of a file that a
+ * server needs.
+ */
+function takePlace(socket: Socket): void {
+  accepted.count++
+  socket.once('close', () => accepted.count--)
+  if (accepted.count > accepted.limits.all && !strangers.makeRoom()) turnAway(socket, 503, wordsOfFull())
+  else strangers.admit(socket)
+}
+
+function turnAway(socket: Socket, status: number, reason: string): void {
+  // Node leaves an upgraded socket to whoever takes it, its errors too.
+  socket.on('error', () => socket.destroy())
+  socket.end(`HTTP/1.1 ${status} ${reason}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`)
+  socket.destroySoon()
+}
+
+function wordsOfFull(): string {
+  const { files, clients } = accepted.limits
+  return `the server has ${clients} connections, all that its limit of ${files} open files leaves to clients`
+}
+
+function bound(server: Server, host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once('error', (error: NodeJS.ErrnoException) => reject(inWords(error, host, port)))
+    server.listen(port, host, resolve)
+  })
+}
+
+function inWords(error: NodeJS.ErrnoException, host: string, port: number): Error {
+  if (error.code === 'EADDRINUSE') {
+    return new StartupError('PORT_TAKEN', `port ${port} of ${host} is taken by another process`, error)
+  }
+  return new StartupError('ADDRESS_UNUSABLE', `cannot listen on port ${port} of ${host}: ${error.message}`, error)
+}
+
+/** WebSockets over TCP, without TLS. */
+export function plainTransport(options: ListenOptions = {}): Transport {
+  return {
+    dial: dialWs,
+    dialForCallers: dialWs,
+    connect: plainConnect,
+    knock: knockAt,
+    listen: (address, onChannel, onRefused, onRequest) => listenOn(address, onChannel, onRefused, options, onRequest),
+  }
+}
+
+/** WebSockets over TCP. */
+export const wsTransport: Transport = plainTransport()

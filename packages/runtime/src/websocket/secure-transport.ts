@@ -1,0 +1,76 @@
+// Links between servers by TLS 1.3, with a certificate at both ends, and one port for TLS and plain
+// connections: the first byte tells them apart.
+import { createServer as createNetServer, type Server, type Socket } from 'node:net'
+import { createServer as createTlsServer } from 'node:tls'
+import type { OnRefused, Transport } from '../link/channel.js'
+import { knockAt } from './probe-port.js'
+import { listenOn, type Entrance, type ListenOptions } from './listener.js'
+import { wallMs } from '../time/timers.js'
+import type { Credentials } from '../tls/credentials.js'
+import { proofOf, proveClient } from '../tls/proof.js'
+import { secureConnect, secureDial, secureDialForCallers } from './secure-dial.js'
+
+/** First byte of a TLS handshake; HTTP begins with a letter. */
+const TLS_HANDSHAKE = 0x16
+
+/** What the hosts of servers take as `transport` in a cluster with certificates. */
+export function secureTransport(credentials: Credentials, options: ListenOptions = {}): Transport {
+  return {
+    dial: secureDial({ credentials }),
+    dialForCallers: secureDialForCallers(credentials),
+    connect: (address) => secureConnect(address, { credentials }),
+    knock: knockAt,
+    doorkeeper: credentials,
+    listen: (address, onChannel, onRefused, onRequest) =>
+      listenOn(address, onChannel, onRefused, options, onRequest, (http) => entranceTo(http, credentials, onRefused)),
+  }
+}
+
+const TLS_ONLY = 'this cluster is closed and takes TLS only: connect with its URL, which has ?ca=sha256:...'
+
+function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused = () => undefined): Entrance {
+  /** Who is not believed, and why. */
+  const problems = new WeakMap<Socket, string>()
+  const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false })
+  const useNewest = (): void => void tls.setSecureContext(credentials.contextOptions)
+  useNewest()
+  tls.on('secureConnection', (socket) => {
+    const from = `${socket.remoteAddress}`
+    const problem = proveClient(socket, from, credentials.name.cluster)
+    if (problem !== undefined) problems.set(socket, problem)
+    // Who does not believe this server goes without a word.
+    const told = problem ?? ownProblem(credentials)
+    if (told !== undefined) onRefused(`${from}:${socket.remotePort}`, told)
+    http.emit('connection', socket)
+  })
+  // HTTP clients may end their side first.
+  const server = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy())
+    onFirstByte(socket, (first) => (first === TLS_HANDSHAKE ? tls : http).emit('connection', socket))
+  })
+  server.once('close', credentials.onChange(useNewest))
+  return {
+    server,
+    refuse: (socket) => {
+      const problem = problems.get(socket)
+      if (problem !== undefined || proofOf(socket) !== undefined || credentials.door !== 'closed') return problem
+      onRefused(`${socket.remoteAddress}:${socket.remotePort}`, TLS_ONLY)
+      return TLS_ONLY
+    },
+  }
+}
+
+function ownProblem({ name, notAfterMs }: Credentials): string | undefined {
+  if (wallMs() <= notAfterMs) return undefined
+  return `the certificate of this server, ${name.id}, ended on ${new Date(notAfterMs).toUTCString()}`
+}
+
+/** `run` gets the first byte, which stays to be read; nothing happens when none comes. */
+function onFirstByte(socket: Socket, run: (first: number) => void): void {
+  socket.once('readable', () => {
+    const bytes = socket.read() as Buffer | null
+    if (bytes === null) return void socket.destroy()
+    socket.unshift(bytes)
+    run(bytes[0]!)
+  })
+}

@@ -1,0 +1,37 @@
+// The WebSocket of both ends: limits, no masking work, no compression, and closing with words.
+import { MAX_FRAME_BYTES } from '@coppice/protocol'
+import { WebSocket, type ClientOptions } from './ws.js'
+import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
+
+/** Says in words what ws closes with a bare code: what its own receiver refused. */
+export class CoppiceSocket extends WebSocket {
+  override close(code?: number, reason?: string | Buffer): void {
+    if (code === undefined) return super.close()
+    super.close(code, shortReason(reason?.toString() ?? wordsOf(code)))
+  }
+}
+
+function wordsOf(code: number): string {
+  if (code === CLOSE_TOO_BIG) return `frame above the limit of ${MAX_FRAME_BYTES} bytes`
+  return code === CLOSE_NORMAL ? '' : 'malformed WebSocket frame'
+}
+
+/** Receiver-side limits and costs, the same at both ends. */
+export const SOCKET_LIMITS = {
+  perMessageDeflate: false,
+  maxPayload: MAX_FRAME_BYTES,
+  // All frames of one read are handled in one turn, so that they share its batch.
+  allowSynchronousEvents: true,
+  // Text frames are refused as such; nobody needs to know whether they were UTF-8.
+  skipUTF8Validation: true,
+} as const
+
+const HANDSHAKE_MS = 3_000
+
+export const CLIENT_OPTIONS: ClientOptions = {
+  ...SOCKET_LIMITS,
+  handshakeTimeout: HANDSHAKE_MS,
+  // A zero mask lets ws skip masking at both ends. Masks protect proxies from hostile scripts in
+  // browsers; this is neither.
+  generateMask: (mask) => void mask.fill(0),
+}

@@ -1,0 +1,130 @@
+// A WebSocket as the channel of a link. Frames are read from its TCP socket directly
+// (frame-reader.ts).
+import type { createConnection as netConnection, Socket } from 'node:net'
+import { FRAGMENT_BYTES, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import type { ClientOptions, WebSocket } from './ws.js'
+import type { Channel, ChannelOwner } from '../link/channel.js'
+import type { FrameReader } from './frame-reader.js'
+import { isFragment } from '../link/framing.js'
+import { plain } from '../process/node-bytes.js'
+import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
+import { takeReads } from './socket-reads.js'
+import { strangers } from './unauthenticated.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+import { NotProved, proofOf } from '../tls/proof.js'
+
+const FORBIDDEN = 403
+const BINARY = { binary: true, compress: false } as const
+
+export class WsChannel implements Channel {
+  owner!: ChannelOwner
+  readonly #ws: WebSocket
+  #socket: Socket | undefined
+  #reader: FrameReader | undefined
+  /** Accepted, and nothing was heard yet. */
+  #isStranger = false
+
+  /**
+   * An accepted connection comes with its TCP `socket`; a dialed one (socket undefined) waits for
+   * its own.
+   */
+  constructor(ws: WebSocket, socket: Socket | undefined) {
+    this.#ws = ws
+    if (socket !== undefined) this.#begin(socket, true)
+    else {
+      let upgraded: Socket
+      ws.once('upgrade', (response) => (upgraded = response.socket))
+      ws.once('open', () => {
+        this.#begin(upgraded, false)
+        this.owner.onOpen()
+      })
+      // A server without room for the connection says so in its status line, and so does one that
+      // does not admit it.
+      ws.once('unexpected-response', (_, { statusCode, statusMessage = '' }) => {
+        if (statusCode === FORBIDDEN) this.owner.onError(statusMessage, true)
+        else this.owner.onError(`refused with ${statusCode}: ${statusMessage}`)
+        ws.terminate()
+      })
+    }
+    ws.on('message', (data, isBinary) => this.owner.onFrame(plain(data as Buffer), isBinary))
+    ws.on('error', (error) => {
+      this.#reader?.end()
+      this.owner.onError(error.message || String((error as NodeJS.ErrnoException).code), error instanceof NotProved)
+    })
+    ws.on('close', (code, reason) => this.owner.onClose(code, reason.toString()))
+  }
+
+  get secure(): boolean {
+    return this.#socket !== undefined && proofOf(this.#socket) !== undefined
+  }
+
+  get peer(): CertificateName | undefined {
+    return this.#socket === undefined ? undefined : proofOf(this.#socket)?.name
+  }
+
+  get bufferedBytes(): number {
+    return this.#ws.bufferedAmount
+  }
+
+  send(frame: Uint8Array, sent?: () => void): void {
+    this.#ws.send(frame, BINARY, sent)
+  }
+
+  cork(): void {
+    this.#socket?.cork()
+  }
+
+  uncork(): void {
+    this.#socket?.uncork()
+  }
+
+  admit(): void {
+    if (this.#socket !== undefined) strangers.knows(this.#socket)
+  }
+
+  close(code: number, reason: string): void {
+    this.#ws.close(code, reason)
+  }
+
+  cut(): void {
+    this.#ws.terminate()
+  }
+
+  #begin(socket: Socket, accepted: boolean): void {
+    this.#socket = socket
+    this.#isStranger = accepted
+    socket.on('drain', () => this.owner.onDrain())
+    this.#reader = takeReads(socket, accepted, this.#onBinaryFrame)
+  }
+
+  readonly #onBinaryFrame = (frame: Uint8Array): void => {
+    if (this.#isStranger) {
+      this.#isStranger = false
+      strangers.hears(this.#socket!)
+    }
+    // Whoever gets a large one may keep it instead of a copy: it must not lie in the buffer that
+    // the next read overwrites. A fragment is copied into its message.
+    const isLent = isFragment(frame[0]) || (frame.length <= FRAGMENT_BYTES && isUsedAtOnce(frame))
+    this.owner.onFrame(isLent ? frame : frame.slice(), true)
+  }
+}
+
+/** Connects over TCP; `connect` makes another connection than a plain one. */
+export function dialWs(address: string, connect?: (address: string) => Promise<Socket>): WsChannel {
+  const at = parseHostPort(address)
+  const url = `ws://${at === undefined ? address : textOfHostPort(at)}/`
+  return new WsChannel(
+    new CoppiceSocket(url, connect === undefined ? CLIENT_OPTIONS : by(() => connect(address))),
+    undefined,
+  )
+}
+
+type Connected = (error: Error | null, socket?: Socket) => void
+
+/** Node takes a connection that is made later, too; the types of ws do not know it. */
+function by(connect: () => Promise<Socket>): ClientOptions {
+  const createConnection = (_: unknown, done: Connected): void => {
+    connect().then((socket) => done(null, socket), done)
+  }
+  return { ...CLIENT_OPTIONS, createConnection: createConnection as unknown as typeof netConnection }
+}
