@@ -12,7 +12,7 @@ export const PROTOCOL_VERSION = 3
  * Highest version of the wire protocol that this end speaks: a further field of its hello. since.ts
  * says what each brought.
  */
-export const NEWEST_PROTOCOL = 7
+export const NEWEST_PROTOCOL = 8
 /** From this version on an end knows that a group may change the version of its machine. */
 export const VERSIONS_PROTOCOL = 4
 /** The first whose servers may host several groups and speak for each of them over one link. */

@@ -70,6 +70,7 @@ const NEWS: Readonly<Record<number, News>> = {
     // Without the word it would ask for something else.
     admin: (message) => (message.remove === true ? undefined : message),
   },
+  8: {},
 }
 
 /**
