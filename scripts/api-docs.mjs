@@ -27,7 +27,7 @@ const KINDS = [
 const packages = publicPackages().map((dir) => {
   const { name, description, exports } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
   const entries = Object.entries(exports).flatMap(([path, entry]) =>
-    typeof entry === 'string' || OWN_ENTRIES.has(name + path.slice(1))
+    typeof entry === 'string' || OWN_ENTRIES.has(name + path.slice(1)) || path.startsWith('./internal/')
       ? []
       : [{ specifier: name + path.slice(1), file: join(dir, entry.types), source: join(dir, entry['coppice-source']) }],
   )

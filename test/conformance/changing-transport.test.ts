@@ -3,8 +3,8 @@
 import { Credentials, secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { createLogger, plainTransport, secureTransport } from '@coppice/runtime/server'
 import { afterEach, expect, test } from 'vitest'
-import { ChangingTransport } from '../../packages/cli/src/doors/changing-transport.js'
-import { Doorway } from '../../packages/cli/src/doors/doorway.js'
+import { ChangingTransport } from '../../packages/server/src/security/changing-transport.js'
+import { Doorway } from '../../packages/server/src/security/doorway.js'
 import { newDataDir, TestCa } from './tls-kit.js'
 import { startReplicaWire, stopAllWires } from './wire-kit.js'
 

@@ -1,6 +1,6 @@
 // Machines of `init` and `join` that all get other addresses at the same time.
 import { afterAll, expect, test } from 'vitest'
-import { readMachine } from '../../packages/cli/src/machine/machine-file.js'
+import { readMachine } from '../../packages/server/src/host/machine-file.js'
 import { Machine } from './support/machine.js'
 import { freeAddress } from './support/ports.js'
 import { until } from './support/wait.js'

@@ -1,3 +1,3 @@
 // The coppice command as a library: what other tools may call.
 export { buildProgram, run } from './program.js'
-export { EXIT } from './base/exit.js'
+export { EXIT } from '@coppice/server/internal/base'

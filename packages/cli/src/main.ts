@@ -1,5 +1,5 @@
 // Entry of the coppice command.
-import { EXIT } from './base/exit.js'
+import { EXIT } from '@coppice/server/internal/base'
 import { flushed, onLostReader } from './base/output.js'
 import { run } from './program.js'
 

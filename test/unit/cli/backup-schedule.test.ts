@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { runSchedule } from '../../../packages/cli/src/backup/schedule.js'
+import { runSchedule } from '../../../packages/server/src/backup/schedule.js'
 
 const HOUR_MS = 3_600_000
 const dir = mkdtempSync(join(tmpdir(), 'coppice-schedule-'))

@@ -1,6 +1,6 @@
 // What `coppice status` says about certificates: which end soon, and how far the CA is replaced.
 import { expect, test } from 'vitest'
-import { endingSoon, replacementOf } from '../../../packages/cli/src/doors/certificate-problems.js'
+import { endingSoon, replacementOf } from '../../../packages/cli/src/security/certificate-problems.js'
 
 const DAY_MS = 86_400_000
 const of = (cas: Record<string, string[]>) => Object.entries(cas).map(([id, each]) => ({ id, cas: each, endsMs: 0 }))

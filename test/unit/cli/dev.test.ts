@@ -6,10 +6,11 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Child } from '../../../packages/cli/src/dev/child.js'
+import { COMMAND_FILE } from '../../../packages/cli/src/base/command-file.js'
+import { Child } from '../../../packages/server/src/process/child.js'
 import { readClusterFile, writeClusterFile } from '../../../packages/cli/src/dev/cluster-file.js'
 import { layoutConflict, newLayout, refuseTakenPorts } from '../../../packages/cli/src/dev/layout.js'
-import { cpuMsOf, isPaused, isRunning, startTimeOf } from '../../../packages/cli/src/dev/processes.js'
+import { cpuMsOf, isPaused, isRunning, startTimeOf } from '../../../packages/server/src/process/processes.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { buildProgram } from '../../../packages/cli/src/program.js'
 import { restartByDev } from '../../../packages/cli/src/restart/ways.js'
@@ -120,6 +121,7 @@ test('child_thatCannotStart_isToldWithItsReason', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-child-'))
   const told: string[] = []
   const child = new Child({
+    commandFile: COMMAND_FILE,
     id: 'r1',
     keeper: { by: 'dev' },
     args: ['server', 'replica', '--id', 'r1', '--listen', 'nowhere', '--data', dir, '--config', 'c1=nowhere'],

@@ -1,6 +1,6 @@
 // What an operator is told of doors that are not closed.
 import { expect, test } from 'vitest'
-import { doorFindings, isReachable, type SeenDoor } from '../../../packages/cli/src/doors/open-doors.js'
+import { doorFindings, isReachable, type SeenDoor } from '../../../packages/server/src/security/open-doors.js'
 
 const seen = (id: string, address: string, door: SeenDoor['door'], lacking = 0): SeenDoor => ({
   id,

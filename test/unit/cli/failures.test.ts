@@ -1,7 +1,7 @@
 // How failures of the SDK reach whoever reads the command's stderr and exit code.
 import { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { CliError, EXIT, exitCodeOf, failureJson } from '../../../packages/cli/src/base/exit.js'
+import { CliError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.js'
 
 test('failureJson_ofTheSdk_saysCodeOutcomeAndRequest', () => {
   const error = new CoppiceError('no answer within 1 s', {

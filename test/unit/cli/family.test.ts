@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { allProcesses } from '../../../packages/cli/src/dev/processes.js'
+import { allProcesses } from '../../../packages/server/src/process/processes.js'
 import { Family } from '../../../packages/cli/src/hold/family.js'
 
 test('family_ofNoProcess_isNobody', () => {

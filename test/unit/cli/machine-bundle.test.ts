@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { loadMachine } from '../../../packages/cli/src/base/own-machine.js'
+import { loadMachine } from '../../../packages/server/src/machines/own-machine.js'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
 const FIXTURES = inRepository('test/released/machine-bundles')

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DEFAULT_PARAMS, type ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { needsConfigServer, nextStep } from '../../../packages/cli/src/machine/growth.js'
-import { readMachine, writeMachine, type Machine } from '../../../packages/cli/src/machine/machine-file.js'
-import { movedTo } from '../../../packages/cli/src/machine/new-machine.js'
-import { placeOption } from '../../../packages/cli/src/machine/place.js'
-import { configServerArguments, replicaArguments } from '../../../packages/cli/src/machine/server-arguments.js'
+import { needsConfigServer, nextStep } from '../../../packages/server/src/host/growth.js'
+import { readMachine, writeMachine, type Machine } from '../../../packages/server/src/host/machine-file.js'
+import { movedTo } from '../../../packages/cli/src/host/new-machine.js'
+import { placeOption } from '../../../packages/cli/src/host/place.js'
+import { configServerArguments, replicaArguments } from '../../../packages/server/src/host/server-arguments.js'
 
 const machine = (n: number, changes: Partial<Machine> = {}): Machine => ({
   format: 1,

@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { CliError, EXIT, exitCodeOf } from '../../../packages/cli/src/base/exit.js'
+import { CliError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { CoppiceError, type ErrorCode, type Outcome } from '@coppice/protocol'
 

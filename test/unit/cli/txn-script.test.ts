@@ -1,6 +1,6 @@
 // Transactions as files: what is accepted, and that a mistake names its place.
 import { expect, test } from 'vitest'
-import { CliError, EXIT } from '../../../packages/cli/src/base/exit.js'
+import { CliError, EXIT } from '../../../packages/server/src/base/exit.js'
 import { bytesOfValue, parseTxnScript } from '../../../packages/cli/src/txn/script.js'
 
 test('parseTxnScript_whole_isTaken', () => {

@@ -2,25 +2,17 @@
 // processor.
 import { setPriority } from 'node:os'
 import type { BackupHead } from '@coppice/protocol'
+import { NotWritten, type BackupTarget } from '@coppice/server/internal/backup'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { NotWritten } from './backup-file.js'
 import { replicasToAsk } from './find-replica.js'
 
 /** A replica that says nothing for so long is given up; it waits itself until all is committed. */
 const SILENCE_MS = 30_000
 /** Nice, and still done in time where others take all that a processor gives. */
 const PRIORITY = 10
-
-/** Takes the bytes of a backup; whether they are whole is known when it has returned. */
-export interface BackupTarget {
-  /** Begins anew: what was written before was of a replica that went away. */
-  write(parts: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
-  /** Whether it can begin anew. */
-  readonly canRepeat: boolean
-}
 
 export interface Fetched {
   readonly head: BackupHead

@@ -1,11 +1,10 @@
 // Which replica gives the backup: a member that is no primary, so that writers feel least of it; where
 // there is no primary, the one that has most.
 import type { ProcessStatus } from '@coppice/protocol'
-import { askServer } from '../base/ask-server.js'
+import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
+import { readMachine } from '@coppice/server/internal/host'
 import { devCluster, withAdmin } from '../base/context.js'
-import { CliError, EXIT } from '../base/exit.js'
 import type { Settings } from '../base/settings.js'
-import { readMachine } from '../machine/machine-file.js'
 
 /** Busy servers take their time, and a backup has it. */
 const PATIENCE_MS = 10_000

@@ -1,6 +1,6 @@
 // What is wrong with a backup is told with the name of its file.
-import { CliError, EXIT } from '../base/exit.js'
-import { PIPE } from './backup-file.js'
+import { PIPE } from '@coppice/server/internal/backup'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 
 export async function naming<T>(path: string, work: Promise<T>): Promise<T> {
   const { BackupError } = await import('@coppice/replica/server')

@@ -1,9 +1,9 @@
 // Puts a backup into the directory of the first replica of a new cluster.
 import type { RestoredReplica, RestoreReplicaOptions } from '@coppice/replica/server'
-import { loadMergeables } from '../base/mergeables.js'
+import { backupAt } from '@coppice/server/internal/backup'
+import { loadMergeables } from '@coppice/server/internal/machines'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { backupAt } from './backup-file.js'
 import { naming } from './naming.js'
 
 /** The replica that shall have it. */
@@ -46,7 +46,7 @@ async function restored(
     return restoreVkvReplica({ ...options, mergeables: own })
   }
   const { restoreReplica } = await import('@coppice/replica/server')
-  const { loadMachine } = await import('../base/own-machine.js')
+  const { loadMachine } = await import('@coppice/server/internal/machines')
   return restoreReplica({ ...options, machine: await loadMachine(machine, options.dataDir) })
 }
 

@@ -1,7 +1,7 @@
 // Arguments whose bytes are no UTF-8 reach Node as U+FFFD, so that two different keys would become
 // one. Where the system keeps the bytes they are looked at again.
 import { readFileSync } from 'node:fs'
-import { CliError, EXIT } from './exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 
 const COMMAND_LINE = '/proc/self/cmdline'
 

@@ -31,7 +31,7 @@ interface Asked {
 
 /** With the certificate of a server on this machine, or with the token of the settings. */
 export async function httpWayTo(settings: Settings): Promise<HttpWay> {
-  const { trustOf } = await import('../doors/trust.js')
+  const { trustOf } = await import('../security/trust.js')
   return { trust: trustOf(settings), token: settings.token, group: settings.group }
 }
 

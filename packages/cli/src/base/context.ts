@@ -2,14 +2,14 @@
 // the end.
 import type { AdminClient, ConnectOptions } from '@coppice/clerk'
 import type { Dial } from '@coppice/runtime'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { readMachine } from '@coppice/server/internal/host'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { CliError, EXIT } from './exit.js'
 import { settingsOf } from './settings.js'
 import type { Settings } from './settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
-import { readMachine } from '../machine/machine-file.js'
 
 /** Settings of a verb's flags and the program's. */
 export function settingsFor(command: Command): Settings {
@@ -45,7 +45,7 @@ interface Way {
  */
 export async function wayTo(settings: Settings): Promise<Way> {
   const { group, token, ca } = settings
-  const { credentialsIn } = await import('../machine/own-credentials.js')
+  const { credentialsIn } = await import('../host/own-credentials.js')
   const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(settings.data) : undefined
   const options = { group, token, ca: ca ?? credentials?.roots }
   if (credentials === undefined || token !== undefined) return { options, dial: undefined }

@@ -2,7 +2,7 @@
 import { createServer } from 'node:net'
 import type { AddressInfo, Server } from 'node:net'
 import { parseHostPort } from '@coppice/protocol'
-import { CliError, EXIT } from './exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 
 /** Throws when one of them is taken, before anything is written. `advice`: how to choose others. */
 export async function refuseTaken(addresses: readonly string[], advice: string): Promise<void> {

@@ -2,6 +2,7 @@
 // terminal, never with NO_COLOR.
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
+import { note } from '@coppice/server/internal/base'
 
 export type OutputFormat = 'table' | 'json'
 
@@ -29,10 +30,7 @@ export function printJson(value: unknown): void {
   print(JSON.stringify(value, undefined, process.stdout.isTTY === true ? 2 : undefined))
 }
 
-/** One line for the user, not data. */
-export function note(line: string): void {
-  process.stderr.write(`${line}\n`)
-}
+export { note }
 
 /**
  * The same beside a command that shares stderr. It may have filled the pipe, and its end of it

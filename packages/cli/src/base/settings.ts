@@ -2,8 +2,8 @@
 // with the place it came from.
 import { existsSync } from 'node:fs'
 import { isName, MAX_ZONE_CHARS, parseClusterUrl, positiveDuration } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
-import { CliError, EXIT } from './exit.js'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
 import { parseSize } from './size.js'

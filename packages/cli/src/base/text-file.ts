@@ -1,7 +1,7 @@
 // Files that people write: read as editors, Windows and spreadsheets save them, or refused with the
 // place of what is wrong. Values of keys are bytes and never come through here.
 import { readFileSync } from 'node:fs'
-import { CliError, EXIT } from './exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 
 /** What a file is called in messages; "-" is stdin. */
 export function fileName(file: string): string {

@@ -1,7 +1,7 @@
 // A token out of a file or stdin: there it stands in no list of arguments, which all users of a
 // machine can see.
 import { readSync } from 'node:fs'
-import { CliError, EXIT } from './exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { fileName, readText } from './text-file.js'
 
 /** As servers take it. */

@@ -1,6 +1,6 @@
 // A client process of a benchmark: connects, loads its part of the keys, and when told so runs its
 // part of the workload.
-import { exitCodeOf, messageOf } from '../base/exit.js'
+import { exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { closedLoop } from './closed-loop.js'
 import { Dataset } from './dataset.js'
 import { load } from './load.js'

@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { CliError, EXIT } from '../base/exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { RecordedData } from './recorder.js'
 import type { ClientSpec, FromClient, ToClient } from './spec.js'
 

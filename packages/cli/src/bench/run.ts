@@ -1,6 +1,6 @@
 // One benchmark run: starts the client processes, lets them load and then run together, and puts
 // what they measured together with the CPU that every process used meanwhile.
-import { cpuMsOf } from '../dev/processes.js'
+import { cpuMsOf } from '@coppice/server/internal/process'
 import { Client } from './client.js'
 import { Histogram } from './histogram.js'
 import { KINDS } from './mixes.js'

@@ -1,7 +1,7 @@
 // Carries out an operator's change of members, or says what it would do.
 import { randomBytes } from 'node:crypto'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
-import { CliError, EXIT } from '../base/exit.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { membersAfter } from './member-list.js'

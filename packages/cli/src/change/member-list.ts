@@ -2,7 +2,7 @@
 // change.
 import { minReplicasOf } from '@coppice/lookout/words'
 import type { ConfigState, NodeId } from '@coppice/protocol'
-import { CliError, EXIT } from '../base/exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 
 export type Change =
   | { readonly kind: 'to'; readonly ids: readonly NodeId[] }

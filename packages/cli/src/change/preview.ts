@@ -3,8 +3,7 @@
 import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/lookout/words'
 import type { ConfigState, NodeId, ProcessStatus } from '@coppice/protocol'
-import { askServer } from '../base/ask-server.js'
-import type { Answer } from '../base/ask-server.js'
+import { askServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.js'
 import { toleratedFailures } from './member-list.js'
 

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Deed } from '@coppice/lookout'
-import { CliError, EXIT } from '../base/exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { isRunning } from '@coppice/server/internal/process'
 import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'
-import { isRunning } from './processes.js'
 
 /** DATA/held/ID: that process is not started again while the file is there. */
 export const HELD_DIR = 'held'

@@ -2,8 +2,8 @@
 // one's ports.
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
+import { readStateFile, writeStateFile } from '@coppice/server/internal/base'
 import { z } from 'zod'
-import { readStateFile, writeStateFile } from '../base/state-file.js'
 
 const processSchema = z.strictObject({
   id: nodeIdSchema,

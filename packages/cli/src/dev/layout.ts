@@ -1,7 +1,7 @@
 // Which processes a dev cluster has and where they listen: config servers at port + 1 …, replicas
 // at port + 11 …; a second start keeps the ports of the first, because the cluster has them in its
 // configuration.
-import { CliError, EXIT } from '../base/exit.js'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { freePorts, refuseTaken } from '../base/free-ports.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 

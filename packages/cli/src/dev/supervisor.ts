@@ -1,13 +1,13 @@
 // All processes of a dev cluster: started, watched, restarted and stopped together, and written
 // down in cluster.json.
+import { Child, startTimeOf } from '@coppice/server/internal/process'
+import { COMMAND_FILE } from '../base/command-file.js'
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { note, paint } from '../base/output.js'
 import { carryOut, HELD_DIR } from './breaking.js'
-import { Child } from './child.js'
 import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
-import { startTimeOf } from './processes.js'
 
 /** The servers share a clock with everybody here; they look at it ten times a second. */
 const ONE_CLOCK_ERROR = '10ms'
@@ -92,6 +92,7 @@ export class Supervisor {
 
   #child({ id }: ClusterProcess, restartMs: number, args: readonly string[]): Child {
     return new Child({
+      commandFile: COMMAND_FILE,
       id,
       keeper: { by: 'dev', carryOut: (deed) => carryOut(this.#dataDir, deed) },
       args,

@@ -1,11 +1,11 @@
 // What is wrong with who is let in: doors that stand open, and certificates that end.
 import type { Finding } from '@coppice/lookout/words'
+import { doorFindings } from '@coppice/server/internal/security'
 import { wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
-import { doorAt } from '../doors/ask-door.js'
-import { certificateFindings } from '../doors/certificate-problems.js'
-import { doorFindings } from '../doors/open-doors.js'
-import { trustOf } from '../doors/trust.js'
+import { doorAt } from '../security/ask-door.js'
+import { certificateFindings } from '../security/certificate-problems.js'
+import { trustOf } from '../security/trust.js'
 import type { View } from './look.js'
 
 export async function admission(settings: Settings, { servers }: View): Promise<Finding[]> {

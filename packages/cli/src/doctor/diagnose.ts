@@ -3,8 +3,8 @@ import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Diagnosis } from '@coppice/lookout/words'
 import { FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
-import { cpuMsOf, stateOf } from '../dev/processes.js'
-import type { LastWords } from '../base/last-words.js'
+import type { LastWords } from '@coppice/server/internal/base'
+import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './here.js'
 
 const PROBE_MS = 700

@@ -3,14 +3,14 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
+import { lastWordsIn, type LastWords } from '@coppice/server/internal/base'
+import { readMachine, serverDirs } from '@coppice/server/internal/host'
+import { isRunning, startTimeOf } from '@coppice/server/internal/process'
 import { z } from 'zod'
 import { devCluster } from '../base/context.js'
-import { lastWordsIn, type LastWords } from '../base/last-words.js'
 import type { Settings } from '../base/settings.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
-import { isRunning, startTimeOf } from '../dev/processes.js'
 import { HELD_DIR } from '../dev/breaking.js'
-import { readMachine, serverDirs } from '../machine/machine-file.js'
 
 const lockSchema = z.object({ pid: z.number().int().positive(), what: z.string() })
 const UNIT_FILES = ['/etc/systemd/system/coppice.service', '/lib/systemd/system/coppice.service']

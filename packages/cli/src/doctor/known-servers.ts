@@ -2,9 +2,9 @@
 // beyond it.
 import type { StartedBy } from '@coppice/lookout/words'
 import type { ConfigState, ServerEntry } from '@coppice/protocol'
+import { readMachine } from '@coppice/server/internal/host'
 import { configAddresses, devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
-import { readMachine } from '../machine/machine-file.js'
 
 /** Of a server that is known by its address alone. */
 export const UNKNOWN = '?'

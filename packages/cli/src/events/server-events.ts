@@ -1,7 +1,7 @@
 // What happened at one server, asked over HTTP and told by this process's clock.
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
-import { CliError, EXIT } from '../base/exit.js'
 import type { KnownServer } from '../doctor/known-servers.js'
 
 const ASK_MS = 2_000

@@ -2,9 +2,9 @@
 // which ones it hosts.
 import type { GroupView } from '@coppice/clerk'
 import type { ConfigFigures, GroupFigures, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
 import type { Settings } from '../base/settings.js'
 
 const PATIENCE_MS = 5_000

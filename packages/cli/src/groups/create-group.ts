@@ -1,8 +1,8 @@
 // Creates a group on the servers that the cluster has, and waits until it runs.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import { MAX_MEMBERS, type ConfigState, type GroupHere, type GroupToHost } from '@coppice/protocol'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { allGroups, groupsAt, groupsEver, host, type Place } from './ask-groups.js'

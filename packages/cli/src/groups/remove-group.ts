@@ -1,8 +1,8 @@
 // Ends a group: the config servers forget its members, and each server that hosts it puts its data aside.
 import { randomBytes } from 'node:crypto'
 import type { GroupView } from '@coppice/clerk'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { advising } from '../change/unknown-outcome.js'

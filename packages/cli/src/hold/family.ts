@@ -1,7 +1,7 @@
 // All processes that a command has started, as far as the system can tell: what is held is given
 // back only when none of them runs.
 import { execFileSync } from 'node:child_process'
-import { allProcesses, hasInEnvironment, type ProcessLine } from '../dev/processes.js'
+import { allProcesses, hasInEnvironment, type ProcessLine } from '@coppice/server/internal/process'
 
 /** How to find a command's processes; plain data, so that the guard can look for them too. */
 export interface FamilyMark {

@@ -2,8 +2,8 @@
 // it must not name anything outside the directory.
 import { closeSync, constants, mkdirSync, openSync, realpathSync, writeSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import { CliError, EXIT } from '../base/exit.js'
 import { Progress, bytesText } from '../base/output.js'
 import { Transfer } from './transfer.js'
 import { TreeDigest } from './tree-digest.js'

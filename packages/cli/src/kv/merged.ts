@@ -8,8 +8,8 @@ import {
   type StoredValue,
 } from '@coppice/mergeable'
 import { CoppiceError } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import { CliError, EXIT } from '../base/exit.js'
 import { readText } from '../base/text-file.js'
 
 /** What readers see of it: a text as it is, anything else as JSON. */

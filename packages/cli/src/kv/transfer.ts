@@ -1,5 +1,5 @@
 // What import and export share: what was moved, what was left out and why, and how it is told.
-import { EXIT } from '../base/exit.js'
+import { EXIT } from '@coppice/server/internal/base'
 import { bytesText, note, paint, print, printJson } from '../base/output.js'
 import { shownName } from './show.js'
 

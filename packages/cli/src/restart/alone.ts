@@ -1,8 +1,8 @@
 // Lets one rolling restart of a group run at a time, by a lock of the store. Two that each see a
 // whole cluster would end two of its members at once.
 import { CoppiceError } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import { CliError, EXIT } from '../base/exit.js'
 import { note } from '../base/output.js'
 
 const LOCK = 'coppice/restart'

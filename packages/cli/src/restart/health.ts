@@ -12,8 +12,7 @@ import {
   type NodeId,
   type ProcessStatus,
 } from '@coppice/protocol'
-import { askServer } from '../base/ask-server.js'
-import { messageOf } from '../base/exit.js'
+import { askServer, messageOf } from '@coppice/server/internal/base'
 import { KnowsOneGroup } from '../groups/ask-groups.js'
 
 /** Operations that may be committed between the answers of two members. */

@@ -3,7 +3,7 @@
 // stops it, the cluster is left as after any restart of one process.
 import { randomBytes } from 'node:crypto'
 import type { NodeId } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { lookAt } from './health.js'
 import type { Asked, Health } from './health.js'
 import { successorOf, targetsOf } from './order.js'

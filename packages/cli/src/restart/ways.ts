@@ -1,11 +1,11 @@
 // How one process is restarted: `coppice dev` starts its own again, and on other machines the
 // operator's command does it.
 import { spawn } from 'node:child_process'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { isRunning } from '@coppice/server/internal/process'
 import { devCluster } from '../base/context.js'
-import { CliError, EXIT } from '../base/exit.js'
 import type { Settings } from '../base/settings.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
-import { isRunning } from '../dev/processes.js'
 import type { Target } from './order.js'
 
 /** Makes a server end in order and start again; whether it is back is for others to find out. */

@@ -1,7 +1,7 @@
 // A transaction as a file (coppice txn): JSON, checked by zod; a mistake names its place.
 import { problemOfText } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
-import { CliError, EXIT } from '../base/exit.js'
 import { durationSchema } from '../base/settings.js'
 import { parseJsonText } from '../base/text-file.js'
 

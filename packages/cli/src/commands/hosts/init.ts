@@ -1,0 +1,102 @@
+// coppice init: the first machine of a new, closed cluster.
+import { join, resolve } from 'node:path'
+import { DEFAULT_GROUP, parseHostPort } from '@coppice/protocol'
+import type { AdminClient } from '@coppice/clerk'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
+import { certify, firstToken } from '@coppice/server/internal/security'
+import type { Command } from 'commander'
+import { COMMAND_FILE } from '../../base/command-file.js'
+import { restoredWords, restoreInto } from '../../backup/restore-into.js'
+import { settingsFor } from '../../base/context.js'
+import { refuseTaken } from '../../base/free-ports.js'
+import { logLevelOption } from '../../base/options.js'
+import { note, print, printJson } from '../../base/output.js'
+import { newJoinLine, urlOf } from '../../security/join-line.js'
+import { newMachine } from '../../host/new-machine.js'
+import { placeOption } from '../../host/place.js'
+import type { Place } from '../../host/place.js'
+
+interface InitFlags {
+  readonly listen: Place
+  readonly logLevel?: string
+  readonly restore?: string
+}
+
+export function addInit(program: Command): void {
+  program
+    .command('init')
+    .description('set up the first machine of a new cluster, and run its servers')
+    .requiredOption(
+      '--listen <host>',
+      'where others reach this machine; HOST:PORT for other ports than 7101 and 7111',
+      placeOption,
+    )
+    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .option('--restore <file>', 'begin with what "coppice backup" wrote; - reads stdin')
+    .addHelpText(
+      'after',
+      `
+It makes the cluster's own certificate authority, and prints what the others need: the line for "coppice join" on the other machines, good
+for 24 hours and 8 of them, and the URL and token for programs. Later the machine is started with "coppice run".
+
+Examples:
+  coppice init --listen 10.0.0.1
+  coppice init --listen 10.0.0.1 --data /var/lib/coppice -o json | jq -r .join
+  coppice init --listen 10.0.0.1 --restore monday.backup`,
+    )
+    .action(async (flags: InitFlags, command: Command) => {
+      const settings = settingsFor(command)
+      const dataDir = resolve(settings.data)
+      refuseSecondSetup(dataDir)
+      await withDirectory(dataDir, 'coppice init', async () => {
+        refuseUsed(dataDir)
+        const { listen } = flags
+        await refuseTaken([listen.configServer, listen.replica], 'choose others with --listen HOST:PORT')
+        if (flags.restore !== undefined) {
+          const target = { id: 'r1', directory: join(dataDir, 'r1'), group: DEFAULT_GROUP }
+          note(restoredWords(await restoreInto(settings, flags.restore, target)))
+        }
+        const hosts = [parseHostPort(listen.configServer)!.host]
+        const [credentials] = await certify(
+          [
+            { role: 'config', id: 'c1', hosts, dataDir: join(dataDir, 'c1') },
+            { role: 'replica', id: 'r1', hosts, dataDir: join(dataDir, 'r1') },
+          ],
+          'closed',
+        )
+        const machine = newMachine(settings, listen, ['c1', 'r1'])
+        writeMachine(dataDir, machine)
+        await runMachine(dataDir, machine, {
+          commandFile: COMMAND_FILE,
+          logLevel: flags.logLevel,
+          isNew: true,
+          whenReady: async (admin) => {
+            const url = urlOf([listen.configServer], credentials!)
+            const lines = await linesFor(admin, url)
+            if (settings.output === 'json') return printJson(lines)
+            note('On each other machine: "coppice join", which asks for this line (24 hours, 8 machines):')
+            print(lines.join)
+            note('For programs:')
+            if (lines.token !== undefined) print(`COPPICE_URL='${lines.url}' COPPICE_TOKEN='${lines.token}'`)
+            else {
+              print(`COPPICE_URL='${lines.url}'`)
+              note('The tokens that the backup holds are good.')
+            }
+          },
+        })
+      })
+    })
+}
+
+async function linesFor(admin: AdminClient, url: string): Promise<{ join: string; url: string; token?: string }> {
+  try {
+    const join = await newJoinLine(admin, url)
+    // What was restored may have one.
+    const token = await firstToken(admin)
+    return { join, url, ...(token === undefined ? {} : { token }) }
+  } catch (error) {
+    const next = 'start it with "coppice run"; then "coppice invite" and "coppice token create" print what others need'
+    throw new CliError(EXIT.error, `${messageOf(error)}. The machine is set up all the same: ${next}`)
+  }
+}

@@ -1,0 +1,48 @@
+// coppice invite: another line for machines that join, when that of `init` is over.
+import { resolve } from 'node:path'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { adminOf, readMachine } from '@coppice/server/internal/host'
+import type { Command } from 'commander'
+import { settingsFor } from '../../base/context.js'
+import { countOption, durationOption } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { newJoinLine, urlOf } from '../../security/join-line.js'
+import { credentialsIn } from '../../host/own-credentials.js'
+
+interface InviteFlags {
+  readonly machines?: number
+  readonly expires?: number
+}
+
+export function addInvite(program: Command): void {
+  program
+    .command('invite')
+    .description('print a new line for "coppice join", on a machine of the cluster')
+    .option('--machines <n>', 'how many may join with it (default: 8)', countOption(1))
+    .option('--expires <duration>', 'for how long it is good (default: 24h)', durationOption)
+    .addHelpText('after', '\nExample:\n  coppice invite --machines 1 --data /var/lib/coppice')
+    .action(async (flags: InviteFlags, command: Command) => {
+      const settings = settingsFor(command)
+      const dataDir = resolve(settings.data)
+      const machine = readMachine(dataDir)
+      const credentials = credentialsIn(dataDir)
+      if (machine === undefined || credentials === undefined)
+        throw new CliError(
+          EXIT.notFound,
+          `${dataDir} is of no machine of a closed cluster; name the directory of "coppice init" or "coppice join" with --data`,
+        )
+      const admin = await adminOf(dataDir, machine)
+      try {
+        const { configServers } = (await admin.getGroup()).state
+        const url = urlOf(
+          configServers.map(({ address }) => address),
+          credentials,
+        )
+        const join = await newJoinLine(admin, url, { machines: flags.machines, expiresIn: flags.expires })
+        if (settings.output === 'json') printJson({ join, url })
+        else print(join)
+      } finally {
+        admin.close()
+      }
+    })
+}

@@ -1,0 +1,78 @@
+// coppice join: makes this machine a part of a cluster, and runs what it is there.
+import { join, resolve } from 'node:path'
+import { parseHostPort } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
+import type { Command } from 'commander'
+import { COMMAND_FILE } from '../../base/command-file.js'
+import { settingsFor } from '../../base/context.js'
+import { refuseTaken } from '../../base/free-ports.js'
+import { logLevelOption } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { joinLineFrom } from '../../security/join-line.js'
+import { newMachine } from '../../host/new-machine.js'
+import { EVERYWHERE, placeAt, placeOption } from '../../host/place.js'
+import type { Place } from '../../host/place.js'
+
+interface JoinFlags {
+  readonly from?: string
+  readonly listen?: Place
+  readonly logLevel?: string
+}
+
+export function addJoin(program: Command): void {
+  program
+    .command('join')
+    .description('make this machine a part of a cluster, and run its servers')
+    .option('--from <file>', 'where the line of "coppice init" or "invite" stands (default: COPPICE_JOIN, else stdin)')
+    .option('--listen <host>', 'where others reach this machine (default: as it speaks to them)', placeOption)
+    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .addHelpText(
+      'after',
+      `
+The machine checks that the cluster has the certificate which the line names, before it says the secret in it. Its private keys never
+leave it. It runs a replica, and a config server while the cluster has fewer than three. Later it is started with "coppice run".
+
+Examples:
+  coppice join                                       and paste the line
+  coppice join --data /var/lib/coppice --from ./join-line`,
+    )
+    .action(async (flags: JoinFlags, command: Command) => {
+      const settings = settingsFor(command)
+      const dataDir = resolve(settings.data)
+      refuseSecondSetup(dataDir)
+      const line = await joinLineFrom(flags.from)
+      await withDirectory(dataDir, 'coppice join', async () => {
+        refuseUsed(dataDir)
+        const place = flags.listen ?? (await placeTowards(line.configServers))
+        await refuseTaken([place.configServer, place.replica], 'choose others with --listen HOST:PORT')
+        const { enrol } = await import('@coppice/authority')
+        const host = parseHostPort(place.replica)!.host
+        const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: [host] }))
+        const { ids, configServers } = await enrol(line, servers, (id) => join(dataDir, id)).catch((error: Error) => {
+          throw new CliError(EXIT.error, `this machine cannot join: ${error.message}`)
+        })
+        const [configServer, replica] = ids as [string, string]
+        const machine = newMachine(settings, place, [configServer, replica], configServers)
+        writeMachine(dataDir, machine)
+        const whenReady = (): void => {
+          if (settings.output === 'json') printJson({ configServer, replica, address: host })
+          else print(`joined as ${replica}, at ${host}`)
+        }
+        await runMachine(dataDir, machine, {
+          commandFile: COMMAND_FILE,
+          logLevel: flags.logLevel,
+          isNew: true,
+          whenReady,
+        })
+      })
+    })
+}
+
+async function placeTowards(others: readonly string[]): Promise<Place> {
+  const { reachableAddress } = await import('@coppice/runtime/server')
+  const found = await reachableAddress(EVERYWHERE, others).catch((error: Error) => {
+    throw new CliError(EXIT.error, error.message.replace('--advertise HOST:PORT', '--listen HOST'))
+  })
+  return placeAt(parseHostPort(found)!.host)
+}

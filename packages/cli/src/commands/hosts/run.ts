@@ -1,0 +1,53 @@
+// coppice run: what this machine is in its cluster, at every start after the first.
+import { resolve } from 'node:path'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { readMachine, runMachine, withDirectory, writeMachine, type MachineServer } from '@coppice/server/internal/host'
+import type { Command } from 'commander'
+import { COMMAND_FILE } from '../../base/command-file.js'
+import { settingsFor } from '../../base/context.js'
+import { logLevelOption, namedAddresses } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { movedTo, withPeers } from '../../host/new-machine.js'
+import { placeOption } from '../../host/place.js'
+import type { Place } from '../../host/place.js'
+
+export function addRun(program: Command): void {
+  program
+    .command('run')
+    .description('run the servers of this machine, as "init" or "join" set it up')
+    .option('--listen <host>', 'when this machine has got another address', placeOption)
+    .option('--peers <id=host:port,…>', 'the config servers, when they have all got other addresses', namedAddresses)
+    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .addHelpText(
+      'after',
+      `
+One line for every machine of a cluster, in its unit file: what the machine runs stands in DATA/machine.json.
+
+Examples:
+  coppice run --data /var/lib/coppice
+  coppice run --data /var/lib/coppice --listen 10.1.0.1 --peers c1=10.1.0.1:7101,c2=10.1.0.2:7101,c3=10.1.0.3:7101`,
+    )
+    .action(async (flags: { listen?: Place; peers?: MachineServer[]; logLevel?: string }, command: Command) => {
+      const settings = settingsFor(command)
+      const dataDir = resolve(settings.data)
+      const known = readMachine(dataDir)
+      if (known === undefined)
+        throw new CliError(
+          EXIT.notFound,
+          `${dataDir} is of no machine of a cluster; set it up with "coppice init" or "coppice join", or name its directory with --data`,
+        )
+      const moved = flags.listen === undefined ? known : movedTo(flags.listen, known)
+      const machine = flags.peers === undefined ? moved : withPeers(flags.peers, moved)
+      const whenReady = (): void => {
+        const { configServers, configServer, replica } = machine
+        const ids = [...configServers.filter(({ id }) => id === configServer.id), replica].map(({ id }) => id)
+        if (settings.output === 'json') printJson({ running: ids })
+        else print(`running: ${ids.join(', ')}`)
+      }
+      const options = { logLevel: flags.logLevel, isNew: false, whenReady }
+      await withDirectory(dataDir, 'coppice run', () => {
+        if (machine !== known) writeMachine(dataDir, machine)
+        return runMachine(dataDir, machine, { ...options, commandFile: COMMAND_FILE })
+      })
+    })
+}

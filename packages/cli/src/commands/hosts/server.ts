@@ -1,0 +1,223 @@
+// coppice server: one config server or one replica in this process, as it runs in production.
+import { advertiseProblem } from '@coppice/protocol'
+import type { Logger } from '@coppice/runtime/server'
+import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
+import { CliError, dropLastWords, EXIT, leaveLastWords } from '@coppice/server/internal/base'
+import { attachToParent } from '@coppice/server/internal/process'
+import type { Command } from 'commander'
+import { COMMAND_FILE } from '../../base/command-file.js'
+import { settingsFor } from '../../base/context.js'
+import {
+  AFFINITY_MODES,
+  LOG_LEVELS,
+  addressOption,
+  affinityOption,
+  countOption,
+  idOption,
+  logLevelOption,
+  namedAddress,
+  namedAddresses,
+  someAddresses,
+} from '../../base/options.js'
+import type { AffinityMode, LogLevel } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { BACKUP_KEEP, type Settings } from '../../base/settings.js'
+
+interface Running {
+  readonly address: string
+  leave?(withinMs: number): Promise<void>
+  stop(): Promise<void>
+  readonly stopped: Promise<{ readonly exitCode: number; readonly reason: string }>
+}
+interface ServerFlags {
+  readonly id: string
+  readonly listen: string
+  readonly advertise?: string
+  readonly peers?: { id: string; address: string }[]
+  readonly join?: string[]
+  readonly wanted?: number
+  readonly affinity?: AffinityMode
+  readonly logLevel: LogLevel
+  readonly ca?: string
+  readonly cert?: string
+  readonly key?: string
+  readonly allowOrigin?: string
+}
+
+/**
+ * How long a replica that is told to end waits for its group to go on without it; a part of the
+ * deadline for ending in order.
+ */
+const LEAVE_MS = 5_000
+
+export function addServer(program: Command): void {
+  const server = program.command('server').description('run one server in this process')
+  const common = (command: Command): Command =>
+    command
+      .requiredOption('--id <id>', 'name of this server, unique in the cluster', idOption)
+      .requiredOption('--listen <host:port>', 'where it listens', addressOption)
+      .option('--advertise <host:port>', 'where others reach it (default: where it listens)', addressOption)
+      .option('--ca <file>', 'trusted CAs, where certificates come from elsewhere; with --cert and --key')
+      .option('--cert <file>', 'certificate of this server for the name coppice://CLUSTER/ROLE/ID, and those above it')
+      .option('--key <file>', 'its private key')
+      .option('--allow-origin <url,…>', 'web pages that may speak with this server: https://HOST')
+      .option('--log-level <level>', LOG_LEVELS.join(', '), logLevelOption, 'info')
+
+  common(server.command('configsvc'))
+    .description('run a config server')
+    .option('--peers <id=host:port,…>', 'all config servers of a new cluster, this one included', namedAddresses)
+    .option(
+      '--join <host:port,…>',
+      'config servers of a running cluster, which this one is to be added to',
+      someAddresses,
+    )
+    .option('--wanted <n>', 'members that a group shall have', countOption(1), 3)
+    .option(
+      '--affinity <mode>',
+      `${AFFINITY_MODES.join(' or ')}: whether primaries follow their writers`,
+      affinityOption,
+    )
+    .addHelpText(
+      'after',
+      `
+Give every config server of a new cluster the same --peers; one that joins a running cluster gets --join instead, and has no vote until
+"coppice configsvc add" or "replace" names it. Both are read at the first start only: later the config servers are those that the data
+directory knows. The directory of --data belongs to this server alone. --wanted and --affinity are for groups that are formed while this
+server leads; of a group that runs, "coppice affinity" changes the latter.
+
+Example:
+  coppice server configsvc --id c1 --listen 10.0.0.1:7101 --peers c1=10.0.0.1:7101,c2=10.0.0.2:7101,c3=10.0.0.3:7101 --data /var/lib/coppice/c1
+  coppice server configsvc --id c4 --listen 10.0.0.9:7101 --join 10.0.0.1:7101,10.0.0.2:7101 --data /var/lib/coppice/c4`,
+    )
+    .action(async (_flags, command: Command) => {
+      await serve('config', command, async (settings, flags, logger) => {
+        const { serveConfig } = await import('@coppice/server')
+        const { peers, join, wanted, affinity } = flags
+        const common = commonOptions(settings, flags, logger)
+        if ((peers === undefined) === (join === undefined))
+          throw new CliError(EXIT.usage, 'either --peers (a new cluster) or --join (a running one) is needed')
+        return serveConfig({
+          ...common,
+          ...(peers === undefined ? { join: join!.map(configServerOf) } : { peers }),
+          wanted,
+          affinity,
+        })
+      })
+    })
+
+  common(server.command('replica'))
+    .description('run a replica that hosts the key-value store')
+    .option(
+      '--clock-error <duration>',
+      "how wrong this machine's clock can be at the most: lets clients ask for the time",
+    )
+    .option('--mergeables <file>', 'module with your own types and rules for mergeable values')
+    .option('--machine <file>', 'host the machine that this module defines, in place of the key-value store')
+    .option('--machines <dir>', 'take the machines of further groups from here (see "coppice group create")')
+    .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
+    .option('--backup-to <dir>', 'write backups of this replica into DIR/ID')
+    .option('--backup-every <duration>', 'how often (default 1h)')
+    .option('--backup-keep <n>', `how many of the newest stay (default ${BACKUP_KEEP})`)
+    .option('--history <size>', 'memory for what keys were before; 0: none (default: 128MiB)')
+    .addHelpText(
+      'after',
+      `
+--config names the config servers as HOST:PORT,… or ID=HOST:PORT,…; one that answers is enough, and later the data directory knows them,
+also those that took the place of others. The directory of --data belongs to this replica alone. With --zone (a data centre, a rack) clients
+of that zone read here.
+
+Example:
+  coppice server replica --id r1 --listen 0.0.0.0:7111 --advertise 10.0.0.4:7111 --config 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101 --data /var/lib/coppice/r1`,
+    )
+    .action(async (_flags, command: Command) => {
+      await serve('replica', command, async (settings, flags, logger) => {
+        const { serveReplica } = await import('@coppice/server')
+        const { createLogger } = await import('@coppice/runtime/server')
+        const common = commonOptions(settings, flags, logger)
+        const { zone, clockErrorMs, historyBytes, machine, machines, acceptedChanges, backups } = settings
+        const mergeables =
+          settings.mergeables === undefined
+            ? undefined
+            : await (await import('@coppice/server/internal/machines')).loadMergeables(settings.mergeables)
+        if (settings.config === undefined)
+          throw new CliError(EXIT.usage, '--config is needed: HOST:PORT,… of the config servers')
+        return serveReplica({
+          ...common,
+          configServers: settings.config.map(configServerOf),
+          zone,
+          clockErrorMs,
+          historyBytes,
+          mergeables,
+          machine,
+          machines,
+          acceptedChanges,
+          backups: backups === undefined ? undefined : { ...backups, commandFile: COMMAND_FILE },
+          groupLogger: (group) => createLogger({ id: flags.id, role: 'replica', level: flags.logLevel, group }),
+        })
+      })
+    })
+}
+
+/** The options that both kinds of server take. */
+function commonOptions(settings: Settings, flags: ServerFlags, logger: Logger): ServerOptions {
+  const { id, listen, advertise, ca, cert, key } = flags
+  const certificates = ca !== undefined && cert !== undefined && key !== undefined ? { ca, cert, key } : undefined
+  if (certificates === undefined && (ca ?? cert ?? key) !== undefined)
+    throw new CliError(EXIT.usage, '--ca, --cert and --key are needed together')
+  const allowOrigins = flags.allowOrigin?.split(',')
+  return { id, listen, advertise, dataDir: settings.data, group: settings.group, logger, certificates, allowOrigins }
+}
+
+/** Parses HOST:PORT or ID=HOST:PORT. */
+function configServerOf(text: string): ConfigServerAddress {
+  return text.includes('=') ? namedAddress(text) : { address: addressOption(text) }
+}
+
+type Start = (settings: Settings, flags: ServerFlags, logger: Logger) => Promise<Running>
+
+async function serve(role: 'config' | 'replica', command: Command, start: Start): Promise<void> {
+  const settings = settingsFor(command)
+  if (!settings.dataGiven) throw new CliError(EXIT.usage, '--data is needed: the directory of this server alone')
+  try {
+    await runServer(role, command, settings, start)
+  } catch (error) {
+    leaveLastWords(settings.data, error)
+    throw error
+  }
+}
+
+async function runServer(
+  role: 'config' | 'replica',
+  command: Command,
+  settings: Settings,
+  start: Start,
+): Promise<void> {
+  const flags = command.opts<ServerFlags>()
+  // Before config servers are waited for.
+  const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
+  if (problem !== undefined) throw new CliError(EXIT.usage, `--${problem}`)
+  const { createLogger, onShutdownSignals, tuneCollector } = await import('@coppice/runtime/server')
+  tuneCollector()
+  const group = role === 'replica' ? { group: settings.group } : {}
+  const logger = createLogger({ id: flags.id, role, level: flags.logLevel, ...group })
+  const running = await start(settings, flags, logger).catch((error: unknown) => {
+    // What is wrong with the options, by the name of the option.
+    if (error instanceof RangeError) throw new CliError(EXIT.usage, `--${error.message}`)
+    throw error
+  })
+  dropLastWords(settings.data)
+  onShutdownSignals(async (signal) => {
+    // SIGTERM ends this server; Ctrl-C, and the end of a dev cluster, end all of them.
+    if (signal === 'SIGTERM') await running.leave?.(LEAVE_MS)
+    await running.stop()
+  })
+  if (settings.output === 'json') printJson({ id: flags.id, address: running.address, pid: process.pid })
+  else print(`${flags.id} listens on ${running.address}`)
+  attachToParent(() => {
+    void running.stop().then(() => process.exit(EXIT.ok))
+    // A parent that is gone waits for nobody; neither does the port.
+    setTimeout(() => process.exit(EXIT.error), 5_000).unref()
+  })
+  const { exitCode, reason } = await running.stopped
+  if (exitCode !== 0) throw new CliError(exitCode, reason)
+}

@@ -1,0 +1,75 @@
+// coppice events: what happened at all servers, in one order.
+import { CliError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { httpWayTo } from '../../base/ask-http.js'
+import { settingsFor, withAdmin } from '../../base/context.js'
+import { countOption } from '../../base/options.js'
+import { endWithReader, note, onOneLine, paint, print } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
+import { knownServers, type KnownServer } from '../../doctor/known-servers.js'
+import { Follower } from '../../events/follow.js'
+import type { SeenEvent } from '../../events/server-events.js'
+
+const DEFAULT_TIMEOUT_MS = 3_000
+const DEFAULT_NEWEST = 100
+
+export function addEvents(program: Command): void {
+  program
+    .command('events')
+    .description('what happened at all servers, in order and in words')
+    .option('-f, --follow', 'go on with what happens, until Ctrl-C')
+    .option('-n, --newest <count>', 'so many of those that happened already', countOption(0), DEFAULT_NEWEST)
+    .addHelpText(
+      'after',
+      `
+Each server keeps its newest 1,000 events until it restarts; its log has all of them. Times are by the clock of this machine: what the
+clocks of the servers are off is taken out. With -o json each event is a line.
+
+Examples:
+  coppice events -n 20
+  coppice events -f
+  coppice events -o json -n 1000 | jq -r 'select(.name == "leaseLost") | .server'`,
+    )
+    .action(async (flags: { follow?: boolean; newest: number }, command: Command) => {
+      const settings = settingsFor(command)
+      endWithReader()
+      const json = settings.output === 'json'
+      const show = (event: SeenEvent): void => print(json ? jsonLine(event) : line(event))
+      const follower = new Follower({ way: await httpWayTo(settings), show, note: (text) => note(onOneLine(text)) })
+      const servers = await whoIsThere(settings)
+      const { events, silent } = await follower.readAll(servers)
+      if (silent.length === servers.length) {
+        const { server, error } = silent[0]!
+        const code = exitCodeOf(error) === EXIT.auth ? EXIT.auth : EXIT.noQuorum
+        throw new CliError(code, `no server tells what happened; ${server.address}: ${(error as Error).message}`)
+      }
+      for (const event of flags.newest === 0 ? [] : events.slice(-flags.newest)) show(event)
+      if (flags.follow === true) return follower.follow(servers, () => whoIsThere(settings))
+      for (const { server, error } of silent)
+        note(onOneLine(`${server.id} at ${server.address} tells nothing: ${(error as Error).message}`))
+    })
+}
+
+/** Without a config server: those that this machine knows. */
+async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
+  const view = await withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup()).catch((error: unknown) => {
+    if (exitCodeOf(error) === EXIT.auth) throw error
+    return undefined
+  })
+  return knownServers(settings, view?.state)
+}
+
+function jsonLine({ atMs, server, name, words, fields }: SeenEvent): string {
+  return JSON.stringify({ at: new Date(atMs).toISOString(), server, name, words, fields })
+}
+
+function line({ atMs, server, words, name }: SeenEvent): string {
+  const text = onOneLine(`${server} ${words}`)
+  return `${paint('dim', localTime(atMs))}  ${name === 'error' ? paint('red', text) : text}`
+}
+
+/** As a clock on the wall here shows it, so that lines can be sorted. */
+function localTime(ms: number): string {
+  const at = new Date(ms)
+  return new Date(ms - at.getTimezoneOffset() * 60_000).toISOString().slice(0, -1).replace('T', ' ')
+}

@@ -1,0 +1,90 @@
+// coppice kv history and kv diff: what a key was, and what has changed since a moment.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import type { KeyChange } from '@coppice/vkv'
+import { settingsFor, withDb } from '../../base/context.js'
+import { countOption } from '../../base/options.js'
+import { endWithReader, print, printJson, table } from '../../base/output.js'
+import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { agoText, jsonField, shownName, shownValue } from '../../kv/show.js'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+
+export function addHistory(kv: Command): void {
+  kv.command('history')
+    .description('what a key was, newest version first; exit code 3 when nothing is known of it')
+    .argument('<key>')
+    .option('--limit <n>', 'at most so many versions', countOption(1), 100)
+    .addHelpText(
+      'after',
+      `
+The servers remember as much as their --history has room for. "kv get KEY --at VERSION" prints a value whole.
+
+Examples:
+  coppice kv history orders/42
+  coppice kv history orders/42 -o json`,
+    )
+    .action(async (key: string, { limit }: { limit: number }, command: Command) => {
+      const settings = settingsFor(command)
+      const versions = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const found = []
+        for await (const version of db.kv.bytes.history(key)) if (found.push(version) === limit) break
+        return found
+      })
+      if (settings.output === 'json') {
+        const shown = versions.map(({ version, value, agoMs }) => ({ version, agoMs, ...jsonField('value', value) }))
+        printJson({ key, versions: shown })
+      }
+      if (versions.length === 0) throw new CliError(EXIT.notFound, `nothing is known of ${key}`)
+      if (settings.output === 'json') return
+      const rows = versions.map(({ version, value, agoMs }) => [
+        version,
+        agoMs === undefined ? 'earlier' : agoText(agoMs),
+        value === undefined ? '(gone)' : shownValue(value),
+      ])
+      print(table(['VERSION', 'AGO', 'VALUE'], rows))
+    })
+}
+
+export function addDiff(kv: Command): void {
+  kv.command('diff')
+    .description('which keys are not what they were')
+    .argument('[prefix]', 'only keys that begin so', '')
+    .requiredOption('--from <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
+    .addHelpText(
+      'after',
+      `
+Each line begins with + (there was no such key), - (it is gone) or ~ (its value, ttl or session is another).
+
+Examples:
+  coppice kv diff orders/ --from 10m
+  coppice kv diff --from 1041 -o json`,
+    )
+    .action(async (prefix: string, { from }: { from: Moment }, command: Command) => {
+      const settings = settingsFor(command)
+      endWithReader()
+      const changes: object[] = []
+      const since = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const index = await indexOf(db, from)
+        for await (const change of db.kv.bytes.changed({ prefix, since: index })) {
+          if (settings.output === 'json') changes.push(fieldsOf(change))
+          else print(lineOf(change))
+        }
+        return index
+      })
+      if (settings.output === 'json') printJson({ from: since, changes })
+    })
+}
+
+function lineOf({ key, before, now }: KeyChange<Uint8Array, Uint8Array>): string {
+  const name = shownName(key)
+  if (before === undefined) return `+ ${name} ${shownValue(now!.value)}`
+  if (now === undefined) return `- ${name} ${shownValue(before.value)}`
+  return `~ ${name} ${shownValue(before.value)} → ${shownValue(now.value)}`
+}
+
+function fieldsOf({ key, before, now }: KeyChange<Uint8Array, Uint8Array>): object {
+  const side = (entry: typeof now): object | null =>
+    entry === undefined ? null : { ...entry, value: undefined, ...jsonField('value', entry.value) }
+  return { ...jsonField('key', key), before: side(before), now: side(now) }
+}

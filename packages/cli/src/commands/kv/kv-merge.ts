@@ -1,0 +1,63 @@
+// coppice kv merge: a value that was edited elsewhere goes into the store, with what others have
+// made of it meanwhile.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { settingsFor, withDb } from '../../base/context.js'
+import { countOption } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { refusalWords, shownView, typeNamed, valueIn } from '../../kv/merged.js'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+
+interface Flags {
+  readonly type: string
+  readonly typeVersion: number
+  readonly base?: string
+  readonly baseVersion?: number
+  readonly mine: string
+  readonly accept?: string
+  readonly idempotencyKey?: string
+}
+
+export function addMerge(kv: Command): void {
+  kv.command('merge')
+    .description('merge an edited value into a key; exit code 4 when that cannot be')
+    .argument('<key>')
+    .requiredOption('--type <type>', 'what it is: text, counter, set, record{title:lww,tags:set}, …')
+    .requiredOption('--mine <file>', 'the edited value')
+    .option('--base <file>', 'what it was made from; neither this nor --base-version: the key is new')
+    .option('--base-version <n>', 'the same by its version, which "kv get -o json" tells', countOption(1))
+    .option('--type-version <n>', 'of the type, if it has several', countOption(0), 1)
+    .option('--accept <rule>', 'a rule that the replicas have (--mergeables), which may refuse the merged value')
+    .option('--idempotency-key <name>', 'merged once, however often and by whom this is repeated')
+    .addHelpText(
+      'after',
+      `
+The files have the value as JSON, as "kv get --stored" prints it; of the type text they are that text.
+
+Example:
+  coppice kv get notes > base.txt; cp base.txt mine.txt; vi mine.txt
+  coppice kv merge notes --type text --base base.txt --mine mine.txt`,
+    )
+    .action(async (key: string, flags: Flags, command: Command) => {
+      const settings = settingsFor(command)
+      const { base, baseVersion, mine, accept, typeVersion, idempotencyKey } = flags
+      if (base !== undefined && baseVersion !== undefined)
+        throw new CliError(EXIT.usage, 'give --base or --base-version, not both')
+      const type = typeNamed(flags.type)
+      const lca = base === undefined ? { version: baseVersion ?? 0 } : { value: valueIn(base, type) }
+      const incoming = { value: valueIn(mine, type) }
+      const edit = { key, type: type.name, typeVersion, accept, lca, incoming }
+      const [answer] = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.merge([edit], { idempotencyKey }))
+      const isDone = answer !== undefined && 'ok' in answer
+      if (isDone) {
+        const { version, value = incoming.value } = answer
+        const { view } = shownView({ type: type.name, typeVersion, version, value })
+        if (settings.output === 'json') printJson({ key, ok: true, version, value: view })
+        else print(`version ${version}`)
+        return
+      }
+      if (settings.output === 'json') printJson({ key, ok: false, ...answer })
+      throw new CliError(EXIT.conditionNotMet, `${key} is not merged: ${refusalWords(answer)}`)
+    })
+}

@@ -1,0 +1,105 @@
+// coppice kv undo: keys become again what they were at a moment, after a look at the plan.
+import { createInterface } from 'node:readline/promises'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { settingsFor, withDb } from '../../base/context.js'
+import { note, print, printJson } from '../../base/output.js'
+import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { jsonField, shownName } from '../../kv/show.js'
+import { undo } from '../../kv/undo.js'
+import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
+
+const DEFAULT_TIMEOUT_MS = 60_000
+/** Keys that the plan names one by one. */
+const NAMED = 20
+
+interface Flags {
+  readonly prefix: string
+  readonly to: Moment
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+}
+
+export function addUndo(kv: Command): void {
+  kv.command('undo')
+    .description('turn all keys with a prefix back to what they were')
+    .requiredOption('--prefix <text>', 'of the keys; "" is every key')
+    .requiredOption('--to <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
+    .option('--yes', 'do not ask')
+    .option('--dry-run', 'show the plan, and change nothing')
+    .addHelpText(
+      'after',
+      `
+Keys that were deleted since come back, changed ones get their value back, and new ones are deleted; their versions are new ones. A ttl ends
+when it would have ended. Keys of sessions, and locks, are left alone. What changes after the plan was made stays as it is and is named:
+then the exit code is 8. An undo that was interrupted can be repeated, and can be undone itself.
+
+Examples:
+  coppice kv undo --prefix orders/ --to 10m --dry-run
+  coppice kv undo --prefix orders/ --to 1041 --yes`,
+    )
+    .action(async ({ prefix, to, yes = false, dryRun = false }: Flags, command: Command) => {
+      const settings = settingsFor(command)
+      const json = settings.output === 'json'
+      await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const index = await indexOf(db, to)
+        const plannedAt = performance.now()
+        const steps: UndoStep[] = []
+        const left: LeftAlone[] = []
+        for await (const change of db.kv.bytes.changed({ prefix, since: index })) {
+          const step = stepFor(change)
+          if (isLeftAlone(step)) left.push(step)
+          else steps.push(step)
+        }
+        const counts = countsOf(steps)
+        if (!json) showPlan(prefix, index, steps, left)
+        if (dryRun || steps.length === 0) {
+          if (json) printJson({ prefix, to: index, ...counts, done: false, left: left.map(fieldsOf) })
+          return
+        }
+        if (!yes && !(await isWanted())) throw new CliError(EXIT.usage, 'nothing was changed')
+        const skipped = await undo(db, steps, plannedAt)
+        for (const { key, why } of skipped) note(`left alone: ${shownName(key)}: ${why}`)
+        const done = steps.length - skipped.length
+        if (json) printJson({ prefix, to: index, ...counts, done: true, left: [...left, ...skipped].map(fieldsOf) })
+        else print(`turned back ${keysText(done)}`)
+        if (skipped.length > 0) process.exitCode = EXIT.incomplete
+      })
+    })
+}
+
+function countsOf(steps: readonly UndoStep[]): Record<UndoStep['kind'], number> {
+  const counts = { restore: 0, change: 0, delete: 0 }
+  for (const { kind } of steps) counts[kind]++
+  return counts
+}
+
+const SIGNS = { restore: '+', change: '~', delete: '-' } as const
+
+function showPlan(prefix: string, index: number, steps: readonly UndoStep[], left: readonly LeftAlone[]): void {
+  const { restore, change, delete: gone } = countsOf(steps)
+  print(`keys with the prefix ${JSON.stringify(prefix)}, back to index ${index}:`)
+  print(`restore ${restore}, change back ${change}, delete ${gone}, leave alone ${left.length}`)
+  for (const { key, kind } of steps.slice(0, NAMED)) print(`  ${SIGNS[kind]} ${shownName(key)}`)
+  if (steps.length > NAMED) print(`  … and ${steps.length - NAMED} more`)
+  for (const { key, why } of left.slice(0, NAMED)) print(`    ${shownName(key)}: ${why}`)
+  if (left.length > NAMED) print(`    … and ${left.length - NAMED} more that are left alone`)
+}
+
+async function isWanted(): Promise<boolean> {
+  if (process.stdin.isTTY !== true) throw new CliError(EXIT.usage, 'nothing was changed: give --yes to do it')
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  try {
+    return /^y(es)?$/i.test((await terminal.question('Do it? [y/N] ')).trim())
+  } finally {
+    terminal.close()
+  }
+}
+
+function fieldsOf({ key, why }: LeftAlone): object {
+  return { ...jsonField('key', key), why }
+}
+
+function keysText(count: number): string {
+  return `${count} ${count === 1 ? 'key' : 'keys'}`
+}

@@ -1,0 +1,297 @@
+// coppice kv: the key-value store from a shell.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { InvalidArgumentError, type Command } from 'commander'
+import { settingsFor, withDb } from '../../base/context.js'
+import { countOption, durationOption } from '../../base/options.js'
+import { note, print, printJson } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
+import { readBytes } from '../../base/text-file.js'
+import { exportTree } from '../../kv/export.js'
+import { importTree } from '../../kv/import.js'
+import { mergeableOf, shownView } from '../../kv/merged.js'
+import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { jsonField, shownName } from '../../kv/show.js'
+import { addDiff, addHistory } from './kv-history.js'
+import { addCount, addLs } from './kv-ls.js'
+import { addMerge } from './kv-merge.js'
+import { addUndo } from './kv-undo.js'
+import { addWatch } from './kv-watch.js'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+/** Moving a tree goes on through a failover. */
+const TRANSFER_TIMEOUT_MS = 60_000
+const CONCURRENCY = 64
+
+export function addKv(program: Command): void {
+  const kv = program.command('kv').description('read and write keys')
+  addGet(kv)
+  addPut(kv)
+  addCondPut(kv)
+  addIncr(kv)
+  addMerge(kv)
+  addDel(kv)
+  addLs(kv)
+  addCount(kv)
+  addWatch(kv)
+  addHistory(kv)
+  addDiff(kv)
+  addUndo(kv)
+  addTransfers(kv)
+}
+
+function addGet(kv: Command): void {
+  kv.command('get')
+    .description('print the value of a key; exit code 3 when it is missing')
+    .argument('<key>')
+    .option('--stale', 'whatever a replica has at hand; the JSON form says how old it may be')
+    .option('--stored', 'a mergeable value as it is stored, not as readers see it')
+    .option('--at <moment>', 'as it was then: an index (a version), or a time ago such as 10m', momentOption)
+    .addHelpText(
+      'after',
+      '\nExamples:\n  coppice kv get logo.png > logo.png\n  coppice kv get greeting --stale -o json\n  coppice kv get greeting --at 10m',
+    )
+    .action(async (key: string, flags: { stale?: boolean; stored?: boolean; at?: Moment }, command: Command) => {
+      const settings = settingsFor(command)
+      const options = flags.stale === true ? { consistency: 'stale' as const } : {}
+      const { entry, merged } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at)
+        const found = await db.kv.bytes.getEntry(key, { ...options, at })
+        const isAsked = found !== undefined && flags.stored !== true && at === undefined
+        return { entry: found, merged: isAsked ? await mergeableOf(db, key, options) : undefined }
+      })
+      if (entry === undefined) throw new CliError(EXIT.notFound, `no key ${key}`)
+      if (merged !== undefined) {
+        const { view, text } = shownView(merged)
+        if (settings.output === 'json') printJson({ key, value: view, type: merged.type, version: merged.version })
+        else writeValue(text)
+        return
+      }
+      const { value, version, ttlMs, ageMs } = entry
+      if (settings.output === 'json') {
+        // What is undefined is left out.
+        printJson({ key, ...jsonField('value', value), version, ttlMs, ageMs })
+      } else {
+        writeValue(value)
+      }
+    })
+}
+
+/** The bytes as they are; a terminal gets its line end. */
+function writeValue(value: string | Uint8Array): void {
+  process.stdout.write(value)
+  if (process.stdout.isTTY === true) process.stdout.write('\n')
+}
+
+function addPut(kv: Command): void {
+  kv.command('put')
+    .description('write a key')
+    .argument('<key>')
+    .argument('[value]', 'the value; - reads stdin')
+    .option('--file <path>', 'the value is the content of this file')
+    .option('--if-version <n>', 'only if the key has this version; 0: only if it is missing', countOption(0))
+    .option('--if-absent', 'only if the key is missing')
+    .option(
+      '--ttl <duration>',
+      'the key is gone so long after; without it the key stays; keep: it ends when it would have',
+      ttlOption,
+    )
+    .option('--idempotency-key <name>', 'written once, however often and by whom this is repeated')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  coppice kv put greeting hello\n  coppice kv put token 4711 --ttl 5m\n  tar c . | coppice kv put backup -\n  coppice kv put logo.png --file logo.png',
+    )
+    .action(
+      async (
+        key: string,
+        value: string | undefined,
+        flags: { file?: string; ifVersion?: number; ifAbsent?: true; ttl?: number | 'keep'; idempotencyKey?: string },
+        command: Command,
+      ) => {
+        const settings = settingsFor(command)
+        const bytes = valueOf(value, flags.file)
+        const { ifVersion, ifAbsent, ttl, idempotencyKey } = flags
+        const options = { ttl, idempotencyKey, ifVersion, ifAbsent }
+        const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.put(key, bytes, options))
+        if ('ok' in result) return showConditional(settings.output === 'json', key, result)
+        if (settings.output === 'json') printJson({ key, version: result.version })
+        else print(`version ${result.version}`)
+      },
+    )
+}
+
+function addCondPut(kv: Command): void {
+  kv.command('cond-put')
+    .description('write a key only if it has the expected value; exit code 4 when it has not')
+    .argument('<key>')
+    .argument('<expected>', 'the present value; with --absent left out')
+    .argument('[next]', 'the new value; - reads stdin; left out with --delete')
+    .option('--absent', 'only if the key is missing')
+    .option('--delete', 'delete the key instead of writing it')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  coppice kv cond-put leader a b\n  coppice kv cond-put leader --absent a\n  coppice kv cond-put leader b --delete',
+    )
+    .action(
+      async (
+        key: string,
+        first: string,
+        second: string | undefined,
+        flags: { absent?: boolean; delete?: boolean },
+        command: Command,
+      ) => {
+        const settings = settingsFor(command)
+        const [expected, next] = flags.absent === true ? [undefined, first] : [first, second]
+        if (flags.absent === true && (second !== undefined || flags.delete === true))
+          throw new CliError(EXIT.usage, 'with --absent there is one value, the new one')
+        if (flags.delete === true ? next !== undefined : next === undefined)
+          throw new CliError(EXIT.usage, 'give the expected and the new value, or the expected one and --delete')
+        const from = expected === undefined ? undefined : Buffer.from(expected)
+        const to = next === undefined ? undefined : valueOf(next, undefined)
+        const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.condPut(key, from, to))
+        showConditional(settings.output === 'json', key, result)
+      },
+    )
+}
+
+function addIncr(kv: Command): void {
+  kv.command('incr')
+    .description('add to the whole number that a key has, and print the sum; a missing key has 0')
+    .argument('<key>')
+    .argument('[by]', 'a whole number, also below zero', wholeNumber, 1)
+    .option(
+      '--ttl <duration>',
+      'of a key that this makes: it is gone so long after its first increment',
+      durationOption,
+    )
+    .option('--idempotency-key <name>', 'added once, however often and by whom this is repeated')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  coppice kv incr visits\n  coppice kv incr stock/42 -- -3\n  coppice kv incr logins/ada --ttl 1m',
+    )
+    .action(async (key: string, by: number, options: { ttl?: number; idempotencyKey?: string }, command: Command) => {
+      const settings = settingsFor(command)
+      const { value, version, ttlMs } = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) =>
+        db.kv.bytes.increment(key, by, { ttl: options.ttl, idempotencyKey: options.idempotencyKey }),
+      )
+      if (settings.output === 'json') printJson({ key, value, version, ttlMs })
+      else print(String(value))
+    })
+}
+
+function wholeNumber(text: string): number {
+  const number = Number(text)
+  if (text.trim() !== '' && Number.isSafeInteger(number)) return number
+  throw new InvalidArgumentError('It must be a whole number.')
+}
+
+function addDel(kv: Command): void {
+  kv.command('del')
+    .description('delete a key, or all keys with a prefix; exit code 3 when there was none')
+    .argument('[key]')
+    .option('--prefix <text>', 'all keys that begin with this')
+    .addHelpText(
+      'after',
+      `
+With --prefix up to 1,000 keys go at once, and more one portion after the other; keys that are written meanwhile stay.
+
+Examples:
+  coppice kv del greeting
+  coppice kv del --prefix orders/2024/`,
+    )
+    .action(async (key: string | undefined, { prefix }: { prefix?: string }, command: Command) => {
+      const settings = settingsFor(command)
+      if ((key === undefined) === (prefix === undefined))
+        throw new CliError(EXIT.usage, 'give either a key or --prefix; --prefix "" is every key')
+      if (key === undefined) return deletePrefix(settings, prefix!)
+      const { existed, version } = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.delete(key))
+      if (settings.output === 'json') printJson({ key, existed, version })
+      if (!existed) throw new CliError(EXIT.notFound, `no key ${key}`)
+      if (settings.output === 'table') print(`deleted, version ${version}`)
+    })
+}
+
+async function deletePrefix(settings: Settings, prefix: string): Promise<void> {
+  const { deleted, first, version } = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => db.kv.deleteRange({ prefix }))
+  if (settings.output === 'json') printJson({ prefix, deleted, first, version })
+  if (deleted === 0) throw new CliError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
+  if (settings.output === 'json') return
+  print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
+  note(`to bring them back: coppice kv undo --prefix '${shownName(Buffer.from(prefix))}' --to ${first - 1}`)
+}
+
+function addTransfers(kv: Command): void {
+  const options = (command: Command): Command =>
+    command
+      .option('--prefix <text>', 'before the path of every key', '')
+      .option(
+        '--concurrency <n>',
+        'files under way at once; an export writes them one after the other, which is faster',
+        countOption(1),
+        CONCURRENCY,
+      )
+  options(kv.command('import'))
+    .description('store every file of a directory under its relative path')
+    .argument('<dir>')
+    .option('--resume', 'read before writing: what is stored already is not written again')
+    .addHelpText(
+      'after',
+      `
+Symbolic links and special files are skipped and listed; modes and empty directories are not kept. Files above 16 MiB, or whose path is
+longer than 1 KiB, are left out and listed at the end: then the exit code is 8. It goes on through failovers (--timeout, default 60s,
+is of each file), and can be repeated. The digest covers paths and contents; export prints the same for the same files.
+
+Example:
+  coppice kv import ./photos --prefix photos/`,
+    )
+    .action(async (dir: string, flags: { prefix: string; concurrency: number; resume?: boolean }, command: Command) => {
+      const settings = settingsFor(command)
+      const { prefix, concurrency, resume = false } = flags
+      const json = settings.output === 'json'
+      process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) =>
+        importTree(db, { dir, prefix, concurrency, resume, json }),
+      )
+    })
+  options(kv.command('export'))
+    .description('write every key as a file below a directory')
+    .argument('<dir>')
+    .addHelpText(
+      'after',
+      `
+A key that would lead out of the directory (.., an absolute path, a link in the way) is left out and listed: then the exit code is 8.
+
+Example:
+  coppice kv export ./restored --prefix photos/`,
+    )
+    .action(async (dir: string, flags: { prefix: string }, command: Command) => {
+      const settings = settingsFor(command)
+      const { prefix } = flags
+      const json = settings.output === 'json'
+      process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => exportTree(db, { dir, prefix, json }))
+    })
+}
+
+function ttlOption(text: string): number | 'keep' {
+  return text === 'keep' ? text : durationOption(text)
+}
+
+function valueOf(value: string | undefined, file: string | undefined): Buffer {
+  if ((value === undefined) === (file === undefined)) throw new CliError(EXIT.usage, 'give either a value or --file')
+  if (value !== undefined && value !== '-') return Buffer.from(value)
+  return readBytes(file ?? '-')
+}
+
+type Conditional =
+  | { readonly ok: true; readonly version: number }
+  | { readonly ok: false; readonly current: { readonly value: Uint8Array; readonly version: number } | undefined }
+
+function showConditional(json: boolean, key: string, result: Conditional): void {
+  if (result.ok) {
+    if (json) printJson({ key, ok: true, version: result.version })
+    else print(`version ${result.version}`)
+    return
+  }
+  const { current } = result
+  if (json) printJson({ key, ok: false, ...jsonField('current', current?.value), version: current?.version ?? 0 })
+  const has = current === undefined ? 'it is missing' : `it has version ${current.version}`
+  throw new CliError(EXIT.conditionNotMet, `${key} is not as expected: ${has}`)
+}

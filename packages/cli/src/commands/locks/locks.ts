@@ -1,0 +1,57 @@
+// coppice locks and coppice unlock: who holds which lock, and the end of a holding.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { settingsFor, withDb } from '../../base/context.js'
+import { countOption } from '../../base/options.js'
+import { print, printJson } from '../../base/output.js'
+import { shownName } from '../../kv/show.js'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+
+export function addLocks(program: Command): void {
+  program
+    .command('locks')
+    .description('locks that are held or waited for, with their holders; token 0: free, but waited for or not released')
+    .argument('[prefix]', 'only names that begin so', '')
+    .addHelpText('after', '\nExamples:\n  coppice locks\n  coppice locks orders/ -o json')
+    .action(async (prefix: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const locks: object[] = []
+      await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        if (settings.output === 'table') print(`${'token'.padStart(12)} ${'waiters'.padStart(8)} name, owner`)
+        for await (const { name, token, waiters, owner } of db.locks({ prefix })) {
+          if (settings.output === 'json') locks.push({ name, token, waiters, owner })
+          else {
+            const [shown, by] = [name, owner].map((text) => shownName(Buffer.from(text)))
+            print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${shown}${by === '' ? '' : `, ${by}`}`)
+          }
+        }
+      })
+      if (settings.output === 'json') printJson({ locks })
+    })
+}
+
+export function addUnlock(program: Command): void {
+  program
+    .command('unlock')
+    .description('take a lock from whoever holds it; exit code 3 when nobody does')
+    .argument('<name>', 'of the lock')
+    .option('--token <n>', 'only if it is held with this one, as coppice locks shows it', countOption(1))
+    .addHelpText(
+      'after',
+      `
+The store refuses what the former holder writes under the lock from then on. Its process learns of it within a quarter of the lock's ttl, so what it
+does elsewhere may go on for that long. The next holder is told that the lock was not released.
+
+Example:
+  coppice unlock nightly --token 4711`,
+    )
+    .action(async (name: string, { token }: { token?: number }, command: Command) => {
+      const settings = settingsFor(command)
+      const released = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.releaseLock(name, { token }))
+      if (settings.output === 'json') printJson({ name, released })
+      if (!released)
+        throw new CliError(EXIT.notFound, `nobody holds ${name}${token === undefined ? '' : ` with token ${token}`}`)
+      if (settings.output === 'table') print(`${name} is free for the next`)
+    })
+}

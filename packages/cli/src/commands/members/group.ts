@@ -1,0 +1,92 @@
+// coppice group: the groups of a cluster, each a replicated state machine of its own, on the same servers.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { settingsFor } from '../../base/context.js'
+import { countOption, idOption } from '../../base/options.js'
+import { note, print, printJson } from '../../base/output.js'
+import { groupsNow } from '../../groups/ask-groups.js'
+import { groupsTable } from '../../groups/groups-table.js'
+import { createGroup, extendGroup } from '../../groups/create-group.js'
+import { removeGroup } from '../../groups/remove-group.js'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+
+export function addGroup(program: Command): void {
+  const group = program.command('group').description('several replicated state machines on the servers of one cluster')
+
+  group
+    .command('create')
+    .description('begin a group on the replicas that there are, while they run')
+    .argument('<name>', '1–64 of a–z 0–9 . _ -', idOption)
+    .option('--machine <file>', 'the machine that this module defines, in place of the key-value store')
+    .option('--members <n>', 'members of the group (default: as many as the first group has)', countOption(1))
+    .addHelpText(
+      'after',
+      `
+Every replica of the cluster hosts the group; those that are no members stand by. Each group has a primary, a log and epochs of its own.
+Clients name it: --group NAME, or group in their options. The file of a machine must be on each server, below the directory that the
+server was started with (--machines; "coppice dev" takes the one where it was started). A relative FILE is looked for there.
+
+Examples:
+  coppice group create orders
+  coppice group create seats --machine seats.ts --members 5
+  coppice --group orders kv put 1 paid`,
+    )
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const { members } = command.opts<{ members?: number }>()
+      const { epoch, members: ids } = await createGroup(settings, { group: name, machine: settings.machine, members })
+      if (settings.output === 'json') return printJson({ group: name, epoch, members: ids })
+      print(`group ${name}, epoch ${epoch}: ${ids.join(', ')}`)
+    })
+
+  group
+    .command('extend')
+    .description('host a group on replicas that came after it')
+    .argument('<name>', 'of the group', idOption)
+    .addHelpText('after', '\nExample:\n  coppice group extend orders')
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const servers = (await extendGroup(settings, name)).map(({ id }) => id)
+      if (settings.output === 'json') return printJson({ group: name, servers })
+      print(servers.length === 0 ? `all replicas host group ${name}` : `${servers.join(', ')} host group ${name}, too`)
+    })
+
+  group
+    .command('ls')
+    .description('all groups, with their epochs and members')
+    .addHelpText('after', '\nExample:\n  coppice group ls -o json')
+    .action(async (_flags, command: Command) => {
+      const settings = settingsFor(command)
+      const groups = await groupsNow(settings, DEFAULT_TIMEOUT_MS)
+      if (settings.output === 'json') printJson([...groups].map(([name, figures]) => ({ group: name, ...figures })))
+      else print(groupsTable(groups))
+    })
+
+  group
+    .command('rm')
+    .description('end a group; its servers put its data aside')
+    .argument('<name>', 'of the group', idOption)
+    .option('--yes', 'do it')
+    .addHelpText(
+      'after',
+      `
+Nobody can read or write the group afterwards, and no other group can have its name. The data is moved to removed-groups in the directory of each server,
+and is yours to delete.
+
+Example:
+  coppice group rm orders --yes`,
+    )
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      if (command.opts<{ yes?: boolean }>().yes !== true)
+        throw new CliError(
+          EXIT.usage,
+          `this ends group ${name} for everybody; if that is meant: coppice group rm ${name} --yes`,
+        )
+      const data = await removeGroup(settings, name)
+      if (settings.output === 'json') return printJson({ group: name, data })
+      print(`group ${name} has ended`)
+      for (const each of data) note(`${each.id} has its data in ${each.data}`)
+    })
+}

@@ -1,0 +1,100 @@
+// coppice secure: closes a cluster that runs, while its clients go on.
+import { randomBytes } from 'node:crypto'
+import { statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { Credentials } from '@coppice/runtime'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { firstToken } from '@coppice/server/internal/security'
+import type { Command } from 'commander'
+import { configAddresses, devCluster, settingsFor, withAdmin } from '../../base/context.js'
+import { note, print, printJson } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
+import { urlOf } from '../../security/join-line.js'
+import { refuseLosses, refuseReleased } from '../../security/reasons-to-wait.js'
+import { certifyAll, closeAll, doorsOf, isDirectoryOfOne } from '../../security/secure-cluster.js'
+
+const DEFAULT_TIMEOUT_MS = 30_000
+
+interface SecureFlags {
+  readonly close?: boolean
+  readonly force?: boolean
+}
+
+export function addSecure(program: Command): void {
+  program
+    .command('secure')
+    .description('close a cluster that runs: certificates for its servers, then tokens for its clients')
+    .option('--close', 'refuse everybody without TLS and a token from now on')
+    .option('--force', 'with --close: also when clients or servers would be locked out')
+    .addHelpText(
+      'after',
+      `
+Give it on the machine of a config server, as the user of that server, with its data directory: the cluster's certificate authority is made
+there. At first nobody is refused. "coppice status" tells how many clients still come without TLS or a token; when there are none, --close
+closes the doors. Both may be given again and go on with what is left.
+
+Examples:
+  coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101
+  coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101 --close`,
+    )
+    .action(async (flags: SecureFlags, command: Command) => {
+      // It is the servers' own certificate that may make the first tokens.
+      const settings = { ...settingsFor(command), token: undefined }
+      const dataDir = directoryOf(settings)
+      const credentials = Credentials.open(dataDir)
+      await (flags.close === true
+        ? close(settings, credentials, flags.force === true)
+        : secure(settings, dataDir, credentials))
+    })
+}
+
+async function secure(settings: Settings, dataDir: string, had: Credentials | undefined): Promise<void> {
+  const doors = await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => doorsOf((await admin.getGroup()).state))
+  refuseReleased(doors)
+  if (had === undefined && !(await isDirectoryOfOne(dataDir, doors)))
+    throw new CliError(
+      EXIT.usage,
+      `--data: ${dataDir} is not the directory of a config server that runs on this machine; the CA of the cluster is to lie there`,
+    )
+  const { Authority } = await import('@coppice/authority')
+  const authority =
+    had === undefined ? await Authority.create(dataDir, randomBytes(8).toString('hex')) : await Authority.open(dataDir)
+  await certifyAll(authority, doors, (id) => note(`${id} takes TLS now`))
+  const credentials = Credentials.open(dataDir)!
+  const token = await withAdmin(settings, DEFAULT_TIMEOUT_MS, firstToken)
+  const url = urlOf(configAddresses(settings), credentials)
+  const silent = doors.filter(({ door }) => door === 'silent').map(({ id }) => id)
+  if (settings.output === 'json') return printJson({ url, token: token ?? null, silent })
+  if (silent.length > 0) note(`without an answer: ${silent.join(', ')}; give the command again when they are back`)
+  print(`COPPICE_URL='${url}'${token === undefined ? '' : ` COPPICE_TOKEN='${token}'`}`)
+  if (token === undefined) note('its tokens: coppice token ls')
+  if (credentials.door === 'closed') note('The cluster is closed.')
+  else note('Nobody is refused yet. When "coppice status" counts nobody without TLS or a token: coppice secure --close')
+}
+
+async function close(settings: Settings, credentials: Credentials | undefined, force: boolean): Promise<void> {
+  if (credentials === undefined)
+    throw new CliError(EXIT.conditionNotMet, 'this cluster has no certificates yet: "coppice secure" comes first')
+  await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
+    const doors = await doorsOf((await admin.getGroup()).state)
+    refuseReleased(doors)
+    if (!force) await refuseLosses(admin, doors)
+    await closeAll(credentials, doors, (id) => note(`${id} is closed`))
+  })
+  if (settings.output === 'json') printJson({ closed: true })
+  else print('the cluster is closed')
+}
+
+/** The config server whose directory is meant: of a dev cluster the first one. */
+function directoryOf(settings: Settings): string {
+  const dev = devCluster(settings)
+  const dataDir = resolve(dev === undefined ? settings.data : join(settings.data, dev.configServers[0]!.id))
+  const owner = statSync(dataDir, { throwIfNoEntry: false })?.uid
+  if (owner === undefined) throw new CliError(EXIT.notFound, `--data: there is no ${dataDir}`)
+  if (process.getuid !== undefined && process.getuid() !== owner)
+    throw new CliError(
+      EXIT.usage,
+      `${dataDir} belongs to another user (uid ${owner}), whose server could not read its certificate: sudo -u '#${owner}' coppice secure …`,
+    )
+  return dataDir
+}

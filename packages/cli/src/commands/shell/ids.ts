@@ -1,0 +1,35 @@
+// coppice ids: what shells complete that only the cluster knows. Nobody types it: it says nothing when
+// the cluster does not answer at once.
+import { Argument, type Command } from 'commander'
+import { settingsFor, withAdmin, withDb } from '../../base/context.js'
+import { LIVE_IDS, type LiveIds } from '../../completion/live-ids.js'
+
+/** Somebody waits at a prompt. */
+const PATIENCE_MS = 1_000
+const MOST_SESSIONS = 100
+
+export function addIds(program: Command): void {
+  program
+    .command('ids', { hidden: true })
+    .description('ids of the cluster, for completion scripts')
+    .addArgument(new Argument('<kind>').choices(LIVE_IDS))
+    .action(async (kind: LiveIds, _flags, command: Command) => {
+      const end = setTimeout(() => process.exit(0), PATIENCE_MS)
+      const ids = await idsOf(kind, command).catch(() => [])
+      clearTimeout(end)
+      if (ids.length > 0) process.stdout.write(`${ids.join('\n')}\n`)
+    })
+}
+
+async function idsOf(kind: LiveIds, command: Command): Promise<(string | number)[]> {
+  const settings = { ...settingsFor(command), timeoutMs: PATIENCE_MS }
+  if (kind === 'servers') {
+    const { state } = await withAdmin(settings, PATIENCE_MS, (admin) => admin.getGroup())
+    return [...state.configServers, ...state.servers].map(({ id }) => id)
+  }
+  const ids: number[] = []
+  await withDb(settings, PATIENCE_MS, async (db) => {
+    for await (const { id } of db.sessions()) if (ids.push(id) === MOST_SESSIONS) return
+  })
+  return ids
+}

@@ -1,0 +1,65 @@
+// coppice chaos: breaks processes of a dev cluster on purpose.
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Command } from 'commander'
+import { devCluster, settingsFor, withAdmin } from '../../base/context.js'
+import { print, printJson } from '../../base/output.js'
+import { killProcess, letGoOn, pauseProcess, processNamed } from '../../dev/breaking.js'
+import type { Settings } from '../../base/settings.js'
+import type { ClusterProcess } from '../../dev/cluster-file.js'
+
+export function addChaos(program: Command): void {
+  const chaos = program.command('chaos').description('break processes of a dev cluster')
+  chaos
+    .command('kill')
+    .description('kill -9; coppice dev starts it again after a while')
+    .argument('<id>', 'of a config server or replica, or "primary"')
+    .option('--no-restart', 'keep it down until "coppice chaos resume ID"')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  coppice chaos kill r1\n  coppice chaos kill r1 --no-restart && coppice chaos resume r1',
+    )
+    .action(async (name: string, flags: { restart: boolean }, command: Command) => {
+      const settings = settingsFor(command)
+      const target = await targetOf(settings, name)
+      killProcess(settings.data, target, !flags.restart)
+      report(settings, target, 'killed')
+    })
+  chaos
+    .command('pause')
+    .description('SIGSTOP: it stands still, with its connections open')
+    .argument('<id>', 'of a config server or replica, or "primary"')
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const target = await targetOf(settings, name)
+      pauseProcess(target)
+      report(settings, target, 'paused')
+    })
+  chaos
+    .command('resume')
+    .description('let a paused one go on, and a killed one that is kept down start again')
+    .argument('<id>', 'of a config server or replica')
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const target = await targetOf(settings, name)
+      report(settings, target, letGoOn(settings.data, target) ? 'resumed' : 'starts again')
+    })
+}
+
+async function targetOf(settings: Settings, name: string): Promise<ClusterProcess> {
+  const cluster = devCluster(settings)
+  if (cluster === undefined)
+    throw new CliError(EXIT.usage, `chaos works on dev clusters only, and there is none in ${settings.data}`)
+  const id = name === 'primary' ? await primaryOf(settings) : name
+  return processNamed(cluster, id)
+}
+
+async function primaryOf(settings: Settings): Promise<string> {
+  const { members } = await withAdmin(settings, 10_000, (admin) => admin.getConfig())
+  if (members[0] === undefined) throw new CliError(EXIT.notFound, 'the group has no primary yet')
+  return members[0]
+}
+
+function report(settings: Settings, { id, pid }: ClusterProcess, done: string): void {
+  if (settings.output === 'json') printJson({ id, pid, done })
+  else print(`${id}${pid === 0 ? '' : ` (pid ${pid})`} ${done}`)
+}

@@ -1,0 +1,56 @@
+// The line with which a machine joins: `coppice://…?ca=…#join-…`. It holds a secret, so it comes from
+// a file, the environment or stdin, never as an argument.
+import { createInterface } from 'node:readline'
+import type { JoinLine } from '@coppice/authority'
+import { parseClusterUrl } from '@coppice/clerk'
+import type { AdminClient } from '@coppice/clerk'
+import type { Credentials } from '@coppice/runtime'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { joinSecret, type JoinUses } from '@coppice/server/internal/security'
+import { note } from '../base/output.js'
+import { readText } from '../base/text-file.js'
+
+const VARIABLE = 'COPPICE_JOIN'
+
+/** What programs need beside their token. */
+export function urlOf(
+  configServers: readonly string[],
+  { rootFingerprints }: Pick<Credentials, 'rootFingerprints'>,
+): string {
+  return `coppice://${configServers.join()}?ca=${rootFingerprints.join()}`
+}
+
+/** A new line, with a secret of its own. */
+export async function newJoinLine(admin: AdminClient, url: string, uses?: JoinUses): Promise<string> {
+  return `${url}#${await joinSecret(admin, uses)}`
+}
+
+/** `file`: of --from. Throws a usage error that says what is missing, and never the line itself. */
+export async function joinLineFrom(file: string | undefined): Promise<JoinLine> {
+  const fromEnv = process.env[VARIABLE]
+  if (file !== undefined) return parsed(readText(file), file)
+  if (fromEnv !== undefined && fromEnv !== '') return parsed(fromEnv, VARIABLE)
+  if (process.stdin.isTTY === true) note('Paste the line that "coppice init" or "coppice invite" printed:')
+  return parsed(await firstLine(), 'stdin')
+}
+
+function parsed(text: string, source: string): JoinLine {
+  if (text.trim() === '')
+    throw new CliError(
+      EXIT.usage,
+      `nothing came from ${source}: the line that "coppice init" or "invite" printed is wanted`,
+    )
+  const wanted = 'the line that "coppice init" or "invite" printed begins with coppice:// and ends with #join-…'
+  if (!text.trim().startsWith('coppice://'))
+    throw new CliError(EXIT.usage, `from ${source} came something else: ${wanted}`)
+  const { configServers, ca, join } = parseClusterUrl(text.trim())
+  if (ca !== undefined && join !== undefined) return { configServers, ca, secret: join }
+  const missing = ca === undefined ? 'no ?ca=sha256:…' : 'no #join-…'
+  throw new CliError(EXIT.usage, `what came from ${source} has ${missing}: ${wanted}`)
+}
+
+async function firstLine(): Promise<string> {
+  const lines = createInterface({ input: process.stdin })
+  for await (const line of lines) if (line.trim() !== '') return line
+  return ''
+}

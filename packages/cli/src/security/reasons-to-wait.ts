@@ -1,0 +1,39 @@
+// Why a cluster is not closed yet: servers that could not follow, clients that would be refused.
+import type { AdminClient } from '@coppice/clerk'
+import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
+import type { DoorOf } from './secure-cluster.js'
+import { isOpen } from './secure-cluster.js'
+
+/** Servers whose programs are older than certificates. */
+export function refuseReleased(doors: readonly DoorOf[]): void {
+  const released = doors.filter(({ door }) => door === 'released').map(({ id }) => id)
+  if (released.length === 0) return
+  throw new CliError(
+    EXIT.conditionNotMet,
+    `the programs of ${released.join(', ')} know no certificates yet: install this version there, then "coppice restart"`,
+  )
+}
+
+/** Whoever would be locked out; with their number, or by name. */
+export async function refuseLosses(admin: AdminClient, doors: readonly DoorOf[]): Promise<void> {
+  const open = doors.filter(({ door }) => isOpen(door)).map(({ id }) => id)
+  const silent = doors.filter(({ door }) => door === 'silent').map(({ id }) => id)
+  const lacking = await lackingAt(admin, doors)
+  const reasons = [
+    ...(open.length === 0 ? [] : [`${open.join(', ')} without a certificate: give "coppice secure" again`]),
+    ...(silent.length === 0 ? [] : [`${silent.join(', ')} without an answer: start them first`]),
+    ...(lacking === 0 ? [] : [`${lacking} connections of clients without TLS or a token`]),
+  ]
+  if (reasons.length === 0) return
+  throw new CliError(
+    EXIT.conditionNotMet,
+    `they would be locked out: ${reasons.join('; ')}. --force closes all the same`,
+  )
+}
+
+async function lackingAt(admin: AdminClient, doors: readonly DoorOf[]): Promise<number> {
+  const answers = await Promise.all(
+    doors.filter(({ door }) => door !== 'silent').map(({ role, address }) => askServer(admin, role, address)),
+  )
+  return answers.reduce((sum, answer) => sum + ('silence' in answer ? 0 : (answer.lacking ?? 0)), 0)
+}

@@ -1,0 +1,92 @@
+// Turns a running open cluster into a closed one, from the machine of a config server, whose
+// directory keeps the CA. First every server gets a certificate and takes both plain and TLS; then
+// their doors close. Each step looks at what is there, so that it can be given again.
+import type { Authority } from '@coppice/authority'
+import { parseHostPort } from '@coppice/protocol'
+import type { ConfigState } from '@coppice/protocol'
+import { certificatesIn, fingerprintOf, type Credentials } from '@coppice/runtime'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { doorSchema, requestIn, requestSchema } from '@coppice/server/internal/security'
+import { askDoor, askOpen } from './ask-door.js'
+import type { DoorState } from './ask-door.js'
+
+/** A server with its door. */
+export interface DoorOf {
+  readonly id: string
+  readonly address: string
+  readonly role: 'config' | 'replica'
+  readonly door: DoorState
+}
+
+const POLL_MS = 100
+/** It takes TLS as soon as its answer has left. */
+const SWITCH_MS = 10_000
+
+export function doorsOf({ configServers, servers }: ConfigState): Promise<DoorOf[]> {
+  const all = [
+    ...configServers.map((server) => ({ ...server, role: 'config' as const })),
+    ...servers.map((server) => ({ ...server, role: 'replica' as const })),
+  ]
+  return Promise.all(all.map(async ({ id, address, role }) => ({ id, address, role, door: await askDoor(address) })))
+}
+
+/** Whether an open config server of these runs with this data directory. */
+export async function isDirectoryOfOne(dataDir: string, doors: readonly DoorOf[]): Promise<boolean> {
+  const open = doors.filter(({ role, door }) => role === 'config' && isOpen(door))
+  const requests = await Promise.all(open.map(({ address }) => requestOf(address)))
+  const here = requestIn(dataDir)
+  return here !== undefined && requests.includes(here)
+}
+
+/** Gives a certificate to each open server. */
+export async function certifyAll(
+  authority: Authority,
+  doors: readonly DoorOf[],
+  onDone: (id: string) => void,
+): Promise<void> {
+  const own = certificatesIn(authority.roots).map(fingerprintOf)
+  for (const { id, address, role, door } of doors) {
+    if (typeof door !== 'string' && door.ca.length > 0 && !door.ca.some((each) => own.includes(each)))
+      throw new CliError(
+        EXIT.conditionNotMet,
+        `${id} trusts another CA (${door.ca.join()}): stop it, delete "tls" in its data directory, and start it again`,
+      )
+    if (!isOpen(door)) continue
+    const chain = await authority.issue(await requestOf(address), { role, id }, [parseHostPort(address)!.host])
+    await askOpen(address, '/certificate', { chain, roots: authority.roots }, doorSchema)
+    await switched(id, address)
+    onDone(id)
+  }
+}
+
+/** Closes the door of each server that is not closed. */
+export async function closeAll(
+  credentials: Credentials,
+  doors: readonly DoorOf[],
+  onDone: (id: string) => void,
+): Promise<void> {
+  const { askServer } = await import('@coppice/authority')
+  for (const { id, address, door } of doors) {
+    if (typeof door === 'string' || door.door !== 'both') continue
+    await askServer(address, { credentials }, '/close', {}, doorSchema).catch((error: Error) => {
+      throw new CliError(EXIT.error, error.message)
+    })
+    onDone(id)
+  }
+}
+
+export function isOpen(door: DoorState): boolean {
+  return typeof door !== 'string' && door.door === 'open'
+}
+
+async function requestOf(address: string): Promise<string> {
+  return (await askOpen(address, '/request', {}, requestSchema)).request
+}
+
+async function switched(id: string, address: string): Promise<void> {
+  const deadline = performance.now() + SWITCH_MS
+  while (isOpen(await askDoor(address))) {
+    if (performance.now() > deadline) throw new CliError(EXIT.error, `${id} has its certificate, but takes no TLS yet`)
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+  }
+}

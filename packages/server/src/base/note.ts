@@ -1,0 +1,6 @@
+// Messages for the operator go to stderr, so that stdout carries only data.
+
+/** Writes one line for the operator. */
+export function note(line: string): void {
+  process.stderr.write(`${line}\n`)
+}

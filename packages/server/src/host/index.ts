@@ -1,0 +1,10 @@
+// The supervisor of the servers on one host, for the coppice command. This entry is not a public API.
+export * from './admin.js'
+export * from './directory.js'
+export * from './growth.js'
+export * from './machine-file.js'
+export * from './reserve.js'
+export * from './run-machine.js'
+export * from './server-arguments.js'
+export * from './servers.js'
+export * from './steward.js'

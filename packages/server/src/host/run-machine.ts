@@ -1,0 +1,55 @@
+// Runs what a machine has to be, in the foreground, until a signal ends it.
+import { resolve } from 'node:path'
+import type { AdminClient } from '@coppice/clerk'
+import { CliError, EXIT, messageOf } from '../base/exit.js'
+import { note } from '../base/note.js'
+import { Ending } from '../process/ending.js'
+import { adminOf } from './admin.js'
+import type { Machine } from './machine-file.js'
+import { MachineServers } from './servers.js'
+import { Steward } from './steward.js'
+
+export interface RunOptions {
+  /** The file that runs the coppice command, which starts each server. */
+  readonly commandFile: string
+  /** Of the servers; undefined: all on the way to a journal, what matters on a terminal. */
+  readonly logLevel: string | undefined
+  /**
+   * Whether the machine was just set up: when one of its servers cannot start, the command ends.
+   * Later one server's trouble must not end the other, and it is started again and again.
+   */
+  readonly isNew: boolean
+  /** Called once they run. */
+  readonly whenReady: (admin: AdminClient) => Promise<void> | void
+}
+
+/** Resolves when a signal has ended it and both servers have stopped. The directory is locked. */
+export async function runMachine(dataDir: string, machine: Machine, options: RunOptions): Promise<void> {
+  const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
+  const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel }, options.commandFile)
+  const admin = await adminOf(dataDir, machine)
+  const steward = new Steward(dataDir, machine, servers, admin)
+  const ending = new Ending()
+  ending.onStop = async (signal) => {
+    steward.stop()
+    admin.close()
+    await servers.stop(signal === 'SIGTERM' ? 'SIGTERM' : 'SIGINT')
+  }
+  const isVoter = machine.configServers.some(({ id }) => id === machine.configServer.id)
+  const started = Promise.all([
+    ...(isVoter ? [servers.startConfigServer(machine)] : []),
+    servers.startReplica(machine),
+  ]).then(() => options.whenReady(admin))
+  try {
+    await started
+  } catch (error) {
+    if (ending.begun) return ending.done
+    if (!options.isNew) note(messageOf(error))
+    else {
+      await ending.stop()
+      throw error instanceof Error && error.name === 'Error' ? new CliError(EXIT.error, error.message) : error
+    }
+  }
+  if (!ending.begun) steward.start()
+  await ending.done
+}

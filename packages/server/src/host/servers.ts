@@ -1,0 +1,68 @@
+// The two servers of a machine as processes: started, started again when they die, and stopped in
+// order.
+import { note } from '../base/note.js'
+import { Child } from '../process/child.js'
+import type { Machine } from './machine-file.js'
+import { configServerArguments, replicaArguments } from './server-arguments.js'
+import type { ServerSettings } from './server-arguments.js'
+
+const RESTART_MS = 1_000
+
+export class MachineServers {
+  readonly #settings: ServerSettings
+  readonly #commandFile: string
+  #configServer: Child | undefined
+  #replica: Child | undefined
+
+  constructor(settings: ServerSettings, commandFile: string) {
+    this.#commandFile = commandFile
+    this.#settings = settings
+  }
+
+  get runsConfigServer(): boolean {
+    return this.#configServer !== undefined
+  }
+
+  /** Resolves when it is ready; rejects when it cannot start. */
+  startConfigServer(machine: Machine): Promise<void> {
+    this.#configServer = childOf(
+      this.#commandFile,
+      machine.configServer.id,
+      configServerArguments(machine, this.#settings),
+    )
+    return this.#configServer.start()
+  }
+
+  startReplica(machine: Machine): Promise<void> {
+    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings))
+    return this.#replica.start()
+  }
+
+  async stopConfigServer(): Promise<void> {
+    const stopped = this.#configServer?.stop('SIGTERM')
+    this.#configServer = undefined
+    await stopped
+  }
+
+  /**
+   * `signal`: SIGTERM when this machine ends and the others go on. The replica goes first, so that
+   * the config servers can let it leave.
+   */
+  async stop(signal: 'SIGTERM' | 'SIGINT'): Promise<void> {
+    await this.#replica?.stop(signal)
+    await this.#configServer?.stop(signal)
+  }
+}
+
+function childOf(commandFile: string, id: string, args: readonly string[]): Child {
+  return new Child({
+    id,
+    keeper: { by: 'run' },
+    commandFile,
+    args,
+    restartMs: RESTART_MS,
+    onChange: (what, detail) => {
+      if (what === 'died') note(`${id} died (${detail}) and is started again`)
+    },
+  })
+}

@@ -1,0 +1,118 @@
+// Keeps a machine in step with its cluster: looks at the register from time to time, starts or stops
+// the config server of this machine, and asks for what the cluster lacks.
+import type { AdminClient, GroupView } from '@coppice/clerk'
+import type { NodeId } from '@coppice/protocol'
+import { askServer } from '../base/ask-server.js'
+import { messageOf } from '../base/exit.js'
+import { note } from '../base/note.js'
+import { needsConfigServer, nextStep, SURVIVING } from './growth.js'
+import { writeMachine } from './machine-file.js'
+import type { Machine, MachineServer } from './machine-file.js'
+import { renewReserve } from './reserve.js'
+import type { MachineServers } from './servers.js'
+
+const GROWING_MS = 1_000
+const SETTLED_MS = 10_000
+/** New members learn the state first. */
+const CHANGE_MS = 60_000
+
+export class Steward {
+  readonly #dataDir: string
+  readonly #servers: MachineServers
+  readonly #admin: AdminClient
+  #machine: Machine
+  #timer: NodeJS.Timeout | undefined
+  #stopped = false
+  #said = ''
+
+  constructor(dataDir: string, machine: Machine, servers: MachineServers, admin: AdminClient) {
+    this.#dataDir = dataDir
+    this.#machine = machine
+    this.#servers = servers
+    this.#admin = admin
+  }
+
+  /** Looks now, and again and again until `stop`. */
+  start(): void {
+    this.#look()
+      .catch((error: unknown) => this.#say(`cannot look after the cluster now: ${messageOf(error)}`))
+      .finally(() => {
+        if (this.#stopped) return
+        this.#timer = setTimeout(() => this.start(), this.#machine.settled ? SETTLED_MS : GROWING_MS)
+      })
+  }
+
+  stop(): void {
+    this.#stopped = true
+    clearTimeout(this.#timer)
+  }
+
+  async #look(): Promise<void> {
+    const { state } = await this.#admin.getGroup()
+    if (this.#stopped) return
+    const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
+    if (this.#stopped) return
+    const settled = this.#machine.settled || state.members.length >= SURVIVING
+    this.#keep({ ...this.#machine, configServers: known, settled })
+    await this.#configServerAsNeeded(needsConfigServer(this.#machine, state))
+    const step = nextStep(this.#machine, state, await this.#answering(state))
+    if (this.#stopped) return
+    if (step === undefined) {
+      if (!settled) this.#say(`${state.servers.length} of ${SURVIVING} machines are here; the group grows when all are`)
+      return
+    }
+    const options = { timeout: CHANGE_MS }
+    const result =
+      step.do === 'addMembers'
+        ? await this.#admin.reconfigure(step.to, step.adminId, options)
+        : await this.#admin.changeConfigServers(
+            { add: this.#machine.configServer, remove: null },
+            step.adminId,
+            options,
+          )
+    // A config server is added one at a time: who came second asks again.
+    if (!result.ok) this.#say(result.message)
+  }
+
+  /** The register learns of a move later than the machines that were told of it. */
+  async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
+    const before = this.#machine.configServers.find((each) => each.id === id)
+    if (before === undefined || before.address === address) return { id, address }
+    const answer = await askServer(this.#admin, 'config', address)
+    return 'silence' in answer || answer.id !== id ? before : { id, address }
+  }
+
+  async #configServerAsNeeded(needed: boolean): Promise<void> {
+    if (!needed && !this.#servers.runsConfigServer) return this.#renewReserve()
+    if (needed === this.#servers.runsConfigServer) return
+    if (needed) await this.#servers.startConfigServer(this.#machine)
+    else await this.#servers.stopConfigServer()
+  }
+
+  async #renewReserve(): Promise<void> {
+    await renewReserve(this.#dataDir, this.#machine).catch((error: Error) => {
+      this.#say(`${this.#machine.configServer.id}, in reserve, has an old certificate: ${error.message}`)
+    })
+  }
+
+  async #answering(state: GroupView['state']): Promise<NodeId[]> {
+    if (this.#machine.settled) return []
+    const answers = await Promise.all(
+      state.servers.map(async ({ id, address }) => {
+        return 'silence' in (await askServer(this.#admin, 'replica', address)) ? [] : [id]
+      }),
+    )
+    return answers.flat()
+  }
+
+  #keep(machine: Machine): void {
+    if (JSON.stringify(machine) !== JSON.stringify(this.#machine)) writeMachine(this.#dataDir, machine)
+    this.#machine = machine
+  }
+
+  /** What is the same as before is not said again. */
+  #say(words: string): void {
+    if (words !== this.#said) note(words)
+    this.#said = words
+  }
+}

@@ -1,0 +1,48 @@
+// What a replica hosts for a further group: the key-value store as it has it itself, or a machine of one's
+// own. A file is named by whoever may create groups, so it is taken from the one directory that the
+// server's operator has set aside for machines.
+import { existsSync, realpathSync } from 'node:fs'
+import { isAbsolute, relative, resolve } from 'node:path'
+import type { GroupName } from '@coppice/protocol'
+import type { GroupParts, MakeGroup } from '@coppice/replica/server'
+import type { Logger } from '@coppice/runtime/server'
+import { CliError, EXIT } from '../base/exit.js'
+
+export interface GroupMakerOptions {
+  readonly id: string
+  /** Where machines are taken from; undefined: from nowhere. */
+  readonly machines: string | undefined
+  /** Machines run as their authors try them out. */
+  readonly inDevelopment: boolean
+  /** The ids of changes to machines that the operator accepts without a new version. */
+  readonly acceptedChanges?: readonly string[] | undefined
+  /** Of a group without a machine of its own. */
+  readonly store: () => Pick<GroupParts, 'machine' | 'shows'>
+  readonly loggerOf: (group: GroupName) => Logger
+}
+
+export function groupMaker({ id, machines, store, loggerOf, ...options }: GroupMakerOptions): MakeGroup {
+  return async (group, machine, directory) => {
+    const logger = loggerOf(group)
+    if (machine === undefined) return { ...store(), logger }
+    const { loadMachine } = await import('./own-machine.js')
+    const warn = (message: string): void => logger.warn(message)
+    return { machine: await loadMachine(fileIn(machines, machine, id), directory, { ...options, warn }), logger }
+  }
+}
+
+/** The file on this machine. Throws when it is not there, or not where machines may be. */
+export function fileIn(directory: string | undefined, machine: string, id: string): string {
+  const refused = (why: string): CliError => new CliError(EXIT.conditionNotMet, why)
+  if (directory === undefined)
+    throw refused(
+      `${id} takes no machines for further groups: start it with --machines DIR, the directory where their files are`,
+    )
+  const path = resolve(directory, machine)
+  if (!existsSync(path))
+    throw refused(`${id} has no file ${path}: the file of a machine must be on each server, below its --machines`)
+  const within = relative(realpathSync(directory), realpathSync(path))
+  if (within.startsWith('..') || isAbsolute(within))
+    throw refused(`${id} takes machines from ${directory} alone, and ${machine} is not below it`)
+  return path
+}

@@ -1,0 +1,99 @@
+// Loads a user's state machine for a replica. Its module is compiled with all its imports into one file below
+// the data directory, so that TypeScript runs on Node 20, too. The files of older versions stay there,
+// because a group uses the old version until all its replicas have the new one.
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { hostVersions, type AnyDefinition, type AnyMachine } from '@coppice/machine'
+import type { MakeMachine } from '@coppice/replica/server'
+import { makeDirectory } from '@coppice/runtime'
+import { CliError, EXIT } from '../base/exit.js'
+import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.js'
+import { changesSince, storeBundle } from './bundle/stored.js'
+
+const COMPILED = /^(.+)-(\d+)\.mjs$/
+
+export interface LoadMachineOptions {
+  /** Runs each command twice, to find those that are not deterministic. */
+  readonly inDevelopment?: boolean
+  /** The ids of changes that the operator accepts without a new version. */
+  readonly acceptedChanges?: readonly string[] | undefined
+  /** Default: a process warning. */
+  readonly warn?: (message: string) => void
+}
+
+/** Throws a usage error that names the file and what is wrong with it. */
+export async function loadMachine(
+  file: string,
+  dataDir: string,
+  options: LoadMachineOptions = {},
+): Promise<MakeMachine> {
+  const directory = join(dataDir, 'machine')
+  makeDirectory(directory)
+  const newest = await withCompiler(() => loadNewest(file, directory, options)).catch((error: Error) => {
+    throw new CliError(EXIT.usage, `--machine ${file}: ${error.message}`)
+  })
+  const older = readdirSync(directory).flatMap((each) => {
+    const [, name, version = ''] = COMPILED.exec(each) ?? []
+    return name === newest.name && Number(version) < newest.version
+      ? [{ version: Number(version), file: join(directory, each) }]
+      : []
+  })
+  older.sort((a, b) => a.version - b.version)
+  const machine = hostVersions([...(await Promise.all(older.map((each) => definitionIn(each.file)))), newest])
+  return options.inDevelopment === true ? (machine.inDevelopment ?? machine) : machine
+}
+
+let loads = 0
+
+async function loadNewest(file: string, directory: string, options: LoadMachineOptions): Promise<AnyDefinition> {
+  // Node caches modules by their path, so each load needs its own.
+  const temporary = join(directory, `loading-${process.pid}.${++loads}.mjs`)
+  const bundle = await compile(file, temporary)
+  // Stacks name the author's files and lines.
+  process.setSourceMapsEnabled(true)
+  writeFileSync(temporary, `${bundle.code}\n${bundle.sourceMap}`)
+  const definition = await definitionIn(temporary).finally(() => rmSync(temporary, { force: true }))
+  const { name, version } = definition
+  const stored = join(directory, `${name}-${version}.mjs`)
+  if (existsSync(stored)) await checkUnchanged(`${name}/${version}`, stored, bundle, options)
+  else storeBundle(stored, bundle)
+  return definition
+}
+
+/** Replicas that run different code under one version can diverge, so a change needs the operator's consent. */
+async function checkUnchanged(
+  label: string,
+  stored: string,
+  bundle: Bundle,
+  { acceptedChanges = [], warn = (message) => process.emitWarning(message) }: LoadMachineOptions,
+): Promise<void> {
+  const { ownCode, dependencies } = await changesSince(stored, bundle)
+  if (!ownCode && dependencies.length === 0) return
+  // The id names this one change, so a flag that stays in a unit file accepts no later one.
+  const id = `${label}@${digestOf(JSON.stringify([bundle.sources, bundle.dependencies])).slice(0, 12)}`
+  const accept = `If the change cannot alter any result, start once with --accept-machine-change ${id}`
+  if (acceptedChanges.includes(id)) {
+    storeBundle(stored, bundle)
+    warn(`the change ${id} was accepted: it replaces the stored code of ${label}`)
+  } else if (ownCode)
+    throw new Error(
+      `${label} is not what this server ran before: raise its version, and say in "upgrade" what becomes of the state. ${accept}`,
+    )
+  else
+    warn(
+      `${label} uses dependencies that have changed since this server first ran it: ${dependencies.join(', ')}. ` +
+        `Replicas diverge if results differ; in that case raise its version. ${accept}`,
+    )
+}
+
+/** The newest definition of the one machine that a module exports. */
+async function definitionIn(file: string): Promise<AnyDefinition> {
+  const exported = Object.values((await import(pathToFileURL(file).href)) as object)
+  const machines = exported.filter((each): each is AnyMachine =>
+    Array.isArray((each as AnyMachine | undefined)?.versions),
+  )
+  if (machines.length !== 1)
+    throw new Error(`it must export one machine that defineMachine has made, and exports ${machines.length}`)
+  return machines[0]!.versions.at(-1)!
+}

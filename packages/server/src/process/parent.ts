@@ -1,0 +1,66 @@
+// The channel between `coppice dev` or `coppice run` and its children. A child says when it is ready, stops
+// when the channel closes, and passes on what a person asks for on its page.
+import type { ChildProcess } from 'node:child_process'
+import type { Deed, Keeper } from '@coppice/lookout'
+
+/** Set in the environment of a child: the command that started it. */
+export const FROM_DEV = 'COPPICE_FROM_DEV'
+
+/** What a child says. */
+export type FromChild = { readonly ready: true } | { readonly deed: Deed; readonly number: number }
+/** What its parent answers. */
+interface Done {
+  readonly number: number
+  readonly words: string
+  readonly failed: boolean
+}
+
+/** Who started this process. */
+export function keeperOf(): Keeper {
+  const by = process.env[FROM_DEV]
+  if (by === 'run') return { by }
+  return by === 'dev' && process.send !== undefined ? { by, carryOut: askParent } : { by: 'server' }
+}
+
+let asked = 0
+
+function askParent(deed: Deed): Promise<string> {
+  const number = ++asked
+  return new Promise((resolve, reject) => {
+    const onDone = (done: Done): void => {
+      if (done.number !== number) return
+      process.off('message', onDone)
+      if (done.failed) reject(new Error(done.words))
+      else resolve(done.words)
+    }
+    process.on('message', onDone)
+    process.send!({ deed, number } satisfies FromChild)
+  })
+}
+
+/** What the parent does when a child asks for something. */
+export function answerChild(child: ChildProcess, said: FromChild, carryOut: Keeper['carryOut']): void {
+  if (!('deed' in said) || carryOut === undefined) return
+  const answer = (words: string, failed: boolean): void => {
+    const done: Done = { number: said.number, words, failed }
+    // The child may be the one that was killed.
+    if (child.connected) child.send(done, () => undefined)
+  }
+  carryOut(said.deed).then(
+    (words) => answer(words, false),
+    (error: Error) => answer(error.message, true),
+  )
+}
+
+/**
+ * Tells the parent, if there is one, that this process is ready, and calls `stop` once the parent
+ * is gone.
+ */
+export function attachToParent(stop: () => void): void {
+  if (process.env[FROM_DEV] === undefined || process.send === undefined) return
+  process.once('disconnect', stop)
+  // The channel must not keep a server alive that has stopped by itself: the parent starts it again
+  // when it is gone.
+  process.channel?.unref()
+  process.send({ ready: true } satisfies FromChild)
+}

@@ -1,0 +1,41 @@
+// Assembles a production config server: the config service behind a transport that manages its certificates.
+import type { RunningConfigServer } from '@coppice/configsvc/server'
+import { DEFAULT_AFFINITY, DEFAULT_GROUP } from '@coppice/protocol'
+import { createLogger } from '@coppice/runtime/server'
+import { keeperOf } from '../process/parent.js'
+import { Doorway } from '../security/doorway.js'
+import { findConfigServers, type ConfigServerAddress, type NamedServer } from './find-config-servers.js'
+import { credentialsOf, type ServerOptions } from './options.js'
+
+/** The options of `serveConfig`. Exactly one of `peers` and `join` is required; both are read at the first start only. */
+export interface ServeConfigOptions extends ServerOptions {
+  /** All config servers of a new cluster, including this one. */
+  readonly peers?: readonly NamedServer[] | undefined
+  /** Config servers of a running cluster to which this one will be added. */
+  readonly join?: readonly ConfigServerAddress[] | undefined
+  /** The number of members of a group that is formed while this server is the leader. Default: 3. */
+  readonly wanted?: number | undefined
+  /** Whether the primaries of such groups move to the zone of their writers. Default: `off`. */
+  readonly affinity?: 'off' | 'auto' | undefined
+}
+
+/** Starts a config server in this process. Resolves when the server is listening. */
+export async function serveConfig(options: ServeConfigOptions): Promise<RunningConfigServer> {
+  const { id, listen, advertise, dataDir, join, wanted, affinity, group = DEFAULT_GROUP } = options
+  if ((options.peers === undefined) === (join === undefined))
+    throw new RangeError('peers: exactly one of peers (a new cluster) and join (a running cluster) is required')
+  const logger = options.logger ?? createLogger({ id, role: 'config', level: 'info' })
+  // A process loads the code of its own role only.
+  const { startConfigServer } = await import('@coppice/configsvc/server')
+  const peers = options.peers ?? (await findConfigServers(join!, group, dataDir, credentialsOf(options)))
+  const optional = {
+    ...(wanted === undefined ? {} : { wanted }),
+    ...(affinity === undefined ? {} : { params: { affinity: { ...DEFAULT_AFFINITY, mode: affinity } } }),
+    ...(advertise === undefined ? {} : { advertise }),
+    ...(join === undefined ? {} : { join: true }),
+  }
+  const doorway = await Doorway.open({ ...options, configServers: peers, logger })
+  return doorway.through((transport) =>
+    startConfigServer({ dataDir, id, listen, peers, logger, transport, keeper: keeperOf(), ...optional }),
+  )
+}

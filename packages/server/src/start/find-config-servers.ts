@@ -1,0 +1,84 @@
+// Names of the config servers that a server is told of by address alone: those that answer say who
+// they are, and who else there is. Some of the addresses may be of config servers that were
+// replaced since somebody wrote them down.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { AdminClient } from '@coppice/clerk'
+import { secureDial, type Credentials } from '@coppice/runtime'
+import { note } from '../base/note.js'
+
+/** The address of a config server, with its id if that is known. */
+export interface ConfigServerAddress {
+  readonly id?: string | undefined
+  /** HOST:PORT. */
+  readonly address: string
+}
+
+/** The id and the address (HOST:PORT) of a server. */
+export interface NamedServer {
+  readonly id: string
+  readonly address: string
+}
+
+/** Of a replica and of a config server. Other files, such as the lost+found of a new volume, know nobody. */
+const STORES = ['replica.lmdb', 'register']
+const FIND_TIMEOUT_MS = 60_000
+/** A server whose store knows the config servers need not find one before it starts. */
+const FIND_WITH_STORE_MS = 3_000
+/** Before it is said who is waited for. */
+const QUIET_MS = 5_000
+const PAUSE_MS = 300
+/** Some of the addresses may be nobody's any more. */
+const ASK_MS = 1_000
+
+/**
+ * Config servers with their ids. Waits until one of them
+ * knows the others, or all have answered: in a new cluster they may still be starting. With a store
+ * in `dataDir` that is no condition. `credentials`: what the server shows; undefined: it has none.
+ */
+export async function findConfigServers(
+  given: readonly ConfigServerAddress[],
+  group: string,
+  dataDir: string,
+  credentials: Credentials | undefined,
+): Promise<readonly NamedServer[]> {
+  if (given.every((entry): entry is NamedServer => entry.id !== undefined)) return given
+  const { connectAdmin } = await import('@coppice/clerk')
+  const addresses = given.map(({ address }) => address)
+  const dial = credentials === undefined ? undefined : secureDial({ credentials })
+  const admin = connectAdmin(addresses, { group, timeout: ASK_MS }, dial)
+  const hasStore = STORES.some((name) => existsSync(join(dataDir, name)))
+  const deadline = performance.now() + (hasStore ? FIND_WITH_STORE_MS : FIND_TIMEOUT_MS)
+  let tellAt = performance.now() + QUIET_MS
+  try {
+    for (;;) {
+      const answers = await Promise.allSettled(addresses.map((address) => idOf(admin, address)))
+      const found = answers.flatMap((a) => (a.status === 'fulfilled' ? [a.value] : []))
+      if (found.length === addresses.length) return found
+      const chosen = found.length === 0 ? [] : await chosenServers(admin)
+      if (chosen.length > 0) return chosen
+      if (performance.now() > deadline) {
+        if (hasStore) return found
+        throw (answers.find((a) => a.status === 'rejected') as PromiseRejectedResult).reason
+      }
+      if (performance.now() > tellAt) {
+        tellAt = Infinity
+        const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
+        note(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
+      }
+      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+    }
+  } finally {
+    admin.close()
+  }
+}
+
+async function idOf(admin: AdminClient, address: string): Promise<NamedServer> {
+  return { id: (await admin.status(address, 'config', { timeout: ASK_MS })).id, address }
+}
+
+/** As the register has them; none when nothing is chosen yet. */
+async function chosenServers(admin: AdminClient): Promise<readonly NamedServer[]> {
+  const configuration = await admin.getConfig().catch(() => undefined)
+  return (configuration?.configServers ?? []).map(({ id, address }) => ({ id, address }))
+}

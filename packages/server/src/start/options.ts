@@ -1,0 +1,28 @@
+// The options that a config server and a replica have in common.
+import { Credentials } from '@coppice/runtime'
+import type { Logger } from '@coppice/runtime/server'
+
+/** The options that every server takes. */
+export interface ServerOptions {
+  /** The name of this server, unique in the cluster. */
+  readonly id: string
+  /** The HOST:PORT to listen on. */
+  readonly listen: string
+  /** The HOST:PORT at which others reach this server. Default: `listen`. */
+  readonly advertise?: string | undefined
+  /** The data directory, which belongs to this server alone. */
+  readonly dataDir: string
+  /** The cluster's first group. Default: `main`. */
+  readonly group?: string | undefined
+  /** Default: JSON lines on stderr, at the level `info`. */
+  readonly logger?: Logger | undefined
+  /** Paths of certificates that an external CA issues and renews. Default: the certificates in `dataDir`, if any. */
+  readonly certificates?: { readonly ca: string; readonly cert: string; readonly key: string } | undefined
+  /** Origins (https://HOST) of the web pages that may connect to this server. */
+  readonly allowOrigins?: readonly string[] | undefined
+}
+
+/** The certificate that the server presents to others, or undefined if it has none. */
+export function credentialsOf({ dataDir, certificates }: ServerOptions): Credentials | undefined {
+  return certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
+}

@@ -1,0 +1,85 @@
+// Assembles a production replica: the key-value store with the etcd API or a user-defined state machine,
+// additional groups, certificates and scheduled backups.
+import { DEFAULT_GROUP } from '@coppice/protocol'
+import type { RunningReplica } from '@coppice/replica/server'
+import { createLogger, type Logger } from '@coppice/runtime/server'
+import type { Mergeable } from '@coppice/vkv/core'
+import { OwnBackups, type BackupOptions } from '../backup/own-backups.js'
+import { CliError, EXIT } from '../base/exit.js'
+import { groupMaker } from '../machines/make-group.js'
+import { keeperOf } from '../process/parent.js'
+import { Doorway } from '../security/doorway.js'
+import { findConfigServers, type ConfigServerAddress } from './find-config-servers.js'
+import { credentialsOf, type ServerOptions } from './options.js'
+
+/** The options of `serveReplica`. */
+export interface ServeReplicaOptions extends ServerOptions {
+  /** The cluster's config servers. One that answers is enough; the data directory remembers the others. */
+  readonly configServers: readonly ConfigServerAddress[]
+  /** The data centre or rack of this replica. Clients in the same zone read from it. */
+  readonly zone?: string | undefined
+  /** The largest possible error of this host's clock, in milliseconds. `db.time()` requires it. */
+  readonly clockErrorMs?: number | undefined
+  /** The memory for the history of keys, in bytes; 0 disables the history. Default: 128 MiB. */
+  readonly historyBytes?: number | undefined
+  /** User-defined types and rules for mergeable values. */
+  readonly mergeables?: readonly Mergeable[] | undefined
+  /** The path of a module whose state machine replaces the key-value store in the first group. */
+  readonly machine?: string | undefined
+  /** The directory from which the state machines of additional groups are loaded. */
+  readonly machines?: string | undefined
+  /** The ids of changes to the code of a state machine that are accepted without a new version. */
+  readonly acceptedChanges?: readonly string[] | undefined
+  /** Scheduled backups. Default: none. */
+  readonly backups?: BackupOptions | undefined
+  /** Creates the logger of an additional group. Default: JSON lines on stderr, at the level `info`. */
+  readonly groupLogger?: ((group: string) => Logger) | undefined
+}
+
+/** Starts a replica in this process. Resolves when the replica is listening. */
+export async function serveReplica(options: ServeReplicaOptions): Promise<RunningReplica> {
+  const { id, listen, advertise, dataDir, zone, clockErrorMs, machine, machines, group = DEFAULT_GROUP } = options
+  // The process that takes a backup authenticates with the certificate in the data directory.
+  if (options.backups !== undefined && options.certificates !== undefined)
+    throw new CliError(
+      EXIT.usage,
+      '--backup-to does not go with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
+    )
+  const loggerOf = options.groupLogger ?? ((of) => createLogger({ id, role: 'replica', level: 'info', group: of }))
+  const logger = options.logger ?? loggerOf(group)
+  // A process loads the code of its own role only.
+  const { startReplica } = await import('@coppice/replica/server')
+  const { storeParts } = await import('./store.js')
+  const store = (): ReturnType<typeof storeParts> => storeParts(options)
+  const configServers = await findConfigServers(options.configServers, group, dataDir, credentialsOf(options))
+  const doorway = await Doorway.open({ ...options, configServers, logger })
+  const loading = { inDevelopment: keeperOf().by === 'dev', acceptedChanges: options.acceptedChanges }
+  const warn = (message: string): void => logger.warn(message)
+  const own =
+    machine === undefined
+      ? undefined
+      : await (await import('../machines/own-machine.js')).loadMachine(machine, dataDir, { ...loading, warn })
+  const backups = options.backups === undefined ? undefined : new OwnBackups(id, dataDir, group, options.backups)
+  const optional = {
+    ...(advertise === undefined ? {} : { advertise }),
+    ...(zone === undefined ? {} : { zone }),
+    ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
+  }
+  const replica = await doorway.through((transport) =>
+    startReplica({
+      ...(own === undefined ? store() : { machine: own }),
+      dataDir,
+      id,
+      group,
+      listen,
+      configServers,
+      logger,
+      transport,
+      keeper: { ...keeperOf(), backupAtMs: () => backups?.newestAtMs },
+      further: groupMaker({ id, machines, ...loading, store, loggerOf }),
+      ...optional,
+    }),
+  )
+  void backups?.run(replica)
+  return replica
+}
