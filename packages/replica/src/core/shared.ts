@@ -1,12 +1,10 @@
-// What the parts of a replica's core share: marks, log, role, and the list of effects of this step
-// (PROTOCOL 2).
-import { assert, DEFAULT_PARAMS, epochAt } from '@coppice/protocol'
+// The context that all parts of a replica's core use: the state machine, the log's clock, the disk queue and
+// the effects of the current step. The role and the commit index are in epochs/epoch-state.ts.
+import { assert, DEFAULT_PARAMS } from '@coppice/protocol'
 import type {
   BytesPort,
   ClerkId,
-  Configuration,
   ConnectionId,
-  Epoch,
   EventName,
   FromReplicaServer,
   Index,
@@ -14,7 +12,6 @@ import type {
   NodeId,
   Params,
   ReplicaToClient,
-  Sender,
   StoreId,
 } from '@coppice/protocol'
 import { Access } from './access/access.js'
@@ -23,6 +20,7 @@ import type { ChangeLog } from './state/change-log.js'
 import { DueEntries } from './state/due-entries.js'
 import { Counts } from './counts.js'
 import { DiskQueue } from './disk/disk-queue.js'
+import { EpochState } from './epochs/epoch-state.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import type { TokenTable } from './access/token-table.js'
 import type { Log } from './log/log.js'
@@ -55,12 +53,11 @@ export interface Recovered {
   readonly time: KeptTime | undefined
 }
 
-export class Shared {
+export class Shared extends EpochState {
   readonly options: ReplicaOptions
   /** What of the state machine does not depend on its state. */
   readonly rules: MachineRules
   readonly bytes: BytesPort
-  readonly log: Log
   /** Entries of the log that the state does not hold yet. */
   readonly due: DueEntries
   readonly effects: ReplicaEffect[] = []
@@ -74,69 +71,46 @@ export class Shared {
   readonly counts: Counts
   /** Time of the present step. */
   now: Millis
-  /** Marks as they will be once every write begun so far is durable. */
-  meta: ReplicaMeta
-  /** The newest configuration heard of; its epoch may be older or newer than this replica's. */
-  configuration: Configuration | undefined
   /** Nothing happens in this group, and this replica has said so (rest.ts). */
   resting = false
-  /** This incarnation learned that its epoch runs (PROTOCOL 2.7). */
-  activated = false
-  /**
-   * Members of the own epoch, primary first, with the stores they must have; empty until activated.
-   */
-  members: readonly NodeId[] = []
-  /** All below is committed (R3, C1, C2). */
-  commitIndex: Index
-  /** Primary with its claim durable: it may propose. */
-  leading = false
-  /**
-   * False from a restart until the primary accepted what this store holds: only then lease reads
-   * (PROTOCOL 3).
-   */
-  acceptedByPrimary = false
-  /** The store was changed under the state: only a new core may go on. */
-  reloading = false
-  /**
-   * The state was given up for a snapshot that is being brought (rebuild.ts): nothing is read from
-   * it or applied to it any more.
-   */
-  stateless = false
-  /** Its process is about to end. */
-  leaving = false
-  /**
-   * A planned change to `epoch` is under way, whose primary will be `target`: nothing more is
-   * admitted in the epoch before it (drain.ts).
-   */
-  drain: { readonly epoch: Epoch; readonly target: NodeId; until: Millis } | undefined
-  /**
-   * Until then somebody who brings its log or its snapshot from here is taken to come back for
-   * more.
-   */
-  shippingUntil: Millis = -Infinity
   /** Whether there is room for what is written. */
   readonly space = new Space()
   /** What a small durable write takes; undefined: not known. */
   diskMs: Millis | undefined
   readonly #machine: StateMachine
   #seed: number
+  #stateless = false
+  #shippingUntil: Millis = -Infinity
 
   constructor(options: ReplicaOptions, machine: StateMachine, bytes: BytesPort, recovered: Recovered, now: Millis) {
+    super(recovered.meta, recovered.log)
     this.options = options
     this.counts = options.counts ?? new Counts()
     this.#machine = machine
     this.rules = machine
     this.bytes = bytes
     this.recovered = recovered
-    this.meta = recovered.meta
-    this.log = recovered.log
     this.due = new DueEntries(recovered.applier)
     this.disk = new DiskQueue(this.effects, this.log.nextIndex, this.meta, this.counts.fsyncs)
-    this.commitIndex = this.log.snapshotIndex
     this.now = now
     this.trueTime = new TrueTime(options.clockErrorMs)
     this.clock = new LogClock(this.logEnd, now, recovered.time)
     this.#seed = options.seed >>> 0
+  }
+
+  /** Whether the state was discarded to load an incoming snapshot (rebuild.ts). Nothing reads or changes it then. */
+  get stateless(): boolean {
+    return this.#stateless
+  }
+
+  /** Until this time, a replica that copies the log or the snapshot from here is expected to ask for more. */
+  get shippingUntil(): Millis {
+    return this.#shippingUntil
+  }
+
+  /** Keeps the log and the snapshot for a replica that copies them, at least until `until`. */
+  shipUntil(until: Millis): void {
+    this.#shippingUntil = Math.max(this.#shippingUntil, until)
   }
 
   /** The machine's state after all entries of the log. */
@@ -218,11 +192,6 @@ export class Shared {
     return this.recovered.applier
   }
 
-  /** An epoch above the own was promised: the log is frozen (PROTOCOL 2.3). */
-  get sealed(): boolean {
-    return this.meta.sealedFor > this.meta.epoch
-  }
-
   get params(): Params {
     return this.configuration?.params ?? DEFAULT_PARAMS
   }
@@ -263,38 +232,6 @@ export class Shared {
     return this.trueTime.range(this.now, this.params.drift).earliestMs
   }
 
-  /** Primary of the own epoch by configuration, whether it may lead or not. */
-  get primary(): NodeId | '' {
-    return this.members[0] ?? ''
-  }
-
-  epochAt(index: Index): Epoch {
-    return epochAt(this.meta.lineage, index)
-  }
-
-  /**
-   * The epoch's activation is learned, it is not over as far as known here, and the store is
-   * trusted.
-   */
-  get running(): boolean {
-    return this.activated && !this.sealed && !this.reloading
-  }
-
-  /** This server's epoch ends by a planned change: it admits no more. */
-  get draining(): boolean {
-    return this.drain !== undefined && this.meta.epoch < this.drain.epoch
-  }
-
-  /**
-   * Whether the sender is a member of the own, activated epoch with the store that is registered
-   * for it.
-   */
-  isMember(from: Pick<Sender, 'id' | 'storeId'>): boolean {
-    if (!this.activated || !this.members.includes(from.id)) return false
-    const entry = this.configuration?.servers.find((s) => s.id === from.id)
-    return entry === undefined || entry.storeId === from.storeId
-  }
-
   send(to: NodeId, message: FromReplicaServer): void {
     this.effects.push({ kind: 'send', to, message })
   }
@@ -312,7 +249,7 @@ export class Shared {
    * after them.
    */
   writeMeta(change: Partial<ReplicaMeta>, then?: () => void): void {
-    this.meta = { ...this.meta, ...change }
+    this.updateMeta(change)
     this.disk.write(this.now, [{ kind: 'meta', meta: this.meta }], -1, then)
   }
 
@@ -326,7 +263,7 @@ export class Shared {
    */
   reloadWhenDurable(rebuilt?: Rebuilt): void {
     this.stopLeading()
-    this.reloading = true
+    this.beginReloading()
     // The next core goes on from here.
     this.keepTime()
     const reload = rebuilt === undefined ? ({ kind: 'reload' } as const) : ({ kind: 'reload', rebuilt } as const)
@@ -336,7 +273,7 @@ export class Shared {
   /** The log's time goes on by what this clock showed last. */
   stopLeading(): void {
     if (this.leading) this.clock.follow(this.meta.epoch, this.log.elapsedMs, this.now)
-    this.leading = false
+    this.stepDown()
   }
 
   /**
@@ -356,7 +293,7 @@ export class Shared {
   giveUpState(): StateMachine {
     assert(!this.activated, 'a member keeps its state')
     this.due.settle()
-    this.stateless = true
+    this.#stateless = true
     return this.#machine
   }
 

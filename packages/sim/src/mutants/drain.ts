@@ -18,10 +18,9 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
         file: `${CORE}/epochs/seal.js`,
         find: `this.promise(epoch);
         this.#answer(to, epoch, '');`,
-        replace: `const { meta } = this.#s;
-        this.#s.meta = { ...meta, sealedFor: epoch };
+        replace: `Object.defineProperty(this.#s, 'meta', { value: { ...this.#s.meta, sealedFor: epoch }, configurable: true });
         this.#answer(to, epoch, '');
-        this.#s.meta = meta;`,
+        delete this.#s.meta;`,
       },
     ],
     story: 'handed-over-under-load',
@@ -50,8 +49,8 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
         find: 'return s.now >= drain.until && !this.#namesOnly;',
         replace: `if (s.now < drain.until) return false;
         if (s.sealed && s.primary === s.options.id) {
-            s.meta = { ...s.meta, sealedFor: s.meta.epoch };
-            s.leading = true;
+            s.meta.sealedFor = s.meta.epoch;
+            s.becomePrimary();
             this.#replication.begin(s.log.nextIndex);
         }
         return true;`,

@@ -29,10 +29,10 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${CORE}/writes/replication.js`,
-        find: 'if (least > s.commitIndex)',
+        find: 's.commitUpTo(least);',
         replace: `const all = [s.disk.durableIndex, ...this.#backups.map((b) => b.durable)].sort((x, y) => y - x);
         least = all[Math.floor(all.length / 2)];
-        if (least > s.commitIndex)`,
+        s.commitUpTo(least);`,
       },
     ],
     story: 'one-slow-disk-then-failover',
@@ -146,8 +146,11 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
       {
         file: `${CORE}/epochs/install.js`,
-        find: 's.members = [];',
-        replace: 's.members = m.members.map((server) => server.id);',
+        find: 's.deactivate();',
+        replace: 's.deactivate(m.members.map((server) => server.id));',
+},
+{ file: `${CORE}/epochs/epoch-state.js`, find: 'deactivate() {', replace: 'deactivate(members = []) {' },
+{ file: `${CORE}/epochs/epoch-state.js`, find: 'this.#role = SPARE;', replace: 'this.#role = { ...SPARE, members };',
       },
     ],
     story: 'epoch-that-never-ran',
@@ -159,7 +162,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${CORE}/epochs/membership.js`,
-        find: 's.commitIndex = Math.max(s.commitIndex, configuration.start);',
+        find: 's.commitUpTo(configuration.start);',
         replace: '',
       },
     ],

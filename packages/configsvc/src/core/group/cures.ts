@@ -5,8 +5,8 @@
 // taken that needs some. Pure judgement over the chosen value and the reports.
 import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import type { Detector } from './detector.js'
-import { lackOfRoom, membersWithout, minReplicas } from './triggers.js'
+import { lackOfRoom, type Detector } from './detector.js'
+import { membersWithout, minReplicas } from './triggers.js'
 
 /**
  * Who takes over has so much more than the watermark: two that are both nearly full must not hand

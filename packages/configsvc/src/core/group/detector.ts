@@ -281,3 +281,12 @@ export class Detector {
     return k
   }
 }
+
+/**
+ * The resource (disk or memory) that a server is short of, if any. Such a server may remain a member but not
+ * the primary, because a full primary rejects every write that needs space.
+ */
+export function lackOfRoom(detector: Detector, id: NodeId): string | undefined {
+  const report = detector.report(id)
+  return report === undefined ? undefined : shortageOf(report)
+}

@@ -7,7 +7,7 @@ import type { AttemptPlan } from '../attempt/attempt.js'
 import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cures.js'
 import type { Cure } from './cures.js'
 import { SPARE_AFTER_FACTOR } from '../bounds.js'
-import type { Detector } from './detector.js'
+import { lackOfRoom, type Detector } from './detector.js'
 import type { Distrust } from './distrust.js'
 import { hasEnded, startedFor } from './ended.js'
 import { isClearlyFaster } from './slow-disks.js'
@@ -19,7 +19,6 @@ import {
   bootstrapServers,
   failoverTrigger,
   fewestAfterFailover,
-  lackOfRoom,
   healthyServers,
   leavers,
   membersLeft,

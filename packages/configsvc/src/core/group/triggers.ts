@@ -1,8 +1,8 @@
 // Says when a group needs a new epoch, and which members it can have (PROTOCOL 2). Pure judgement
 // over the chosen value and the detector's knowledge.
-import { GENESIS_NEXT, shortageOf } from '@coppice/protocol'
+import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import type { Detector } from './detector.js'
+import { lackOfRoom, type Detector } from './detector.js'
 
 export interface Trigger {
   /** Plain words, for the history of epochs. */
@@ -158,15 +158,6 @@ export function healthyServers(s: ConfigState, detector: Detector, now: Millis):
 /** Why a server may not become a member now, or undefined. */
 export function unwell(detector: Detector, now: Millis, id: NodeId): string | undefined {
   return unable(detector, now, id) ?? lackOfRoom(detector, id)
-}
-
-/**
- * What a server is short of: a member may stay one, but not lead, for a primary without room takes
- * nothing that needs some.
- */
-export function lackOfRoom(detector: Detector, id: NodeId): string | undefined {
-  const report = detector.report(id)
-  return report === undefined ? undefined : shortageOf(report)
 }
 
 /** Why a member may not stay one in a planned change, or undefined. */

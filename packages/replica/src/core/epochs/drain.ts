@@ -58,10 +58,10 @@ export class Drain {
     // The target holds until it leads, which is some messages and writes away; each of them
     // lengthens it.
     const until = s.now + (target === s.options.id ? failMs : failMs * KEPT_UP_PART)
-    if (s.drain?.epoch === m.epoch) s.drain.until = until
+    if (s.drain?.epoch === m.epoch) s.setDrain({ ...s.drain, until })
     else {
       this.#end()
-      s.drain = { epoch: m.epoch, target, until }
+      s.setDrain({ epoch: m.epoch, target, until })
       s.event('draining', { for: m.epoch, target, nextIndex: s.log.nextIndex, commitIndex: s.commitIndex })
       if (leads) this.#replication.close()
     }
@@ -147,7 +147,7 @@ export class Drain {
     if (s.drain === undefined) return
     s.event('drainEnded', { for: s.drain.epoch, held: this.#held.length, leads: s.leading })
     const held = this.#held
-    s.drain = undefined
+    s.endDrain()
     this.#asker = undefined
     this.#held = []
     this.#heldBytes = 0

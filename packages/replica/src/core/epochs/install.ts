@@ -124,7 +124,7 @@ export class Install {
         return this.#bringLog(m, plan.d)
       case 'truncate+delta':
         s.event('transferBegun', { how: 'truncate', from: s.log.nextIndex, to: plan.d })
-        s.meta = { ...s.meta, lineage: lineageBelow(s.meta.lineage, plan.d), cut: lowerCut(s.meta, m.prev, plan.d) }
+        s.updateMeta({ lineage: lineageBelow(s.meta.lineage, plan.d), cut: lowerCut(s.meta, m.prev, plan.d) })
         s.write(
           [
             { kind: 'cutSuffix', from: plan.d },
@@ -205,9 +205,8 @@ export class Install {
     if (s.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('overtaken by a newer epoch')
     this.#attempt = undefined
     this.#lease.drop('a new epoch is entered')
-    s.activated = false
-    s.members = []
     s.stopLeading()
+    s.deactivate()
     this.#backup.expect(m.members[0]?.id ?? '')
     // Epochs that wrote nothing name no entry: they would only make the lineage longer with every
     // change.

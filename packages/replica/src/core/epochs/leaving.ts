@@ -19,7 +19,7 @@ export class Leaving {
   begin(): void {
     const s = this.#s
     if (s.leaving) return
-    s.leaving = true
+    s.beginLeaving()
     s.event('leaving', {})
     this.#reporter.soon()
   }

@@ -38,7 +38,7 @@ export class Membership {
     if (configuration.group !== s.meta.group) return
     if (s.meta.clusterId !== '' && configuration.clusterId !== s.meta.clusterId) return
     if (configuration.version < (s.configuration?.version ?? 0)) return
-    s.configuration = configuration
+    s.adoptConfiguration(configuration)
     for (const server of [...configuration.servers, ...configuration.configServers]) this.address(server)
     this.#keep(configuration)
     if (configuration.epoch > s.meta.epoch) this.retire()
@@ -71,8 +71,7 @@ export class Membership {
     const s = this.#s
     if (!s.activated) return
     this.#sealing.freeze()
-    s.activated = false
-    s.members = []
+    s.deactivate()
     this.#lease.drop('a newer epoch runs')
     // These clerks wait for entries whose fate is decided elsewhere: nothing is refused, but they
     // must ask there.
@@ -89,12 +88,10 @@ export class Membership {
     const own = configuration.servers.find((x) => x.id === s.options.id)
     if (own !== undefined && own.storeId !== s.meta.storeId) return
     assert(configuration.start === s.meta.start, 'an epoch has one start')
-    s.activated = true
-    s.members = configuration.members
-    s.commitIndex = Math.max(s.commitIndex, configuration.start) // C2: activation of e implies commit ≥ start(e)
     // Entered by this incarnation: it holds exactly what its ENTER acked. Recovered: the primary
     // must accept it first.
-    s.acceptedByPrimary = s.recovered.meta.epoch !== epoch
+    s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
+    s.commitUpTo(configuration.start) // C2: activation of e implies commit ≥ start(e)
     s.event('activated', { epoch, members: configuration.members, start: configuration.start })
     this.#backup.activated()
     if (s.primary === s.options.id && !s.sealed) this.#primary.begin()

@@ -153,12 +153,12 @@ export class Fetch {
       this.bytes += bytes.length
     }
     if (lineage !== before) {
-      s.meta = { ...s.meta, lineage }
+      s.updateMeta({ lineage })
       writes.push({ kind: 'meta', meta: s.meta })
     }
     if (writes.length > 0) s.write(writes, s.log.nextIndex)
     // What a source ships as committed in a running epoch is committed.
-    if (goal.committedOnly && s.log.nextIndex > s.commitIndex) s.commitIndex = s.log.nextIndex
+    if (goal.committedOnly) s.commitUpTo(s.log.nextIndex)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
       this.stop()
       return goal.done()
@@ -395,7 +395,7 @@ export class Fetch {
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
     this.#incoming = undefined
     this.stop()
-    s.meta = { ...s.meta, lineage }
+    s.updateMeta({ lineage })
     s.write(
       [
         { kind: 'snapshotCommit', header },

@@ -61,7 +61,7 @@ export class TransferSource {
     if (!m.committedOnly && !s.sealed && m.to > s.meta.start) return this.#refuse(from.id, m.token, 'notServing')
     // Learning needs an epoch that runs: only there is the commit index meaningful.
     if (m.committedOnly && !s.activated) return this.#refuse(from.id, m.token, 'notServing')
-    s.shippingUntil = Math.max(s.shippingUntil, s.now + PIN_MS)
+    s.shipUntil(s.now + PIN_MS)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
     // The entry before must be the same on both sides, else what follows is another history.
     if (m.from > s.log.nextIndex || s.epochAt(m.from - 1) !== m.fromEpoch)
@@ -87,7 +87,7 @@ export class TransferSource {
     if (this.#s.reloading) return this.#refuse(from.id, m.token, 'notServing')
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
-    this.#s.shippingUntil = Math.max(this.#s.shippingUntil, this.#s.now + PIN_MS)
+    this.#s.shipUntil(this.#s.now + PIN_MS)
     const token = this.#ask({ peer: from.id, token: m.token, limit: 0 })
     if (token !== 0) this.#s.effects.push({ kind: 'readSnapshot', token, snapshotId: m.snapshotId, chunk: m.chunk })
   }
@@ -108,7 +108,7 @@ export class TransferSource {
     const { header, chunk, bytes } = input
     if (header === undefined || bytes === undefined) return this.#refuse(q.peer, q.token, 'noSnapshot')
     const { snapshotId, index, lineage, chunks, totalBytes, digest: version } = header
-    this.#s.shippingUntil = this.#s.now + PIN_MS + totalBytes / LOADED_BYTES_PER_MS
+    this.#s.shipUntil(this.#s.now + PIN_MS + totalBytes / LOADED_BYTES_PER_MS)
     const crc = this.#s.bytes.crc32(bytes, 0, bytes.length)
     const message = {
       kind: 'snapshotChunk',

@@ -189,9 +189,8 @@ export class Backup {
       this.#alarmed = true
       return
     }
-    s.acceptedByPrimary = true
-    const commit = Math.min(commitIndex, s.log.nextIndex)
-    if (commit > s.commitIndex) s.commitIndex = commit
+    s.markAcceptedByPrimary()
+    s.commitUpTo(Math.min(commitIndex, s.log.nextIndex))
   }
 }
 

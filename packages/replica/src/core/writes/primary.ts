@@ -82,7 +82,7 @@ export class Primary {
 
   #lead(epoch: number): void {
     const s = this.#s
-    s.leading = true
+    s.becomePrimary()
     this.#writes.begin()
     // What was under way in another epoch may never be committed.
     this.#shares = new WindowShares()

@@ -170,7 +170,7 @@ export class Replication {
     if (!s.leading || s.sealed) return
     let least = s.disk.durableIndex
     for (const b of this.#backups) if (b.durable < least) least = b.durable // R3: commit is the least durable index over ALL members
-    if (least > s.commitIndex) s.commitIndex = least
+    s.commitUpTo(least)
     this.tail.trim(s.commitIndex, this.#committed)
   }
 
