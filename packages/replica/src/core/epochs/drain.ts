@@ -77,7 +77,8 @@ export class Drain {
   /** SEAL or ENTER of the same attempt: it goes on, and whoever will lead waits for its end. */
   lengthen(epoch: Epoch): void {
     const { drain, now, params, options } = this.#s
-    if (drain?.epoch === epoch && drain.target === options.id) drain.until = Math.max(drain.until, now + params.failMs)
+    if (drain?.epoch === epoch && drain.target === options.id)
+      this.#s.setDrain({ ...drain, until: Math.max(drain.until, now + params.failMs) })
   }
 
   /** Takes what must wait until this server leads the next epoch. False: it need not wait here. */
