@@ -26,14 +26,15 @@ const KINDS = [
 
 const packages = publicPackages().map((dir) => {
   const { name, description, exports } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
-  const entries = Object.entries(exports).flatMap(([path, entry]) =>
-    typeof entry === 'string' || OWN_ENTRIES.has(name + path.slice(1)) || path.startsWith('./internal/')
+  const all = Object.entries(exports).flatMap(([path, entry]) =>
+    typeof entry === 'string'
       ? []
       : [{ specifier: name + path.slice(1), file: join(dir, entry.types), source: join(dir, entry['coppice-source']) }],
   )
-  return { name, description, page: `${basename(dir)}.md`, entries }
+  const entries = all.filter(({ specifier }) => !OWN_ENTRIES.has(specifier) && !specifier.includes('/internal/'))
+  return { name, description, page: `${basename(dir)}.md`, entries, all }
 })
-const fileOf = new Map(packages.flatMap(({ entries }) => entries.map(({ specifier, file }) => [specifier, file])))
+const fileOf = new Map(packages.flatMap(({ all }) => all.map(({ specifier, file }) => [specifier, file])))
 const declarations = new Declarations((specifier) => fileOf.get(specifier))
 
 build(packages.map(({ page }) => join(root, 'packages', page.slice(0, -3))))

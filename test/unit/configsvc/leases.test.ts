@@ -3,7 +3,7 @@
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { Sender } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Leases } from '../../../packages/configsvc/src/core/group/leases.js'
+import { Leases } from '../../../packages/configsvc/src/core/liveness/leases.js'
 import { Electorate } from '../../../packages/configsvc/src/core/register/electorate.js'
 import { ConfirmRounds } from '../../../packages/configsvc/src/core/register/rounds.js'
 import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'

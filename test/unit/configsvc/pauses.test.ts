@@ -3,7 +3,7 @@ import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
 import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Pauses } from '../../../packages/configsvc/src/core/group/pauses.js'
+import { Pauses } from '../../../packages/configsvc/src/core/liveness/pauses.js'
 import { Network } from './network.js'
 
 function state(epoch: number, leaseReads = true): ConfigState {

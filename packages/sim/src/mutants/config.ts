@@ -16,7 +16,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'L4',
     edits: [
       {
-        file: `${CORE}/group/leases.js`,
+        file: `${CORE}/liveness/leases.js`,
         find: 'const byOthers = this.#electedAt + params.leaseMs;',
         replace: 'const byOthers = -Infinity;',
       },
@@ -29,7 +29,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'L4',
     edits: [
       {
-        file: `${CORE}/group/leases.js`,
+        file: `${CORE}/liveness/leases.js`,
         find: 'granted === undefined ? -Infinity : granted + params.leaseMs;',
         replace: '-Infinity;',
       },
@@ -40,7 +40,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
   {
     name: 'a refused port says nothing',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${CORE}/group/detector.js`, find: 'k.goneAt = now;', replace: '' }],
+    edits: [{ file: `${CORE}/liveness/detector.js`, find: 'k.goneAt = now;', replace: '' }],
     story: 'primary-is-killed-and-its-port-refuses',
     seeds: 3,
   },

@@ -2,12 +2,13 @@
 import type { Mutant } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'
+const LIVENESS = 'configsvc/dist/core/liveness'
 
 export const REST_MUTANTS: readonly Mutant[] = [
   {
     name: 'a process does not speak for its groups that rest',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : -Infinity' }],
+    edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : -Infinity' }],
     story: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
@@ -21,14 +22,14 @@ export const REST_MUTANTS: readonly Mutant[] = [
   {
     name: 'a process speaks for a replica that rests beside others',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/detector.js`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
+    edits: [{ file: `${LIVENESS}/detector.js`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
     story: 'primary-of-a-group-that-rests-ends-alone',
     seeds: 1,
   },
   {
     name: 'a process that has ended speaks for its groups',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : Infinity' }],
+    edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : Infinity' }],
     story: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },

@@ -12,9 +12,9 @@ import type {
   ServerEntry,
 } from '@coppice/protocol'
 import { assert } from '@coppice/protocol'
-import type { Detector } from '../group/detector.js'
-import type { Leases } from '../group/leases.js'
-import type { Pauses } from '../group/pauses.js'
+import type { Detector } from '../liveness/detector.js'
+import type { Leases } from '../liveness/leases.js'
+import type { Pauses } from '../liveness/pauses.js'
 import type { Outbox } from '../outbox.js'
 import type { Mutate } from '../register/proposer.js'
 

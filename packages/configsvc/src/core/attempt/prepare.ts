@@ -15,7 +15,7 @@ import {
   LONGEST_ROUND_FACTOR,
   SHORT_ROUND_MS,
 } from '../bounds.js'
-import { lackOfRoom } from '../group/detector.js'
+import { lackOfRoom } from '../liveness/detector.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 

@@ -4,7 +4,7 @@
 // happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
 import { AFFINITY_FACTOR, AFFINITY_LEAST_WRITES, AFFINITY_PARTS } from '../bounds.js'
-import type { Detector } from './detector.js'
+import type { Detector } from '../liveness/detector.js'
 import { unwell } from './triggers.js'
 
 type Counts = ReadonlyMap<string, number>

@@ -2,16 +2,7 @@
 // is said of it, or a process that hosts it falls silent.
 import type { GroupName, Millis, StoreId } from '@coppice/protocol'
 import type { GroupController } from './controller.js'
-import type { Processes } from './processes.js'
-
-/** Why a member of a group at rest may say nothing: its process speaks. */
-export interface Voucher {
-  readonly process: StoreId
-  /** When the member itself was heard last: its process speaks for it for a time. */
-  readonly reportedAt: Millis
-  /** So long its process may be silent. */
-  readonly failMs: Millis
-}
+import type { Processes, Voucher } from '../liveness/processes.js'
 
 export class AlarmClock {
   readonly #controllerByGroup: ReadonlyMap<GroupName, GroupController>

@@ -5,7 +5,7 @@
 // taken that needs some. Pure judgement over the chosen value and the reports.
 import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { lackOfRoom, type Detector } from './detector.js'
+import { lackOfRoom, type Detector } from '../liveness/detector.js'
 import { membersWithout, minReplicas } from './triggers.js'
 
 /**

@@ -2,7 +2,7 @@
 // needs anyway, or for a short time, because servers and disks are busy right after a change.
 import type { ConfigState, Millis } from '@coppice/protocol'
 import { MEASURED_AFTER_MS } from '../bounds.js'
-import type { MeasuredPauses } from './pauses.js'
+import type { MeasuredPauses } from '../liveness/pauses.js'
 
 export class MeasuredLines {
   #waiting: MeasuredPauses[] = []

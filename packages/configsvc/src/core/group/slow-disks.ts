@@ -3,7 +3,7 @@
 // slow, the load is the reason, and nobody is blamed. Volatile, like all that a leader watches.
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { SLOW_DISK_AFTER_MS, SLOW_DISK_FACTOR, SLOW_DISK_MS } from '../bounds.js'
-import type { Detector } from './detector.js'
+import type { Detector } from '../liveness/detector.js'
 
 export interface SlowDisk {
   readonly id: NodeId

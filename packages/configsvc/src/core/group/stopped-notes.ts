@@ -1,6 +1,6 @@
 // What the operator is told of a group that cannot go on by itself: why, and a way that works.
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import type { Detector } from './detector.js'
+import type { Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
 /**

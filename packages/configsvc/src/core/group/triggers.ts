@@ -2,7 +2,7 @@
 // over the chosen value and the detector's knowledge.
 import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { lackOfRoom, type Detector } from './detector.js'
+import { lackOfRoom, type Detector } from '../liveness/detector.js'
 
 export interface Trigger {
   /** Plain words, for the history of epochs. */

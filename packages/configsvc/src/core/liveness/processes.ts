@@ -6,6 +6,15 @@ const MAX_PROCESSES = 4_096
 /** Two reports of a group that rests: without them it may not run any more where another one does, ms. */
 const LONGEST_REST_MS = 600_000
 
+/** Why a member of a group at rest may say nothing: its process speaks. */
+export interface Voucher {
+  readonly process: StoreId
+  /** When the member itself was heard last: its process speaks for it for a time. */
+  readonly reportedAt: Millis
+  /** So long its process may be silent. */
+  readonly failMs: Millis
+}
+
 export class Processes {
   readonly #heardAtByFirstStore = new Map<StoreId, Millis>()
 

@@ -1,9 +1,8 @@
 // The failure detector of one group (PROTOCOL 2): who has been silent for too long, and which
 // members report stuck disks or missing acknowledgements.
-import { firstStoreOf } from '@coppice/protocol'
+import { firstStoreOf, shortageOf } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
-import type { Voucher } from './alarm-clock.js'
-import { Processes } from './processes.js'
+import { Processes, type Voucher } from './processes.js'
 
 /** So often within the patience with the silent is one asked that rests beside others. */
 const ASKED_PER_FAIL_MS = 4
