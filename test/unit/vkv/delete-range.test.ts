@@ -108,6 +108,8 @@ test('versions_withOwnTypes_eachAdditionInAllVersions', () => {
     'vkv/5 own/1',
     'vkv/6',
     'vkv/6 own/1',
+    'vkv/7',
+    'vkv/7 own/1',
   ])
 })
 

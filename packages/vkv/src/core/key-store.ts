@@ -30,6 +30,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   /** All tables of the first version, in the order in which they are captured. */
   readonly firstTables: readonly Table[]
   /** The same with those of vkv/4. */
+  readonly mergingTables: readonly Table[]
+  /** All tables, including those that vkv/7 added. */
   readonly tables: readonly Table[]
   /** The log's time at the entry that is applied. */
   elapsedMs: Millis
@@ -49,7 +51,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     const { keys, locks, agenda, sessions, lifetimes, once, caches } = this
     const ending = [agenda.table, sessions.table, sessions.bound, lifetimes.table, once.table]
     this.firstTables = [keys, locks.table, locks.waiting, ...ending, ...caches.tables]
-    this.tables = [...this.firstTables, this.merges.types, this.merges.past]
+    this.mergingTables = [...this.firstTables, this.merges.types, this.merges.past]
+    this.tables = [...this.mergingTables]
   }
 
   /** The next entry is applied: answers the log's time at it, which never goes back. */

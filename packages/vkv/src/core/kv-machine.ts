@@ -23,7 +23,14 @@ import { applyTxn, isTxnOverMerged } from './apply-txn.js'
 import { applyWrite, isPutOverMerged } from './apply-write.js'
 import type { CacheLeases } from './cache-leases.js'
 import { cacheOperationProblem, cacheReadsTime, isCacheOperation } from './wire/cache-operations.js'
-import { FIRST_FORMAT, MERGING_FORMAT, TableCapture, TableLoader, type MachineMarks } from './table/capture.js'
+import {
+  ETCD_FORMAT,
+  FIRST_FORMAT,
+  MERGING_FORMAT,
+  TableCapture,
+  TableLoader,
+  type MachineMarks,
+} from './table/capture.js'
 import { endDue, endSession } from './endings.js'
 import { KeyStore } from './key-store.js'
 import { needsNoRoom } from './needs-no-room.js'
@@ -69,7 +76,7 @@ import { OP_INCREMENT } from './wire/increment.js'
 import { OP_MERGE } from './wire/merge-operations.js'
 import { NAMES } from './wire/names.js'
 import { isPastQuery, pastProblem } from './wire/past-queries.js'
-import { SINCE_FIRST } from './wire/since.js'
+import { SINCE_ETCD, SINCE_FIRST } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
 /** The store as a state machine: keys with values and versions, and locks. */
@@ -384,10 +391,12 @@ export class KvMachine implements StateMachine {
 
   /** What is captured and hashed: members of one group may have programs of several versions. */
   get #tables(): readonly Table[] {
-    return this.#registry.merges ? this.#store.tables : this.#store.firstTables
+    if (this.#registry.has(SINCE_ETCD)) return this.#store.tables
+    return this.#registry.merges ? this.#store.mergingTables : this.#store.firstTables
   }
 
   get #format(): number {
+    if (this.#registry.has(SINCE_ETCD)) return ETCD_FORMAT
     return this.#registry.merges ? MERGING_FORMAT : FIRST_FORMAT
   }
 

@@ -6,7 +6,7 @@
 // any other.
 import type { BytesPort } from '@coppice/protocol'
 import { parseType, type MergeRule, type MergeType } from '@coppice/mergeable/core'
-import { SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_INCREMENTS, SINCE_MERGES } from '../wire/since.js'
+import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGES } from '../wire/since.js'
 import type { ParsedMerge } from '../wire/merge-operations.js'
 
 /** A type or a rule of one's own. Only add to the end of a list of them. */
@@ -37,7 +37,7 @@ export class MergeRegistry {
       version,
       ...own.map((_, i) => versionOf(version, own.slice(0, i + 1), bytes)),
     ]
-    const later = Array.from({ length: SINCE_INCREMENTS - SINCE_FIRST }, (_, i) => nameOf(SINCE_MERGES + i))
+    const later = Array.from({ length: NEWEST_VERSION - SINCE_FIRST }, (_, i) => nameOf(SINCE_MERGES + i))
     this.versions = [nameOf(SINCE_FIRST), ...later.flatMap(withOwn)]
   }
 

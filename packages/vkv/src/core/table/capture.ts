@@ -19,6 +19,8 @@ const NOTHING = 254
 /** Of the tables of vkv/3, and of those of vkv/4. */
 export const FIRST_FORMAT = 2
 export const MERGING_FORMAT = 3
+/** The format of the tables of vkv/7. */
+export const ETCD_FORMAT = 4
 
 export interface MachineMarks {
   /** Index of the newest applied operation. */

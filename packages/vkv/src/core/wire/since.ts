@@ -6,3 +6,7 @@ export const SINCE_MERGES = 4
 export const SINCE_DELETED_RANGES = 5
 /** Increments, ttls that are kept, large transactions, and conditions on ranges. */
 export const SINCE_INCREMENTS = 6
+/** The operations of the etcd API, and the tables that they use. */
+export const SINCE_ETCD = 7
+/** The newest version that this program has. */
+export const NEWEST_VERSION = SINCE_ETCD
