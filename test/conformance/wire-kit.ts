@@ -38,7 +38,7 @@ export interface TestServer<R extends ServerRole = 'replica'> {
 
 export interface TestServerOptions {
   readonly storeId?: string
-  readonly clusterId?: string
+  readonly clusterId?: string | (() => string)
   readonly group?: string
   readonly listen?: string
   readonly refuseStore?: (peer: ServerStore) => string | undefined
@@ -69,7 +69,8 @@ async function startWire<R extends ServerRole>(
     storeId: options.storeId ?? `store-${id}`,
     group: options.group ?? 'main',
     listen: options.listen ?? '127.0.0.1:0',
-    clusterId: () => options.clusterId ?? 'cluster-a',
+    clusterId: () =>
+      typeof options.clusterId === 'function' ? options.clusterId() : (options.clusterId ?? 'cluster-a'),
     speaks: options.speaks,
     transport: options.transport,
     ...(options.refuseStore === undefined ? {} : { refuseStore: options.refuseStore }),

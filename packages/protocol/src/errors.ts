@@ -47,6 +47,8 @@ export interface ErrorDetails {
   readonly clerkId?: ClerkId | undefined
   readonly requestId?: RequestId | undefined
   readonly cause?: unknown
+  /** @internal */
+  readonly unsupported?: boolean | undefined
 }
 
 /** A process may have loaded several copies of this file: as a module and as CommonJS, or of two packages. */
@@ -64,6 +66,11 @@ export class CoppiceError extends Error {
   readonly epoch: Epoch | undefined
   readonly clerkId: ClerkId | undefined
   readonly requestId: RequestId | undefined
+  /**
+   * Set on an INVALID_ARGUMENT error if the servers do not support the call yet, and may after an upgrade.
+   * @internal
+   */
+  declare readonly unsupported?: true
 
   constructor(message: string, details: ErrorDetails) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -75,6 +82,7 @@ export class CoppiceError extends Error {
     this.epoch = details.epoch
     this.clerkId = details.clerkId
     this.requestId = details.requestId
+    if (details.unsupported === true) this.unsupported = true
   }
 
   /** @internal */
@@ -87,6 +95,23 @@ export class CoppiceError extends Error {
     if (this !== CoppiceError) return Function.prototype[Symbol.hasInstance].call(this, value)
     return typeof value === 'object' && value !== null && MARK in value
   }
+}
+
+const PERMANENT: ReadonlySet<ErrorCode> = new Set([
+  'CLOSED',
+  'WRONG_CLUSTER',
+  'PROTOCOL_VERSION',
+  'UNAUTHORIZED',
+  'NOT_FOUND',
+])
+
+/**
+ * Whether no retry on the same connection can cure this error: the client was closed, the cluster or
+ * group was replaced or removed, or the servers do not admit the client. Such an error ends locks,
+ * sessions, watches and everything else that is long-lived.
+ */
+export function isPermanent(error: unknown): error is CoppiceError {
+  return error instanceof CoppiceError && PERMANENT.has(error.code)
 }
 
 /**

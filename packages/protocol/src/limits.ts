@@ -17,6 +17,8 @@ export const NEWEST_PROTOCOL = 8
 export const VERSIONS_PROTOCOL = 4
 /** The first whose servers may host several groups and speak for each of them over one link. */
 export const GROUPS_PROTOCOL = 7
+/** The first version whose servers send a code wherever a client has to make a decision. */
+export const CODES_PROTOCOL = 8
 /** The first whose clients know what is answered to a put over a mergeable value. */
 export const MERGES_PROTOCOL = 5
 

@@ -27,18 +27,3 @@ export const NO_STATUS: ProcessStatus = {
   version: '',
   protocol: NEWEST_PROTOCOL,
 }
-
-/**
- * So begins the note of a config server that has a vote and hears of no leader.
- * @internal
- */
-export const NO_LEADER_KNOWN = 'no leader is known'
-/**
- * How a config server says that it has lost its vote with its data.
- * @internal
- */
-export const STORE_NOT_KNOWN = 'is not the one the cluster knows under this name'
-/** How a primary says that a member's machine has come to something else. */
-export const STATE_DIFFERS = 'its state differs from'
-/** How a primary says that its group's machine has kept its version. */
-export const UPGRADE_FAILED = 'the upgrade to'

@@ -70,7 +70,11 @@ const NEWS: Readonly<Record<number, News>> = {
     // Without the word it would ask for something else.
     admin: (message) => (message.remove === true ? undefined : message),
   },
-  8: {},
+  8: {
+    statusAnswer: without('status.conditions'),
+    // Older clients recognize the case by its text (released-sentences.ts).
+    refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
+  },
 }
 
 /**

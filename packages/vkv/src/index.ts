@@ -12,7 +12,7 @@ import type { Session as PortableSession } from './client/sessions/session.js'
 import type { SessionOptions } from './client/sessions/sessions.js'
 import { lookingAbort } from './shell/looking-signal.js'
 
-export { CompactedError, CoppiceError, type ErrorCode, type Outcome } from '@coppice/protocol'
+export { CompactedError, CoppiceError, isPermanent, type ErrorCode, type Outcome } from '@coppice/protocol'
 export type { ClusterUrl, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
 export type { Audit, CrashPoint, TransferResult } from './client/bank/bank-records.js'
 export type { Bank, BankOptions } from './client/bank/bank.js'
@@ -97,7 +97,7 @@ export interface Session extends Omit<PortableSession, 'signal'> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A connected client of the store. Close it: its sockets keep the process alive. */
+/** A connected client of the store. It keeps the process alive until `close()`, connected or not. */
 export class Db extends PortableDb {
   override async session(options?: SessionOptions): Promise<PortableSession & Session> {
     const session = await super.session(options)

@@ -125,22 +125,6 @@ test('usual_timeout_ends_calls_of_every_kind_and_leaves_no_timer', async () => {
   expect(clerk.counts.open).toBe(0)
 })
 
-test('hold_is_taken_and_given_back_once_however_many_calls_follow_each_other', async () => {
-  const cluster = new FakeCluster()
-  const held: boolean[] = []
-  const clerk = cluster.newClerk({}, (busy) => held.push(busy))
-  const chain = async (): Promise<void> => {
-    for (let i = 0; i < 10; i++) await submit(clerk, `op${i}`)
-  }
-  await cluster.time.until(chain())
-  await cluster.time.settle()
-  expect(held).toEqual([true, false])
-  const open = errorOf(submit(clerk, 'open'))
-  await clerk.close()
-  await open
-  expect(held).toEqual([true, false, true, false])
-})
-
 test('directOf_a_clerk_without_hot_path_gives_bytes_to_it', async () => {
   const cluster = new FakeCluster()
   const clerk = cluster.newClerk()

@@ -304,7 +304,7 @@ test('too_large_is_refused_before_it_is_sent', async () => {
   await clerk.close()
 })
 
-test('hold_is_told_while_calls_are_open_only', async () => {
+test('hold_lasts_until_close', async () => {
   const cluster = new FakeCluster()
   const holds: boolean[] = []
   const { Clerk } = await import('@coppice/clerk/core')
@@ -319,7 +319,7 @@ test('hold_is_told_while_calls_are_open_only', async () => {
     },
   )
   await cluster.time.until(Promise.all([clerk.submit(bytesOf('a')), clerk.submit(bytesOf('b'))]))
-  expect(holds).toEqual([true, false])
+  expect(holds).toEqual([true])
   await clerk.close()
   expect(holds).toEqual([true, false])
 })

@@ -1,15 +1,18 @@
 // Fragments of big messages: every size comes out as it went in; every malformed sequence is
 // refused in words.
-import { DecodeError, FRAGMENT_BYTES, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, writeU32 } from '@coppice/protocol'
+import {
+  DecodeError,
+  FRAGMENT_BYTES,
+  Fragmenter,
+  MAX_FRAME_BYTES,
+  MAX_MESSAGE_BYTES,
+  Reassembly,
+  writeU32,
+} from '@coppice/protocol'
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
-import {
-  FRAME_FIRST,
-  FRAME_LAST,
-  FRAME_MIDDLE,
-  Fragmenter,
-  Reassembly,
-} from '../../../packages/runtime/src/link/framing.js'
+
+const [FRAME_FIRST, FRAME_MIDDLE, FRAME_LAST] = [0xf3, 0xf4, 0xf5]
 
 const filled = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)

@@ -1,10 +1,9 @@
 // Whatever bytes a peer sends, decoding answers a message or a DecodeError: any other exception
 // would stop the process.
-import { DecodeError, decodeMessage, encodeMessage, type LinkKind, type Message } from '@coppice/protocol'
+import { DecodeError, decodeMessage, encodeMessage, Reassembly, type LinkKind, type Message } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
-import { Reassembly } from '../../../packages/runtime/src/link/framing.js'
 import { decodeHello, decodeRefusal } from '../../../packages/runtime/src/link/hello.js'
 
 const LINKS: LinkKind[] = ['config-config', 'replica-config', 'replica-replica', 'client-config', 'client-replica']

@@ -71,7 +71,12 @@ test('entries_ofAnOlderReplica_comeWithoutTheirTtl', async () => {
     asked.push(query[0]!)
     const isNew = query[0]! > 10 || (query[0] === 3 && (query[2]! & 8) !== 0)
     const what = query[0] === 3 ? 'range has unknown flags 8' : `unknown query ${query[0]}`
-    if (isNew) throw new CoppiceError(`invalid: ${what}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+    if (isNew)
+      throw new CoppiceError(`invalid: ${what}`, {
+        code: 'INVALID_ARGUMENT',
+        outcome: 'not-applied',
+        unsupported: true,
+      })
     return readAnswer.call(clerk, query, options)
   }
   const a = { key: 'a', value: '1', version: 1 }

@@ -91,7 +91,7 @@ test('deleteRange_groupGoesByAnOlderVersion_waitsForTheNewOne', async () => {
     const problem = machine.validateOperation(operation, 0, operation.length)
     return problem === undefined
       ? undefined
-      : new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+      : new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported: true })
   }
   expect(await world.run(kv.deleteRange({ prefix: 'a' }))).toMatchObject({ deleted: 1 })
   expect(machine.needsNewer(operation, 0, operation.length)).toBe(false)

@@ -194,7 +194,7 @@ test('newOperations_groupGoesByAnOlderVersion_waitForTheNewOne', async () => {
     const problem = machine.validateOperation(operation, 0, operation.length)
     if (problem === undefined) return undefined
     expect(machine.needsNewer(operation, 0, operation.length)).toBe(true)
-    return new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+    return new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported: true })
   }
   for (const call of calls) {
     machine.use('vkv/5')

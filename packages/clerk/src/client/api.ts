@@ -142,7 +142,7 @@ export interface WatchHandler {
   synced?(next: Index): void
   /**
    * It is over: COMPACTED (a CompactedError: changes it wanted are kept no more), CLOSED,
-   * OVERLOADED (there are too many watches), UNAUTHORIZED, WRONG_CLUSTER or PROTOCOL_VERSION.
+   * OVERLOADED (there are too many watches), or another permanent error (see `isPermanent`).
    * Nothing else ends a watch: replicas and epochs come and go, it goes on.
    */
   end(error: CoppiceError): void
@@ -202,6 +202,12 @@ export interface ClerkLike {
    */
   watch(filter: WatchFilter, handler: WatchHandler): WatchHandle
   /**
+   * Calls `listener` once, at the next permanent error of the connection (see `isPermanent`), whether
+   * or not a call is in flight. Returns a function that removes the listener. Anything long-lived
+   * registers here and ends with that error. The listener must not throw.
+   */
+  onPermanentError?(listener: (error: CoppiceError) => void): () => void
+  /**
    * What time it is, by the clocks of the group's servers. Who must not act before a time waits
    * until `earliest` has reached it; who must not act after it acts only while `latest` is below
    * it.
@@ -220,8 +226,8 @@ export interface ClerkPorts {
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   /**
-   * Told when the clerk begins and ends to have open calls; the shell keeps the process alive
-   * meanwhile.
+   * Called with true when the clerk is created and with false when it is closed. The shell keeps the
+   * process alive in between.
    */
   readonly hold?: ((busy: boolean) => void) | undefined
 }

@@ -1,16 +1,18 @@
 // The clerk: one user's way to a replicated state machine (PROTOCOL 6). It begins and ends calls,
 // hands messages to the session or the reads they belong to, and sends at the end of each turn.
 // Small and large operations have a session each.
-import { BULK_OPERATION_BYTES, DecodeError, EMPTY_BYTES } from '@coppice/protocol'
+import { BULK_OPERATION_BYTES, DecodeError, EMPTY_BYTES, isPermanent } from '@coppice/protocol'
 import type {
   AbortSignalLike,
   ClerkId,
   Clock,
   Configuration,
+  CoppiceError,
   ErrorCode,
   Millis,
   Outcome,
   Random,
+  RefusedMessage,
   ReplicaToClient,
   RequestId,
 } from '@coppice/protocol'
@@ -38,6 +40,7 @@ import { OpenCalls } from './calls/open-calls.js'
 import { Readiness } from './calls/readiness.js'
 import { Reads } from './reads/reads.js'
 import { Times } from './reads/times.js'
+import { withCurrentReason } from './routing/refusal.js'
 import { Routing } from './routing/routing.js'
 import { Session } from './writes/session.js'
 import { settingsOf } from './settings.js'
@@ -62,7 +65,9 @@ export class Clerk implements ClerkLike {
   readonly #watches: Watches
   readonly #sessions: readonly [small: Session, bulk: Session]
   readonly #silenceMs: number
+  readonly #hold: ClerkPorts['hold']
   readonly #readiness: Readiness
+  readonly #permanentListeners = new Set<(error: CoppiceError) => void>()
   #scheduled = false
   #closed = false
   #cancelTick: (() => void) | undefined = undefined
@@ -76,7 +81,8 @@ export class Clerk implements ClerkLike {
     this.#silenceMs = silenceMs
     const schedule = this.#schedule
     const giveUp = (call: Call, why: 'timeout' | 'aborted'): void => this.#giveUp(call, why)
-    this.#calls = new OpenCalls({ clock, timeoutMs, hold: ports.hold, schedule, giveUp })
+    this.#hold = ports.hold
+    this.#calls = new OpenCalls({ clock, timeoutMs, schedule, giveUp })
     this.#fates = new Fates(this.#calls)
     this.#routing = new Routing(
       {
@@ -97,7 +103,8 @@ export class Clerk implements ClerkLike {
     const routing = this.#routing
     this.#reads = new Reads({ clock, random, routing, calls, schedule, maxInFlight, silenceMs, zone })
     this.#times = new Times({ clock, routing, calls, schedule, silenceMs })
-    const sessionPorts = { clock, random, routing, calls, fates: this.#fates, schedule }
+    const onTokenDenied = (message: string): void => this.#endLongLived(() => refusedCall('UNAUTHORIZED', message))
+    const sessionPorts = { clock, random, routing, calls, fates: this.#fates, schedule, onTokenDenied }
     const small = new Session(sessionPorts, { bulk: false, maxInFlight, maxInFlightBytes, silenceMs })
     const bulk = new Session(sessionPorts, { bulk: true, maxInFlight, maxInFlightBytes, silenceMs })
     this.#sessions = [small, bulk]
@@ -115,6 +122,7 @@ export class Clerk implements ClerkLike {
     this.direct = new DirectPath({ small, bulk, reads: this.#reads, begin })
     this.#readiness = new Readiness(calls)
     routing.start()
+    this.#hold?.(true)
   }
 
   get clerkId(): ClerkId {
@@ -190,6 +198,13 @@ export class Clerk implements ClerkLike {
     return handle
   }
 
+  onPermanentError(listener: (error: CoppiceError) => void): () => void {
+    const own = (error: CoppiceError): void => listener(error)
+    this.#permanentListeners.add(own)
+    if (this.#closed) this.clock.endOfTurn(() => this.#failAll('CLOSED', 'the clerk was closed'))
+    return () => void this.#permanentListeners.delete(own)
+  }
+
   async resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution> {
     const { requestId, clerkId } = typeof request === 'number' ? { requestId: request, clerkId: undefined } : request
     // Without an id it was never put into a frame.
@@ -221,6 +236,7 @@ export class Clerk implements ClerkLike {
     this.#watches.close()
     this.#routing.close()
     this.#calls.endTurn()
+    this.#hold?.(false)
     return Promise.resolve()
   }
 
@@ -247,12 +263,12 @@ export class Clerk implements ClerkLike {
     }
     const reachable = call.attempts > 0 || this.#routing.primary() !== undefined
     const lastWord = call.owner.lastWord(call)
-    const code = lastWord.endsWith('overloaded')
-      ? 'OVERLOADED'
-      : reachable
-        ? 'TIMEOUT'
-        : this.#routing.unreachableCode()
-    this.#fail(call, code, timeoutMessage(call, lastWord, this.#routing.describe()), this.#routing.cause())
+    const code = call.owner.overloaded === true ? 'OVERLOADED' : reachable ? 'TIMEOUT' : this.#routing.unreachableCode()
+    const servers = this.#routing.describe()
+    this.#fail(call, code, timeoutMessage(call, lastWord, servers), this.#routing.cause())
+    // Once a call has failed with a permanent error, nothing long-lived may carry on.
+    const error = refusedCall(code, servers)
+    if (isPermanent(error)) this.#endLongLived(() => error)
   }
 
   #fail(call: Call, code: ErrorCode, message: string, cause: unknown): void {
@@ -264,7 +280,14 @@ export class Clerk implements ClerkLike {
 
   #failAll(code: ErrorCode, message: string): void {
     for (const call of this.#calls.all()) if (!call.settled) this.#fail(call, code, message, undefined)
-    this.#watches.endAll(() => refusedCall(code, message))
+    this.#endLongLived(() => refusedCall(code, message))
+  }
+
+  #endLongLived(error: () => CoppiceError): void {
+    this.#watches.endAll(error)
+    // A listener may remove others, and only those that are still registered are called.
+    for (const listener of [...this.#permanentListeners])
+      if (this.#permanentListeners.delete(listener)) listener(error())
   }
 
   #onMessage(member: Member, message: ReplicaToClient): void {
@@ -305,14 +328,7 @@ export class Clerk implements ClerkLike {
         for (const session of this.#sessions) session.onRegistered(member, message)
         return
       case 'refused':
-        this.#routing.onEpoch(message.epoch)
-        if (message.of === 'reads') this.#reads.onRefused(member, message)
-        else {
-          for (const session of this.#sessions) {
-            if (session.clerkId === message.clerkId) session.onRefused(member, message)
-          }
-        }
-        return
+        return this.#onRefused(member, withCurrentReason(message, member.link!.version))
       case 'timeAnswer':
         return this.#times.onAnswer(message)
       case 'denied':
@@ -323,6 +339,12 @@ export class Clerk implements ClerkLike {
         // Answers to the command's other questions; a clerk asks none of them.
         return
     }
+  }
+
+  #onRefused(member: Member, message: RefusedMessage): void {
+    this.#routing.onEpoch(message.epoch)
+    if (message.of === 'reads') return this.#reads.onRefused(member, message)
+    for (const session of this.#sessions) if (session.clerkId === message.clerkId) session.onRefused(member, message)
   }
 
   #onChange(): void {

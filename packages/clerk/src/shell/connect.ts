@@ -1,5 +1,4 @@
-// A clerk over real sockets. While calls are open it keeps the process alive; after `close` nothing
-// of it is left.
+// A clerk over real sockets. It keeps the process alive until `close`, whether it is connected or not.
 import type {
   ClientToConfig,
   ClientToReplica,
@@ -39,7 +38,8 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
-  const dialers = clientDialers(group, target.token, target.dial)
+  // A released replica serves requests even if it learns after its hello that it is of another cluster.
+  const dialers = dialersFor(group, target.token, target.dial, true)
   return new Clerk(
     {
       configServers,
@@ -77,6 +77,16 @@ export interface ClientDialers {
  * then on.
  */
 export function clientDialers(group: GroupName, token: string | undefined, dial?: Dial): ClientDialers {
+  return dialersFor(group, token, dial, false)
+}
+
+/** `joinedOnly`: replicas that do not know their cluster id yet are treated as unreachable. */
+function dialersFor(
+  group: GroupName,
+  token: string | undefined,
+  dial: Dial | undefined,
+  joinedOnly: boolean,
+): ClientDialers {
   let known: ClusterId = ''
   const common = {
     role: 'client' as const,
@@ -90,7 +100,7 @@ export function clientDialers(group: GroupName, token: string | undefined, dial?
   }
   return {
     configDialer: wsDialer<ClientToConfig, ConfigToClient>({ ...common, linkKind: 'client-config' }),
-    replicaDialer: wsDialer<ClientToReplica, ReplicaToClient>({ ...common, linkKind: 'client-replica' }),
+    replicaDialer: wsDialer<ClientToReplica, ReplicaToClient>({ ...common, linkKind: 'client-replica', joinedOnly }),
   }
 }
 
@@ -98,7 +108,7 @@ function optionalMs(duration: ConnectOptions['timeout']): number | undefined {
   return duration === undefined ? undefined : positiveDuration(duration)
 }
 
-// Timers and reconnecting sockets alone would let the process end under a call that waits.
+// Timers and reconnecting sockets alone would let the process exit during an outage.
 function newHold(): (busy: boolean) => void {
   let release: (() => void) | undefined
   return (busy) => {

@@ -4,8 +4,7 @@
 // not so is said in plain words, with what to do about it.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import {
-  STATE_DIFFERS,
-  UPGRADE_FAILED,
+  conditionsOf,
   type ConfigState,
   type GroupFigures,
   type GroupName,
@@ -118,8 +117,8 @@ function memberProblems({ group, epoch, members, wanted }: ConfigState, servers:
   return problems
 }
 
-/** A machine that does not do the same everywhere, or could not be upgraded, is mended by a restart with another one. */
-function troubleIn({ note }: ProcessStatus): string {
-  const parts = note.split('; ')
-  return parts.filter((part) => !part.startsWith(STATE_DIFFERS) && !part.startsWith(UPGRADE_FAILED)).join('; ')
+/** Diverged state and a failed upgrade do not count: a restart with a corrected state machine is their remedy. */
+function troubleIn(status: ProcessStatus): string {
+  const trouble = conditionsOf(status).filter(({ code }) => code !== 'state-differs' && code !== 'upgrade-failed')
+  return trouble.map(({ message }) => message).join('; ')
 }

@@ -4,7 +4,9 @@ import {
   DEFAULT_GROUP,
   NO_LEADER_KNOWN,
   NO_STATUS,
+  remarksOf,
   STORE_NOT_KNOWN,
+  type StatusCondition,
   configurationOf,
   unreachable,
 } from '@coppice/protocol'
@@ -108,25 +110,34 @@ function statusOf(k: Knowledge): ProcessStatus {
     uptimeMs: Math.floor(k.now - startedAt),
     address,
     epoch: k.learned(DEFAULT_GROUP)?.epoch ?? 0,
-    note: noteOf(k).slice(0, 2000),
+    ...remarksOf(conditionsNow(k)),
     version,
     ...(k.lacking === undefined ? {} : { lacking: k.lacking }),
   }
 }
 
-/** What an operator should know about this server, in plain words. */
-function noteOf(k: Knowledge): string {
-  if (k.leadership !== undefined) return k.leadership.note
+/** The conditions of this server that an operator should know about. */
+function conditionsNow(k: Knowledge): StatusCondition[] {
+  if (k.leadership !== undefined) {
+    const { note } = k.leadership
+    return note === '' ? [] : [{ code: 'group', message: note }]
+  }
   const { id } = k.options
   if (!isVoter(k.voters, { id, storeId: k.storeId })) {
     const main = k.learned(DEFAULT_GROUP)
     if (main?.formerConfigServers.includes(id) === true)
-      return `${id} was removed from the config servers and can be stopped`
+      return [{ code: 'removed', message: `${id} was removed from the config servers and can be stopped` }]
     if (!k.voters.servers.some((s) => s.id === id))
-      return `${id} has no vote; it waits to be added: coppice configsvc add, or replace`
-    return `the store of ${id} ${STORE_NOT_KNOWN}, so it has no vote; its data was lost or replaced: coppice configsvc replace ${id} --with NEW=HOST:PORT`
+      return [
+        { code: 'not-a-voter', message: `${id} has no vote; it waits to be added: coppice configsvc add, or replace` },
+      ]
+    const message = `the store of ${id} ${STORE_NOT_KNOWN}, so it has no vote; its data was lost or replaced: coppice configsvc replace ${id} --with NEW=HOST:PORT`
+    return [{ code: 'unknown-store', message }]
   }
-  if (k.leader !== '') return ''
-  const need = k.voters.formed ? 'a majority of' : 'all of'
-  return `${NO_LEADER_KNOWN}; ${need} ${k.voters.servers.map((s) => s.id).join(', ')} must be up to elect one`
+  if (k.leader !== '') return []
+  const { formed, servers } = k.voters
+  const voters = `${formed ? 'a majority of' : 'all of'} ${servers.map((s) => s.id).join(', ')}`
+  return [
+    { code: formed ? 'no-leader' : 'not-formed', message: `${NO_LEADER_KNOWN}; ${voters} must be up to elect one` },
+  ]
 }

@@ -1,5 +1,5 @@
 // Config servers that are missing, and what the others can still do.
-import { NO_LEADER_KNOWN, type ConfigState } from '@coppice/protocol'
+import { findCondition, type ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
 import { emptyConfigServers } from './lost-data.js'
 import { byRemedy, countOf, countWords, missingWords, reasonsOf, remedyOf, type Seen, type StartedBy } from './seen.js'
@@ -78,7 +78,7 @@ export function unknownGroup(all: readonly Seen[], by: StartedBy): Finding[] {
       },
     ]
   if (silent.length === 0) return [ELECTION]
-  if (seen.some(({ note = '' }) => note.startsWith(`${NO_LEADER_KNOWN}; a majority`)))
+  if (seen.some((each) => findCondition(each, 'no-leader') !== undefined))
     return [
       {
         name: NAME,

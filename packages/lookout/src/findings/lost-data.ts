@@ -1,6 +1,6 @@
 // Servers that answer, but not with the data they had. An empty store never stands in for a lost one
 // (PROTOCOL P7), so they count for as little as those that do not answer.
-import { STORE_NOT_KNOWN, type ConfigState, type NodeId } from '@coppice/protocol'
+import { findCondition, type ConfigState, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import { LATELY_MS, type LookedAt } from './looked.js'
 import type { Seen } from './seen.js'
@@ -9,7 +9,7 @@ const NAME = 'lost-data'
 const IF_STILL_THERE = 'Start it with the directory it had, if that is still there'
 
 export function emptyConfigServers(seen: readonly Seen[]): NodeId[] {
-  return seen.filter(({ kind, note = '' }) => kind === 'config' && note.includes(STORE_NOT_KNOWN)).map(({ id }) => id)
+  return seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
 }
 
 export function emptyMembers({ members }: ConfigState, seen: readonly Seen[]): NodeId[] {

@@ -1,5 +1,12 @@
 // Servers as anybody sees them who asks for their status.
-import { isName, type FullIn, type MemoryRoom, type NodeId, type ProcessStatus } from '@coppice/protocol'
+import {
+  isName,
+  type FullIn,
+  type MemoryRoom,
+  type NodeId,
+  type ProcessStatus,
+  type StatusCondition,
+} from '@coppice/protocol'
 import type { Diagnosis } from './looked.js'
 
 /** A server, as far as somebody has seen it. */
@@ -11,6 +18,8 @@ export interface Seen {
   readonly epoch?: number | null
   /** What it says of itself. */
   readonly note?: string
+  /** The same with codes; read them with `conditionsOf`. */
+  readonly conditions?: readonly StatusCondition[] | undefined
   /** Room on its disk, if it has said. */
   readonly freeDiskBytes?: number | null
   readonly memory?: MemoryRoom | null
@@ -32,7 +41,7 @@ export function seenOf(
     memory = null,
     fullIn = {},
   } = status ?? {}
-  return { id, kind, role, epoch, note, freeDiskBytes, memory, fullIn, diagnosis }
+  return { id, kind, role, epoch, note, conditions: status?.conditions, freeDiskBytes, memory, fullIn, diagnosis }
 }
 
 /** The command that started the servers, and has to start them again. */

@@ -21,6 +21,7 @@ const REASONS: readonly RefusalReason[] = [
   'tooLarge',
   'denied',
   'noSpace',
+  'unsupported',
 ]
 const REFUSED_OF = ['requests', 'register', 'skip', 'reads'] as const
 

@@ -140,6 +140,7 @@ export type RefusalReason =
   | 'tooLarge'
   | 'denied' // the token does not allow it; `message` says why. Since protocol 5
   | 'noSpace' // it needs room, and the group has none; `message` says where. Since protocol 6
+  | 'unsupported' // as `invalid`, but only until the group runs a newer state machine version. Since protocol 8
 /** Replica → clerk: the requests from `firstId` on (count of them) were refused. */
 export interface RefusedMessage {
   readonly kind: 'refused'

@@ -1,5 +1,5 @@
 // What a replica says about itself to the command and to tests.
-import { NEWEST_PROTOCOL, STATE_DIFFERS, type ProcessStatus } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, remarksOf, STATE_DIFFERS, type ProcessStatus, type StatusCondition } from '@coppice/protocol'
 import type { Lease } from './lease.js'
 import type { Shared } from './shared.js'
 
@@ -24,7 +24,7 @@ export function statusOf(s: Shared, lease: Lease): ProcessStatus {
     base: s.log.base,
     logBytes: s.log.bytesKept,
     fullBytes: s.log.snapshotBytes + s.log.bytesSinceSnapshot,
-    note: noteOf(s),
+    ...remarksOf(conditionsNow(s)),
     version: s.options.version,
     machine: s.versions.machine,
     protocol: NEWEST_PROTOCOL,
@@ -35,24 +35,34 @@ export function statusOf(s: Shared, lease: Lease): ProcessStatus {
   }
 }
 
-function noteOf(s: Shared): string {
+function conditionsNow(s: Shared): StatusCondition[] {
+  const conditions: StatusCondition[] = []
+  const phase = phaseOf(s)
+  if (phase !== undefined) conditions.push(phase)
   const { shortage } = s.space
-  // Whoever leads now has compared with the members itself.
-  const unlike = s.leading ? [...s.unlike].filter(([storeId, { id }]) => s.isMember({ id, storeId })) : []
-  const differ = unlike.map(([, { id, first }]) => `${STATE_DIFFERS} that of ${id}, first by the command ${first}`)
-  const ofMachine = (s.leading ? s.versions.problem : undefined) ?? ''
-  const words = [stateOf(s), shortage === undefined ? '' : `${s.options.id} ${shortage}`, ...differ, ofMachine]
-  return words.filter((part) => part !== '').join('; ')
+  if (shortage !== undefined) conditions.push({ code: 'no-space', message: `${s.options.id} ${shortage}` })
+  // Only the current primary has compared its state with that of the current members.
+  if (!s.leading) return conditions
+  for (const [storeId, { id, first }] of s.unlike) {
+    if (!s.isMember({ id, storeId })) continue
+    const message = `${STATE_DIFFERS} that of ${id}, first by the command ${first}`
+    conditions.push({ code: 'state-differs', message, server: id })
+  }
+  const { problem } = s.versions
+  if (problem !== undefined) conditions.push({ code: 'upgrade-failed', message: problem })
+  return conditions
 }
 
-function stateOf(s: Shared): string {
-  if (s.reloading) return 'rebuilding its state from disk'
-  if (s.stateless) return 'rebuilding its state from a snapshot on its way here'
-  if (s.leaving) return 'waits until the group goes on without it'
-  if (s.sealed) return `sealed for epoch ${s.meta.sealedFor}`
-  if (s.draining) return `draining for epoch ${s.drain!.epoch}, whose primary is ${s.drain!.target}`
-  if (s.activated && !s.leading && s.primary === s.options.id) {
-    return s.recovered.meta.claim === s.meta.epoch ? 'restarted primary: waits for the next epoch' : 'becoming primary'
-  }
-  return ''
+/** The transition that the replica is in, if any. */
+function phaseOf(s: Shared): StatusCondition | undefined {
+  if (s.reloading) return { code: 'rebuilding', message: 'rebuilding its state from disk' }
+  if (s.stateless) return { code: 'rebuilding', message: 'rebuilding its state from a snapshot on its way here' }
+  if (s.leaving) return { code: 'leaving', message: 'waits until the group goes on without it' }
+  if (s.sealed) return { code: 'sealed', message: `sealed for epoch ${s.meta.sealedFor}` }
+  if (s.draining)
+    return { code: 'draining', message: `draining for epoch ${s.drain!.epoch}, whose primary is ${s.drain!.target}` }
+  if (!s.activated || s.leading || s.primary !== s.options.id) return undefined
+  const restarted = s.recovered.meta.claim === s.meta.epoch
+  const message = restarted ? 'restarted primary: waits for the next epoch' : 'becoming primary'
+  return { code: 'becoming-primary', message }
 }

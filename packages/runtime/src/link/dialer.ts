@@ -10,6 +10,7 @@ import {
   type Message,
 } from '@coppice/protocol'
 import type { Dial } from './channel.js'
+import { NOT_JOINED } from './cluster-agreement.js'
 import type { Hello, Refusal } from './hello.js'
 import { Link, type LinkOwner } from './link.js'
 import { randomId } from '../process/random.js'
@@ -23,6 +24,8 @@ export interface WsDialerOptions {
   /** '' while unknown: any cluster is accepted, and `onClusterId` tells which it was. */
   readonly clusterId: () => ClusterId
   readonly onClusterId?: (clusterId: ClusterId) => void
+  /** True: a server that does not know its cluster id yet is treated as unreachable. */
+  readonly joinedOnly?: boolean | undefined
   readonly group?: GroupName
   readonly token?: string
   /** Highest version of the protocol that this client speaks. Default: the newest. */
@@ -61,10 +64,12 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
     const role = options.linkKind === 'client-config' ? 'config' : 'replica'
     const owner: LinkOwner = {
       hello,
-      refuse: (theirs) =>
-        theirs.role === role
-          ? undefined
-          : { code: 'WRONG_SERVER', reason: `${address} is a ${theirs.role} server, not a ${role} server` },
+      refuse: (theirs) => {
+        if (theirs.role !== role)
+          return { code: 'WRONG_SERVER', reason: `${address} is a ${theirs.role} server, not a ${role} server` }
+        const isEarly = options.joinedOnly === true && theirs.clusterId === ''
+        return isEarly ? { code: 'NOT_JOINED', reason: NOT_JOINED } : undefined
+      },
       onOpen: () => this.onOpen?.(),
       onMessage: (_, message) => this.onMessage?.(message as In),
       onClose: (_, reason, refusal) => this.#closed(reason, refusal),

@@ -41,9 +41,17 @@ export interface Hello {
 /**
  * Why a hello was refused. WRONG_SERVER: the address leads to another server than was meant.
  * OVERLOADED: there is no room for a client now. NOT_PROVED: no certificate, or none that says who it is.
+ * NOT_JOINED: the server does not know its cluster yet.
  */
 export type RefusalCode =
-  'PROTOCOL_VERSION' | 'WRONG_CLUSTER' | 'WRONG_SERVER' | 'UNKNOWN_STORE' | 'BAD_HELLO' | 'OVERLOADED' | 'NOT_PROVED'
+  | 'PROTOCOL_VERSION'
+  | 'WRONG_CLUSTER'
+  | 'WRONG_SERVER'
+  | 'UNKNOWN_STORE'
+  | 'BAD_HELLO'
+  | 'OVERLOADED'
+  | 'NOT_PROVED'
+  | 'NOT_JOINED'
 export interface Refusal {
   readonly code: RefusalCode
   readonly reason: string

@@ -6,8 +6,10 @@ import {
   DecodeError,
   decodeMessage,
   encodeMessage,
+  isFragment,
   MAX_SEND_QUEUE_BYTES,
   NEWEST_PROTOCOL,
+  Reassembly,
   type ClusterId,
   type LinkKind,
   type Message,
@@ -21,15 +23,8 @@ import {
   CLOSE_POLICY,
   CLOSE_TOO_SLOW,
 } from './close-codes.js'
-import {
-  FIRST_TRANSPORT_KIND,
-  FRAME_HELLO,
-  FRAME_PING,
-  FRAME_REFUSED,
-  frameOf,
-  isFragment,
-  Reassembly,
-} from './framing.js'
+import { ClusterAgreement } from './cluster-agreement.js'
+import { FIRST_TRANSPORT_KIND, FRAME_HELLO, FRAME_PING, FRAME_REFUSED, frameOf, FRAMING } from './framing.js'
 import { DEAD_BEATS, joinHeartbeat, leaveHeartbeat, PING_BEATS } from './heartbeat.js'
 import { headerLength, knowsGroups, speakerIn, type Speaker } from './group-frames.js'
 import {
@@ -84,7 +79,10 @@ export class Link {
   version = NEWEST_PROTOCOL
   readonly #channel: Channel
   readonly #owner: LinkOwner
-  readonly #reassembly = new Reassembly()
+  readonly #reassembly = new Reassembly(FRAMING)
+  readonly #cluster = new ClusterAgreement()
+  /** The cluster id that this end sent last, in its hello or in a ping. */
+  #announced: ClusterId = ''
   readonly #pendingLimit: number
   readonly #queue: SendQueue
   #cancelCut: (() => void) | undefined
@@ -110,7 +108,7 @@ export class Link {
     this.#queue = new SendQueue(channel, () => this.close('does not take what is sent to it', CLOSE_TOO_SLOW))
     channel.owner = {
       onOpen: () => {
-        if (this.#state === 'hello') this.#queue.frame(encodeHello(owner.hello()))
+        if (this.#state === 'hello') this.#sendHello(owner.hello())
       },
       onFrame: this.#onFrame,
       onDrain: this.#queue.onTaken,
@@ -162,7 +160,10 @@ export class Link {
    * dropped when it is closed.
    */
   sendBytes(bytes: Uint8Array, tail?: Uint8Array): void {
-    if (this.#state === 'open') return this.#queue.send(bytes, tail)
+    if (this.#state === 'open') {
+      if (this.#cluster.settled || this.#maySend()) this.#queue.send(bytes, tail)
+      return
+    }
     if (this.#state !== 'hello') return
     const length = bytes.length + (tail?.length ?? 0)
     if (this.#pendingBytes + length > this.#pendingLimit) return
@@ -218,8 +219,34 @@ export class Link {
       const reason = this.#state === 'open' ? 'nothing heard for 3 s' : 'no hello within 3 s'
       this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)
     } else if (this.#state === 'open' && this.#beats % PING_BEATS === 0) {
-      this.#queue.frame(frameOf(FRAME_PING, nodeText.encode(this.#owner.hello().clusterId)))
+      this.#sendPing(this.#owner.hello().clusterId)
     }
+  }
+
+  #sendHello(hello: Hello): void {
+    this.#announced = hello.clusterId
+    this.#queue.frame(encodeHello(hello))
+  }
+
+  #sendPing(clusterId: ClusterId): void {
+    this.#announced = clusterId
+    this.#queue.frame(frameOf(FRAME_PING, nodeText.encode(clusterId)))
+  }
+
+  /** Announces an id that was learned after the hello. On a mismatch, that ping makes the other end close the link. */
+  #maySend(): boolean {
+    const own = this.#owner.hello().clusterId
+    if (own !== this.#announced) this.#sendPing(own)
+    return this.#cluster.mismatch(own) === undefined
+  }
+
+  /** Closes the link if the message must not be delivered. */
+  #mayDeliver(message: Message): boolean {
+    const own = this.#owner.hello().clusterId
+    const isRequest = this.theirs!.role === 'client'
+    const problem = this.#cluster.mismatch(own) ?? (isRequest ? this.#cluster.rejection(own, message) : undefined)
+    if (problem !== undefined) this.close(problem, CLOSE_POLICY)
+    return problem === undefined
   }
 
   readonly #onFrame = (frame: Uint8Array, isBinary: boolean): void => {
@@ -235,7 +262,8 @@ export class Link {
       if (!(error instanceof DecodeError)) throw error
       return this.close(`bad frame: ${error.message}`, CLOSE_MALFORMED)
     }
-    if (said !== undefined) this.#owner.onMessage(this, said.message, said.speaker)
+    if (said === undefined || !(this.#cluster.settled || this.#mayDeliver(said.message))) return
+    this.#owner.onMessage(this, said.message, said.speaker)
   }
 
   #messageOf(frame: Uint8Array): Said | undefined {
@@ -276,11 +304,12 @@ export class Link {
     const refusal = refusalOf(own, theirs) ?? certificateRefusal(this.peer, theirs) ?? this.#owner.refuse(theirs)
     if (refusal !== undefined || linkKind === undefined) return this.#refuseHello(refusal ?? NOTHING_TO_SAY)
     this.theirs = theirs
+    this.#cluster.theirs = theirs.clusterId
     this.#kind = linkKind
     this.version = commonVersion(own.speaks, theirs.speaks)
     this.#hearsGroups = own.role !== 'client' && theirs.role !== 'client' && knowsGroups(this.version)
     this.#state = 'open'
-    if (!this.dialed) this.#queue.frame(encodeHello(own))
+    if (!this.dialed) this.#sendHello(own)
     if (own.clusterId === '' && theirs.clusterId !== '') this.#owner.onClusterId?.(theirs.clusterId)
     this.#owner.onOpen(this)
     this.sendPending(this.takePending())
@@ -294,9 +323,11 @@ export class Link {
   // Both ends may learn their cluster after the hello; then they must still agree.
   #onPing(clusterId: ClusterId): void {
     if (clusterId === '') return
+    this.#cluster.theirs = clusterId
     const own = this.#owner.hello().clusterId
     if (own === '') this.#owner.onClusterId?.(clusterId)
-    else if (own !== clusterId) this.close(`cluster ${clusterId} met cluster ${own}`, CLOSE_POLICY)
+    const problem = this.#cluster.mismatch(own)
+    if (problem !== undefined) this.close(problem, CLOSE_POLICY)
   }
 
   #onChannelClose(code: number, reason: string): void {

@@ -1,15 +1,15 @@
-// What leaves one connection (rule R6): small messages at once, large ones in fragments, so that a
-// small one never waits behind more than BULK_WINDOW_BYTES. Everything of one turn leaves in one
-// system call.
-import { assert, BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
+// The sending side of one connection. FrameScheduler decides the order of frames; this class makes
+// everything of one turn leave in one system call, and gives up on a receiver that is too slow.
+import { assert, FrameScheduler, MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import type { Channel } from './channel.js'
 import type { SendBudget, Waiting } from './send-budget.js'
-import { FIRST_TRANSPORT_KIND, Fragmenter } from './framing.js'
+import { FIRST_TRANSPORT_KIND, FRAMING } from './framing.js'
 import { monotonicMs } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
 
 export class SendQueue implements Waiting {
   readonly #channel: Channel
+  readonly #scheduler: FrameScheduler
   /** The other end does not take what is sent. */
   readonly giveUp: () => void
   /** What bounds all connections to clients together. */
@@ -17,24 +17,22 @@ export class SendQueue implements Waiting {
   takenAt = 0
   #corked = false
   #ended = false
-  #bulk: Fragmenter[] = []
-  #bulkBytes = 0
-  #nextStream = 1
 
   /** `onTooSlow`: the other end does not take what is sent; close the connection. */
   constructor(channel: Channel, onTooSlow: () => void) {
     this.#channel = channel
+    this.#scheduler = new FrameScheduler(channel, this.onTaken, FRAMING)
     this.giveUp = onTooSlow
   }
 
   /** Bytes given to `send` and not yet to the kernel. */
   get queuedBytes(): number {
-    return this.#bulkBytes + this.#channel.bufferedBytes
+    return this.#scheduler.waitingBytes + this.#channel.bufferedBytes
   }
 
   /** Whether a big message with this very tail is still being sent. */
   isSending(tail: Uint8Array): boolean {
-    return this.#bulk.some((each) => each.tail === tail)
+    return this.#scheduler.isSending(tail)
   }
 
   /**
@@ -43,14 +41,9 @@ export class SendQueue implements Waiting {
    */
   send(message: Uint8Array, tail?: Uint8Array): void {
     assert(message[0]! < FIRST_TRANSPORT_KIND, 'message kinds are below the transport kinds')
-    if (tail === undefined && message.length <= FRAGMENT_BYTES) return this.frame(message)
-    const fragmenter = new Fragmenter(message, this.#nextStream, tail)
-    assert(fragmenter.bytesLeft > FRAGMENT_BYTES, 'only a big message has a tail')
-    this.#bulk.push(fragmenter)
-    this.#nextStream = (this.#nextStream + 1) >>> 0
-    this.#bulkBytes += fragmenter.bytesLeft
+    if (this.#ended) return
     this.#cork()
-    this.pump()
+    this.#scheduler.send(message, tail)
   }
 
   /** Sends one transport frame, before any fragment that still waits. */
@@ -63,8 +56,7 @@ export class SendQueue implements Waiting {
   /** Gives what is corked to the kernel; nothing is sent afterwards. */
   end(): void {
     this.#ended = true
-    this.#bulk = []
-    this.#bulkBytes = 0
+    this.#scheduler.clear()
     this.#uncork()
   }
 
@@ -91,19 +83,6 @@ export class SendQueue implements Waiting {
   /** The kernel has taken what it was given. */
   readonly onTaken = (): void => {
     this.takenAt = monotonicMs()
-    this.pump()
-  }
-
-  /** There may be room for the next piece of a big message. */
-  readonly pump = (): void => {
-    for (let next = this.#bulk[0]; next !== undefined && !this.#ended; next = this.#bulk[0]) {
-      const size = Math.min(FRAGMENT_BYTES, next.bytesLeft)
-      if (this.#channel.bufferedBytes + size > BULK_WINDOW_BYTES) return
-      this.#bulkBytes -= size
-      const frame = next.next()
-      if (next.bytesLeft === 0) this.#bulk.shift()
-      // Called when the kernel has it: then there is room for the next one.
-      this.#channel.send(frame, this.onTaken)
-    }
+    this.#scheduler.pump()
   }
 }

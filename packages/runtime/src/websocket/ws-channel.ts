@@ -1,11 +1,10 @@
 // A WebSocket as the channel of a link. Frames are read from its TCP socket directly
 // (frame-reader.ts).
 import type { createConnection as netConnection, Socket } from 'node:net'
-import { FRAGMENT_BYTES, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { FRAGMENT_BYTES, isFragment, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import type { ClientOptions, WebSocket } from './ws.js'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import type { FrameReader } from './frame-reader.js'
-import { isFragment } from '../link/framing.js'
 import { plain } from '../process/node-bytes.js'
 import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
 import { takeReads } from './socket-reads.js'

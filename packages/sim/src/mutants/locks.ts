@@ -4,8 +4,8 @@ import type { Mutant } from './mutant.js'
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
 /** A hold whose clock leaves out every sleep from now on. */
 const SLEEPLESS = {
-  find: 'new Hold(clerk.clock,',
-  replace: 'new Hold(((c, doubtMs) => ({ ...c, latest: () => c.now() + doubtMs }))(clerk.clock, clerk.clock.doubtMs),',
+  find: 'new Hold(clerk,',
+  replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
 }
 
 export const LOCK_MUTANTS: readonly Mutant[] = [

@@ -21,7 +21,7 @@ export class FakeLink implements ClientLink<Message, Message> {
   onClose: ((reason: string, refusal?: string) => void) | undefined
   open = false
   queuedBytes = 0
-  readonly version = NEWEST_PROTOCOL
+  readonly version: number
   readonly address: string
   readonly #network: FakeNetwork
   #queue: Message[] = []
@@ -30,6 +30,7 @@ export class FakeLink implements ClientLink<Message, Message> {
   constructor(network: FakeNetwork, address: string) {
     this.#network = network
     this.address = address
+    this.version = network.version
   }
 
   send(message: Message): void {
@@ -79,6 +80,8 @@ export class FakeNetwork {
   readonly refusals = new Map<string, string>()
   readonly dials: string[] = []
   fate: Fate = () => [1]
+  /** The protocol version of links that are dialed from now on. */
+  version = NEWEST_PROTOCOL
   readonly #time: FakeTime
 
   constructor(time: FakeTime) {

@@ -15,6 +15,8 @@ export interface CallOwner {
   withdraw(call: Call): Outcome
   /** What the servers said last about such calls, for the error's message; '' when nothing. */
   lastWord(call: Call): string
+  /** Whether the last refusal of such calls, with no progress since, was for load. */
+  readonly overloaded?: boolean
 }
 
 type Resolve = (value: never) => void

@@ -8,6 +8,7 @@ export interface FailureDetails {
   readonly epoch: Epoch | undefined
   readonly clerkId?: ClerkId | undefined
   readonly cause?: unknown
+  readonly unsupported?: boolean
 }
 
 /** Codes of conditions that pass: the same call may succeed later. */
@@ -27,6 +28,7 @@ export function failure(call: Call, code: ErrorCode, message: string, details: F
     clerkId: details.clerkId === 0 ? undefined : details.clerkId,
     requestId: call.id === 0 ? undefined : call.id,
     cause: details.cause,
+    unsupported: details.unsupported,
   })
 }
 

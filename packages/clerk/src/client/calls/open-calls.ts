@@ -15,7 +15,6 @@ export interface OpenCallsPorts {
   readonly clock: Clock
   /** Timeout of calls that name none, ms. */
   readonly timeoutMs: number
-  readonly hold: ((busy: boolean) => void) | undefined
   /** Asks for `endTurn`. */
   readonly schedule: () => void
   /** The call's deadline passed or its signal was aborted: it must be failed now. */
@@ -29,7 +28,6 @@ export class OpenCalls {
   readonly #usual: UsualDeadlines
   readonly #deadlines: Deadlines
   readonly #bySignal = new Map<AbortSignalLike, SignalCalls>()
-  #held = false
 
   constructor(ports: OpenCallsPorts) {
     this.#ports = ports
@@ -44,7 +42,6 @@ export class OpenCalls {
 
   begin(call: Call, timeoutMs: number, signal: AbortSignalLike | undefined): void {
     this.size++
-    if (!this.#held) this.#hold(true)
     call.timeoutMs = timeoutMs
     if (timeoutMs !== this.#ports.timeoutMs) this.#deadlines.add(call, timeoutMs)
     else {
@@ -91,18 +88,12 @@ export class OpenCalls {
     return [...this.#usual.calls(), ...this.#deadlines.calls()]
   }
 
-  /** Deadlines of this turn's calls begin; nothing is held when none is open. */
+  /** Starts the deadlines of this turn's calls, and stops the timers if no call is open. */
   endTurn(): void {
     this.#usual.endTurn()
     if (this.size > 0) return
     this.#usual.rest()
     this.#deadlines.maybeRest()
-    if (this.#held) this.#hold(false)
-  }
-
-  #hold(busy: boolean): void {
-    this.#held = busy
-    this.#ports.hold?.(busy)
   }
 
   #end(call: Call): void {

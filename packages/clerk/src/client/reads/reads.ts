@@ -10,6 +10,7 @@ import type {
   Outcome,
   Random,
   ReadRepliesMessage,
+  RefusalReason,
   RefusedMessage,
 } from '@coppice/protocol'
 import type { ReadOptions } from '../api.js'
@@ -68,7 +69,7 @@ export class Reads implements CallOwner {
   readonly #avoided: Avoided
   readonly #choice: ReplicaChoice
   #cancelRetry: (() => void) | undefined = undefined
-  #lastRefusal = ''
+  #lastRefusal: RefusalReason | '' = ''
 
   constructor(ports: ReadsPorts) {
     this.#ports = ports
@@ -101,6 +102,10 @@ export class Reads implements CallOwner {
 
   lastWord(): string {
     return this.#lastRefusal === '' ? '' : `a replica refused: ${this.#lastRefusal}`
+  }
+
+  get overloaded(): boolean {
+    return this.#lastRefusal === 'overloaded'
   }
 
   /** What this clerk has seen of the log; later reads see at least that. */
@@ -148,7 +153,8 @@ export class Reads implements CallOwner {
   onRefused(member: Member, message: RefusedMessage): void {
     const { firstId, count, reason } = message
     if (reason === 'denied') return this.#onDenied(message)
-    const invalid = reason === 'invalid' || reason === 'tooLarge'
+    const unsupported = reason === 'unsupported'
+    const invalid = unsupported || reason === 'invalid' || reason === 'tooLarge'
     let primaryLane = false
     for (let id = firstId; id < firstId + count; id++) {
       const call = this.#sent.get(id)
@@ -160,8 +166,8 @@ export class Reads implements CallOwner {
       }
       if (invalid && id === firstId) {
         this.#forget(call)
-        const details = { outcome: 'not-applied' as const, epoch: message.epoch }
-        const code = reason === 'invalid' ? 'INVALID_ARGUMENT' : 'TOO_LARGE'
+        const details = { outcome: 'not-applied' as const, epoch: message.epoch, unsupported }
+        const code = reason === 'tooLarge' ? 'TOO_LARGE' : 'INVALID_ARGUMENT'
         this.#ports.calls.fail(call, failure(call, code, message.message, details))
         continue
       }

@@ -43,6 +43,8 @@ export interface FinderPorts {
   readonly onEnded: (why: string) => void
   /** Every known config server refuses this client for good. */
   readonly onRefused: (code: ErrorCode, message: string) => void
+  /** A link to a config server has ended, or could not be opened. */
+  readonly onLinkFailed: () => void
 }
 
 type ConfigMessage = Extract<ConfigToClient, { readonly kind: 'config' }>
@@ -55,6 +57,8 @@ interface Server {
   /** What it said last, for the error of a call that found nobody. */
   said: string
   refused: ErrorCode | undefined
+  /** The last link ended without having opened, and none has opened since. */
+  dialFailed: boolean
   /** It has no room for one more client. */
   full: boolean
   /** It has a leader, and this group is none that it knows. */
@@ -108,6 +112,12 @@ export class ConfigurationFinder {
     return this.#servers.every((s) => s.refused !== undefined) ? first : undefined
   }
 
+  /** The lasting refusal of some config server, if the last attempt to connect has failed for all. */
+  get shutOutBy(): ErrorCode | undefined {
+    if (!this.#servers.every(({ dialFailed }) => dialFailed)) return undefined
+    return this.#servers.find(({ refused }) => refused !== undefined)?.refused
+  }
+
   /** No configuration is known, for one of those who could tell it had no room for this client. */
   get full(): boolean {
     return this.configuration === undefined && this.#servers.some((server) => server.full)
@@ -147,7 +157,10 @@ export class ConfigurationFinder {
     const link = this.#ports.dialer.dial(server.address)
     server.link = link
     server.askedAt = undefined
+    let opened = false
     link.onOpen = () => {
+      opened = true
+      server.dialFailed = false
       server.refused = undefined
       server.full = false
       if (server.said === 'not asked yet') server.said = 'connected, no answer'
@@ -162,11 +175,13 @@ export class ConfigurationFinder {
       server.askedAt = undefined
       server.said = reason
       server.refused = lastingRefusal(refusal)
+      server.dialFailed = !opened
       server.full = refusal === 'OVERLOADED'
       server.lacksGroup = false
       if (this.#closed) return
       const { refused } = this
       if (refused !== undefined) this.#ports.onRefused(refused, this.describe())
+      this.#ports.onLinkFailed()
       this.#fruitlessAnswer(server, '')
     }
     return link
@@ -253,7 +268,16 @@ export class ConfigurationFinder {
 
 function serverAt(address: string): Server {
   const said = 'not asked yet'
-  return { address, link: undefined, askedAt: undefined, said, refused: undefined, full: false, lacksGroup: false }
+  return {
+    address,
+    link: undefined,
+    askedAt: undefined,
+    said,
+    refused: undefined,
+    dialFailed: false,
+    full: false,
+    lacksGroup: false,
+  }
 }
 
 function dropLink(server: Server): void {

@@ -5,14 +5,12 @@ import type {
   ClientToReplica,
   Clock,
   Dialer,
-  ErrorCode,
   Millis,
   NodeId,
   Random,
   ReplicaToClient,
 } from '@coppice/protocol'
 import { backoffMs } from './backoff.js'
-import { lastingRefusal } from './refusal.js'
 
 const REDIAL_BASE_MS = 50
 const REDIAL_MAX_MS = 1_000
@@ -37,8 +35,8 @@ export interface Member {
   failures: number
   /** What it said last, in plain words. */
   said: string
-  /** It refused the last link for good. */
-  refused: ErrorCode | undefined
+  /** The last link ended without having opened, and none has opened since. */
+  dialFailed: boolean
   cancelRedial: (() => void) | undefined
 }
 
@@ -89,7 +87,7 @@ export class Members {
         receivedBytes: 0,
         failures: 0,
         said: 'not connected yet',
-        refused: undefined,
+        dialFailed: false,
         cancelRedial: undefined,
       }
       this.#byId.set(id, member)
@@ -112,16 +110,16 @@ export class Members {
    */
   restart(member: Member, why: string): void {
     if (this.#byId.get(member.id) !== member || member.link === undefined) return
+    member.dialFailed = !member.link.open
     this.#drop(member)
     member.said = why
     this.#ports.onClose(member, undefined)
     this.#redialLater(member)
   }
 
-  /** The refusal that all of them gave for good, if they did. */
-  get refused(): ErrorCode | undefined {
-    const [first] = this.#byId.values()
-    return [...this.#byId.values()].every(({ refused }) => refused === first?.refused) ? first?.refused : undefined
+  /** Whether the last attempt to connect has failed for every member. */
+  get allFailed(): boolean {
+    return [...this.#byId.values()].every(({ dialFailed }) => dialFailed)
   }
 
   describe(): string {
@@ -139,11 +137,13 @@ export class Members {
     member.link = link
     member.receivedBytes = 0
     member.heardAt = this.#ports.clock.now()
+    let opened = false
     link.onOpen = () => {
       if (member.link !== link) return
       member.failures = 0
       member.said = 'connected'
-      member.refused = undefined
+      opened = true
+      member.dialFailed = false
       member.heardAt = this.#ports.clock.now()
       this.#ports.onOpen(member)
     }
@@ -156,7 +156,7 @@ export class Members {
       if (member.link !== link) return
       member.link = undefined
       member.said = reason
-      member.refused = lastingRefusal(refusal)
+      member.dialFailed = !opened
       if (this.#closed) return
       this.#redialLater(member)
       this.#ports.onClose(member, refusal)

@@ -1,19 +1,25 @@
-// What a server's refusal of a hello means for a call: some are for good, and no retry helps; all
-// that have a name are told by it.
-import type { ErrorCode } from '@coppice/protocol'
+// Translates the refusals of servers, of a hello or of a request, into the codes of errors.
+import { CODES_PROTOCOL, saysUnsupported, type ErrorCode, type RefusedMessage } from '@coppice/protocol'
 
-/** The error code of a hello's refusal, or undefined when another attempt may succeed. */
+const LASTING: ReadonlyMap<string | undefined, ErrorCode> = new Map([
+  ['PROTOCOL_VERSION', 'PROTOCOL_VERSION'],
+  ['WRONG_CLUSTER', 'WRONG_CLUSTER'],
+  // The server accepts TLS only, or one end does not trust the other's certificate.
+  ['NOT_PROVED', 'UNAUTHORIZED'],
+])
+
+/** The error code for a refused hello, or undefined if another attempt may succeed. */
 export function lastingRefusal(refusal: string | undefined): ErrorCode | undefined {
-  if (refusal === undefined) return undefined
-  const name = refusal.toUpperCase()
-  if (name.includes('VERSION')) return 'PROTOCOL_VERSION'
-  if (name.includes('CLUSTER') || name.includes('GROUP')) return 'WRONG_CLUSTER'
-  // It takes TLS only, or one end does not believe the other's certificate.
-  if (name === 'NOT_PROVED') return 'UNAUTHORIZED'
-  return undefined
+  return LASTING.get(refusal)
 }
 
-/** The same, or that there is no room now, which a later attempt may find. */
+/** Like `lastingRefusal`, but also OVERLOADED for a server that has no room for a client now. */
 export function codeOfRefusal(refusal: string | undefined): ErrorCode | undefined {
   return refusal === 'OVERLOADED' ? 'OVERLOADED' : lastingRefusal(refusal)
+}
+
+/** The refusal with the reason that a current server would give. `version` is that of the link. */
+export function withCurrentReason(message: RefusedMessage, version: number): RefusedMessage {
+  const isUnsupported = version < CODES_PROTOCOL && message.reason === 'invalid' && saysUnsupported(message.message)
+  return isUnsupported ? { ...message, reason: 'unsupported' } : message
 }

@@ -40,12 +40,12 @@ const ANNOUNCED_DIAL_MS = 500
 /** A link that does not open within so many times silenceMs is dialled anew. */
 const DIAL_SILENCES = 3
 
-/** What it means that every known server refuses a client that was served before. */
+/** The explanation for a client that was served before and is now refused. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
   WRONG_CLUSTER:
     'another cluster has taken the place of the one that this client knew, as after a restore from a backup; connect anew',
-  UNAUTHORIZED: 'no server admits this client any more',
 }
+const NOT_ADMITTED = 'no server admits this client any more'
 
 export interface RoutingPorts {
   readonly clock: Clock
@@ -107,7 +107,8 @@ export class Routing {
         onFruitless: () => this.#onFruitless(),
         onDenied: (why) => ports.onRefused('UNAUTHORIZED', why),
         onEnded: (why) => ports.onRefused('NOT_FOUND', why),
-        onRefused: (...why) => (this.configuration === undefined ? ports.onRefused(...why) : this.#maybeShutOut()),
+        onRefused: (...why) => (this.configuration === undefined ? ports.onRefused(...why) : undefined),
+        onLinkFailed: () => this.#maybeShutOut(),
       },
       addresses,
     )
@@ -215,7 +216,9 @@ export class Routing {
 
   /** The code for a call that found nobody. */
   unreachableCode(): ErrorCode {
-    return this.#finder.refused ?? this.#refusedBy ?? (this.#finder.full ? 'OVERLOADED' : 'UNAVAILABLE')
+    // One address that has passed to another cluster is no permanent error while other members answer.
+    const byMembers = this.#refusedBy === 'OVERLOADED' || this.members.allFailed ? this.#refusedBy : undefined
+    return this.#finder.refused ?? byMembers ?? (this.#finder.full ? 'OVERLOADED' : 'UNAVAILABLE')
   }
 
   /** Why nobody was found, where that is more than silence. */
@@ -332,13 +335,12 @@ export class Routing {
     this.#ports.onChange()
   }
 
-  // Another cluster stands at every known address, as after a return to a backup, or this one was
-  // closed to clients without TLS: a watch would wait for ever.
+  // A client is shut out when a config server refuses it for good and no known server admits it. Some
+  // may merely be unreachable: a restored cluster need not have a server at each of the old addresses.
   #maybeShutOut(): void {
-    const { refused } = this.#finder
-    const why = refused === undefined ? undefined : SHUT_OUT[refused]
-    if (why !== undefined && this.members.refused === refused)
-      this.#ports.onRefused(refused!, `${why} (${this.describe()})`)
+    const code = this.#finder.shutOutBy
+    if (code === undefined || this.configuration === undefined || !this.members.allFailed) return
+    this.#ports.onRefused(code, `${SHUT_OUT[code] ?? NOT_ADMITTED} (${this.describe()})`)
   }
 
   #block(ms: number): void {

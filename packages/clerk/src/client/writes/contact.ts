@@ -10,6 +10,7 @@ export class Contact {
   #progressAt: Millis = 0
   #silences = 0
   #lastRefusal = ''
+  #lastReason: RefusalReason | undefined = undefined
 
   constructor(silenceMs: number) {
     this.#silenceMs = silenceMs
@@ -28,11 +29,16 @@ export class Contact {
     return this.#lastRefusal
   }
 
+  /** Whether the last refusal was for load. */
+  get overloaded(): boolean {
+    return this.#lastReason === 'overloaded'
+  }
+
   /** The cluster answered as one does that knows this session. */
   onAnswer(now: Millis, latest: Millis): void {
     this.#provenAt = latest
     this.#progressAt = now
-    this.#lastRefusal = ''
+    this.forgetRefusal()
     this.#silences = 0
   }
 
@@ -40,10 +46,13 @@ export class Contact {
   onRefusal(reason: RefusalReason, words: string, now: Millis): void {
     this.#progressAt = now
     // Out of order is what follows another refusal; the first one is worth telling.
-    if (reason !== 'outOfOrder') this.#lastRefusal = words === '' ? reason : `${words}: ${reason}`
+    if (reason === 'outOfOrder') return
+    this.#lastReason = reason
+    this.#lastRefusal = words === '' ? reason : `${words}: ${reason}`
   }
 
   forgetRefusal(): void {
+    this.#lastReason = undefined
     this.#lastRefusal = ''
   }
 

@@ -17,6 +17,8 @@ export interface SessionPorts {
   readonly fates: Fates
   /** Asks for `flush` at the end of the turn. */
   readonly schedule: () => void
+  /** The primary has rejected the client's token as a whole, with this message. */
+  readonly onTokenDenied: (message: string) => void
 }
 
 export interface SessionLimits {

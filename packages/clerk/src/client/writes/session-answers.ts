@@ -115,6 +115,7 @@ export class SessionAnswers {
         this.#onStale(message)
         return
       case 'invalid':
+      case 'unsupported':
       case 'tooLarge':
         this.#onInvalid(message)
         return
@@ -250,7 +251,9 @@ export class SessionAnswers {
     if (call !== undefined && !call.settled) {
       this.#window.abandon(call)
       const code = codeOf(message.reason)
-      const details = { outcome: 'not-applied' as const, epoch: this.#epoch, clerkId: this.#registration.clerkId }
+      const { clerkId } = this.#registration
+      const unsupported = message.reason === 'unsupported'
+      const details = { outcome: 'not-applied' as const, epoch: this.#epoch, clerkId, unsupported }
       this.#ports.calls.fail(call, failure(call, code, message.message, details))
     }
     this.#contact.forgetRefusal()
@@ -281,6 +284,7 @@ export class SessionAnswers {
         call,
         failure(call, 'UNAUTHORIZED', message.message, { outcome: 'not-applied', epoch: this.#epoch }),
       )
+    this.#ports.onTokenDenied(message.message)
   }
 
   /**
@@ -314,7 +318,7 @@ export class SessionAnswers {
 
 /** Of a call whose operation can never enter the log. */
 function codeOf(reason: RefusalReason): ErrorCode {
-  return reason === 'denied' ? 'UNAUTHORIZED' : reason === 'invalid' ? 'INVALID_ARGUMENT' : 'TOO_LARGE'
+  return reason === 'denied' ? 'UNAUTHORIZED' : reason === 'tooLarge' ? 'TOO_LARGE' : 'INVALID_ARGUMENT'
 }
 
 /** Of a call whose user still waits: it has no reply to get. */

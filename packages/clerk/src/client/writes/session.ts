@@ -98,6 +98,10 @@ export class Session implements CallOwner {
     return lastRefusal === '' ? '' : `the primary refused: ${lastRefusal}`
   }
 
+  get overloaded(): boolean {
+    return this.#contact.overloaded
+  }
+
   /** Sends all that may be sent now. */
   flush(): void {
     if (!this.idle) this.#sender.flush()

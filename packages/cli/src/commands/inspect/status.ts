@@ -1,7 +1,14 @@
 // coppice status: every process of the cluster with what it says about itself.
 import type { AdminClient } from '@coppice/clerk'
 import { problemsOf, wordsOfFinding } from '@coppice/lookout/words'
-import type { Affinity, FullIn, GroupFigures, MemoryRoom, ProcessStatus } from '@coppice/protocol'
+import {
+  conditionsOf,
+  type Affinity,
+  type FullIn,
+  type GroupFigures,
+  type MemoryRoom,
+  type ProcessStatus,
+} from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
 import { askServer, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { doorFindings, type DoorAnswer } from '@coppice/server/internal/security'
@@ -21,7 +28,7 @@ const WATCH_MS = 1_000
 const NO_GROUPS: ReadonlyMap<string, GroupFigures> = new Map()
 
 /** One line of the answer; a process that does not answer has only what others know of it. */
-type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note'> & {
+type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'conditions'> & {
   readonly kind: KnownServer['kind']
   readonly role: ProcessStatus['role'] | 'unreachable'
   /** Where a replica stands, as the register has it; null: it has not said. */
@@ -208,6 +215,7 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
     door,
     lacking: Math.max((answer.lacking ?? 0) - own.lacking, 0),
     note: remark,
+    conditions: [...conditionsOf(answer)],
   }
 }
 

@@ -355,9 +355,9 @@ export class Primary {
       if (problem !== undefined) {
         // There is no way back from it, so whoever may not write does not bring it about.
         const mayWrite = allowed === undefined || allowed.write
-        if (mayWrite && s.rules.needsNewer?.(buffer, at + 4, at + 4 + readU32(buffer, at)) === true)
-          s.versions.needMachine()
-        return this.#refuseSome(connection, m, id, 1, to, 'invalid', problem)
+        const needsNewer = s.rules.needsNewer?.(buffer, at + 4, at + 4 + readU32(buffer, at)) === true
+        if (mayWrite && needsNewer) s.versions.needMachine()
+        return this.#refuseSome(connection, m, id, 1, to, needsNewer ? 'unsupported' : 'invalid', problem)
       }
       if (refusal !== undefined) return this.#refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
       if (noRoom) return this.#refuseFull(connection, m, at, id, to)
@@ -429,7 +429,7 @@ export class Primary {
     id: RequestId,
     count: number,
     to: RequestId,
-    reason: 'invalid' | 'denied' | 'noSpace',
+    reason: 'invalid' | 'unsupported' | 'denied' | 'noSpace',
     problem: string,
   ): void {
     const s = this.#s

@@ -2,7 +2,7 @@
 // is used, told by a watch which of its leases a writer waits for. Its time counts by this
 // process's own clock from the sending of each operation, so it ends here before it ends by the
 // log's.
-import { latestOf, Tenure, trustedUntil, type Change, type Index, type Millis } from '@coppice/protocol'
+import { isPermanent, latestOf, Tenure, trustedUntil, type Change, type Index, type Millis } from '@coppice/protocol'
 import type { CallOptions, ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import {
   decodeCacheOpened,
@@ -204,11 +204,10 @@ export class CacheHolder {
       }
       this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
       this.#keepLater(id, this.ttlMs / KEEPS)
-    } catch {
-      // Any failure may pass; the leases' time stands whatever becomes of the keeping. One that is
-      // over for long is given up.
+    } catch (error) {
+      // The leases expire on time whatever happens here. A holder that expired long ago is given up.
       if (id !== this.#id) return
-      if (latestOf(this.#clerk.clock) - this.#tenure.until > this.ttlMs) this.lose(id)
+      if (isPermanent(error) || latestOf(this.#clerk.clock) - this.#tenure.until > this.ttlMs) this.lose(id)
       else this.#keepLater(id, this.ttlMs / 10)
     }
   }

@@ -1,7 +1,8 @@
 // What the store keeps for this process as long as it is asked to, a lock or a session: whoever
 // looks at its signal looks at the clock, and whoever listens is told by a timer, also after the
 // machine has slept.
-import { latestOf, Tenure, type AbortSignalLike, type Clock, type Millis } from '@coppice/protocol'
+import { latestOf, Tenure, type AbortSignalLike, type Clock, type CoppiceError, type Millis } from '@coppice/protocol'
+import type { ClerkLike } from '@coppice/clerk/core'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { plainAbort } from './abort.js'
 
@@ -9,6 +10,8 @@ import { plainAbort } from './abort.js'
 export interface HoldOwner {
   /** Its time is over as far as is known here: must end it. */
   late(): void
+  /** The connection has met a permanent error: the owner must end the hold with that error. */
+  failed(error: CoppiceError): void
   /**
    * The machine's clocks have jumped, and less may be left than was thought: time to ask the store.
    */
@@ -24,16 +27,19 @@ export class Hold {
   #over = false
   #cancelTimer: () => void = () => undefined
   readonly #cancelJumps: () => void
+  readonly #cancelFailure: (() => void) | undefined
 
   /**
    * `sentAt`: the latest that it could be when the store was asked for it, for `forMs` from then.
    */
-  constructor(clock: Clock, ports: KvPorts, owner: HoldOwner, sentAt: Millis, forMs: Millis) {
+  constructor(clerk: ClerkLike, ports: KvPorts, owner: HoldOwner, sentAt: Millis, forMs: Millis) {
+    const { clock } = clerk
     this.#clock = clock
     this.#owner = owner
     this.#abort = (ports.newAbort ?? plainAbort)(() => void this.valid)
     this.#tenure.prolong(sentAt, forMs)
     this.#cancelJumps = clock.onJump?.(() => this.#onJump()) ?? (() => undefined)
+    this.#cancelFailure = clerk.onPermanentError?.((error) => owner.failed(error))
     this.#arm()
   }
 
@@ -68,6 +74,7 @@ export class Hold {
     this.#over = true
     this.#cancelTimer()
     this.#cancelJumps()
+    this.#cancelFailure?.()
     this.#abort.abort(reason)
   }
 

@@ -49,7 +49,7 @@ export async function askPast(
 }
 
 function fail(error: unknown): never {
-  const isOlder = error instanceof CoppiceError && error.message.includes('unknown query')
+  const isOlder = error instanceof CoppiceError && error.unsupported === true
   if (!isOlder) throw error
   throw new CoppiceError(
     `the replica that was asked has an older release, which keeps no history: ${error.message}`,

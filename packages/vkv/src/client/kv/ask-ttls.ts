@@ -26,8 +26,7 @@ export async function askTtls(
     try {
       return { answer: await clerk.readAnswer(query(true), next()), ttls: true }
     } catch (error) {
-      const isOlder = error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT'
-      if (!isOlder || !/unknown (query|flags) \d/.test(error.message)) throw error
+      if (!(error instanceof CoppiceError && error.unsupported === true)) throw error
       olderUntil.set(clerk, clerk.clock.now() + OLDER_MS)
     }
   }

@@ -2,13 +2,10 @@
 // (docs/design/versions.md).
 import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
-import { NOT_YET } from '../../core/merges/registry.js'
 import type { Budget } from '../calls/budget.js'
 
 /** Between two attempts, ms. */
 const WAIT_MS = 200
-/** How programs refuse that have no such operation, or not this form of it. */
-const UNKNOWN = /unknown (operation|flags|step|relation) \d|operation \d+ takes no|above the limit of 1024$/
 
 /** The waiting of one call. */
 export class UntilKnown {
@@ -56,6 +53,5 @@ function withReason(error: unknown, waitsFor: string): unknown {
 
 /** The group, or its primary's program, does not know it yet. */
 function isNotYet(error: unknown): error is CoppiceError {
-  if (!(error instanceof CoppiceError) || error.code !== 'INVALID_ARGUMENT') return false
-  return error.message.includes(NOT_YET) || UNKNOWN.test(error.message)
+  return error instanceof CoppiceError && error.unsupported === true
 }

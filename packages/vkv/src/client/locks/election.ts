@@ -1,6 +1,14 @@
 // Elections: whoever holds the lock of that name leads, and the lock carries what the leader says
 // of itself. Candidates wait in the lock's queue; observers watch the lock.
-import { CoppiceError, EMPTY_BYTES, Writer, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
+import {
+  CoppiceError,
+  EMPTY_BYTES,
+  isPermanent,
+  Writer,
+  whenAborted,
+  type AbortSignalLike,
+  type Index,
+} from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
 import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
@@ -185,9 +193,8 @@ class News {
       if (this.#signal?.aborted === true) throw aborted(this.#clerk, this.#signal, 'observe', 0)
       if (this.#late && this.#beginning !== undefined) throw this.#beginning.timedOut('observe')
       if (this.#failure !== undefined) {
-        // A gap, or servers that refuse for now: begin anew with a read. A client that was closed
-        // stays so, and one that may not look.
-        if (this.#failure.code === 'CLOSED' || this.#failure.code === 'UNAUTHORIZED') throw this.#failure
+        if (isPermanent(this.#failure)) throw this.#failure
+        // After a gap, or a refusal for load, the observer starts over with a read.
         this.#failure = undefined
         this.#state = 'begin'
         await pause(this.#clerk, this.#ports.hold, AGAIN_MS, this.#signal, 'observe')

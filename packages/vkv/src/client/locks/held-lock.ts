@@ -1,6 +1,14 @@
 // A lock that is held (PROTOCOL 9): its token (fence), which the store itself enforces, a signal
 // that is aborted before anybody else can hold it, renewals in the background.
-import { CoppiceError, latestOf, type AbortSignalLike, type Duration, type Index, type Millis } from '@coppice/protocol'
+import {
+  CoppiceError,
+  isPermanent,
+  latestOf,
+  type AbortSignalLike,
+  type Duration,
+  type Index,
+  type Millis,
+} from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease, encodeRenew } from '../../core/wire/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
@@ -53,6 +61,8 @@ export class HeldLock {
   #detached = false
   /** `release` was called while it was held: one that failed may be tried again. */
   #releasedInTime = false
+  /** A permanent error has ended the holding, so the store cannot be told anything about it. */
+  #failed = false
   #ttlMs: Millis
 
   /**
@@ -66,8 +76,12 @@ export class HeldLock {
     this.#ttlMs = holding.ttlMs
     this.token = token
     this.taken = taken
-    const owner = { late: () => this.#lose('it could not be renewed in time'), hurry: () => this.#renewIn(0) }
-    this.#hold = new Hold(clerk.clock, ports, owner, sentAt, this.#safe(holding.ttlMs))
+    const owner = {
+      late: () => this.#lose('it could not be renewed in time'),
+      failed: (error: CoppiceError) => this.#fail(error),
+      hurry: () => this.#renewIn(0),
+    }
+    this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
     belongingsOf(clerk).add(this.#giveBack)
     // Its time has run since it was asked for, however late the answer came.
     const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
@@ -76,7 +90,7 @@ export class HeldLock {
 
   /**
    * Aborted when the lock is lost, before anybody else can hold it, and when it is released.
-   * Looking at it looks at the clock.
+   * After a permanent error, such as WRONG_CLUSTER, that error is its reason. Reading it checks the clock.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -156,8 +170,13 @@ export class HeldLock {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (!this.valid) throw lost(what, 'it was lost before')
-    const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
-    if (decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) return
+    try {
+      const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
+      if (decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) return
+    } catch (error) {
+      if (isPermanent(error)) this.#fail(error)
+      throw error
+    }
     this.#lose('another has taken it')
     throw lost(what, 'another has taken it')
   }
@@ -186,7 +205,7 @@ export class HeldLock {
   }
 
   async #abandon(why: string, options?: Options): Promise<void> {
-    if (this.#detached) return
+    if (this.#detached || this.#failed) return
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, why))
@@ -214,8 +233,9 @@ export class HeldLock {
       if (!held) return this.#lose('another has taken it')
       // For as long as was asked for: it may have been extended meanwhile.
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
-    } catch {
-      // Any failure may pass; the signal's deadline stands whatever becomes of the renewals.
+    } catch (error) {
+      if (isPermanent(error)) return this.#fail(error)
+      // Any other failure may pass. If it does not, the signal is aborted at its deadline.
       nextMs = Math.min(ttlMs / 10, 250)
     } finally {
       this.#renewing = false
@@ -225,6 +245,11 @@ export class HeldLock {
 
   #safe(ttlMs: Millis): Millis {
     return safeTtlMs(ttlMs, paramsOf(this.#clerk))
+  }
+
+  #fail(error: CoppiceError): void {
+    this.#failed = true
+    this.#end(error)
   }
 
   #lose(why: string): void {

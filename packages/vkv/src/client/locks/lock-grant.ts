@@ -1,6 +1,6 @@
 // Waits for a lock without asking again and again: the change that gives a lock to a waiter has a
 // topic of its own, which the waiter watches.
-import { Writer, whenAborted, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
+import { isPermanent, Writer, whenAborted, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_GRANTED, decodeLockChange, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
 import { aborted } from '../calls/budget.js'
@@ -26,7 +26,8 @@ export interface Patience {
 
 /**
  * The grant of a waiter that the entry before `from` found in the queue. undefined: the time is up,
- * its place has lapsed, or the watch could not go on; then it must ask again.
+ * its place has lapsed, or the watch could not go on; then it must ask again. Rejects with a
+ * permanent error of the connection.
  */
 export function grantOf(
   clerk: ClerkLike,
@@ -68,7 +69,7 @@ export function grantOf(
             return finish(() => resolve({ fence, inherited }))
           }
         },
-        end: onLapsed,
+        end: (error) => (isPermanent(error) ? finish(() => reject(error)) : onLapsed()),
       },
     )
     if (done) watch.close()

@@ -26,6 +26,8 @@ export class Session {
   readonly #ports: KvPorts
   readonly #keeping: Keeping
   readonly #hold: Hold
+  /** A permanent error has ended the session, so the store cannot be told anything about it. */
+  #failed = false
 
   constructor(clerk: ClerkLike, ports: KvPorts, keeping: Keeping, id: Index, ttlMs: Millis, sentAt: Millis) {
     this.#clerk = clerk
@@ -33,8 +35,11 @@ export class Session {
     this.#keeping = keeping
     this.id = id
     this.ttlMs = ttlMs
-    const owner = { late: () => this.lose('it could not be kept alive in time') }
-    this.#hold = new Hold(clerk.clock, ports, owner, sentAt, this.#safeMs())
+    const owner = {
+      late: () => this.lose('it could not be kept alive in time'),
+      failed: (error: CoppiceError) => this.fail(error),
+    }
+    this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safeMs())
   }
 
   /**
@@ -66,9 +71,20 @@ export class Session {
     this.#keeping.forget(this)
   }
 
+  /**
+   * Ends the session in this process with a permanent error, which becomes the reason of its signal.
+   * @internal
+   */
+  fail(error: CoppiceError): void {
+    this.#failed = true
+    this.#hold.end(error)
+    this.#keeping.forget(this)
+  }
+
   /** Ends the session and deletes its keys. After it was lost, or ended by `db.close()`, this changes nothing. */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.#clerk, this.#ports, options)
+    if (this.#failed) return
     this.lose('it was closed')
     await belongingsOf(this.#clerk).returning(endSession(this.#clerk, this.id, END_CLOSED, budget))
   }

@@ -3,6 +3,7 @@
 import {
   copyOf,
   EMPTY_BYTES,
+  isPermanent,
   latestOf,
   MAX_KEPT_ALIVE,
   MAX_SESSION_NAME_BYTES,
@@ -217,8 +218,9 @@ export class Sessions {
         if (ended.has(kept.session.id)) kept.session.lose('the store has ended it')
         else kept.session.kept(sentAt)
       }
-    } catch {
-      // Any failure may pass; what is known of the sessions' ends stands whatever becomes of this.
+    } catch (error) {
+      if (isPermanent(error)) for (const { session } of list) session.fail(error)
+      // Any other failure may pass. If it does not, each signal is aborted at its deadline.
       const now = this.#clerk.clock.now()
       for (const kept of list) kept.nextAt = now + Math.min(kept.session.ttlMs / 10, RETRY_MS)
     }

@@ -4,7 +4,7 @@
 // What somebody adds of his own must be in the program of every member before it is used: so each
 // addition, in its order, makes a further version of the machine, which the group changes to as to
 // any other.
-import type { BytesPort } from '@coppice/protocol'
+import { NOT_YET, type BytesPort } from '@coppice/protocol'
 import { parseType, type MergeRule, type MergeType } from '@coppice/mergeable/core'
 import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGES } from '../wire/since.js'
 import type { ParsedMerge } from '../wire/merge-operations.js'
@@ -13,8 +13,6 @@ import type { ParsedMerge } from '../wire/merge-operations.js'
 export type Mergeable = MergeType | MergeRule
 
 const nameOf = (version: number): string => `vkv/${version}`
-/** What the refusal of an operation says that will be possible later. */
-export const NOT_YET = ': not yet: '
 
 /** Types are parsed once, unless there are too many of them. */
 const MAX_PARSED = 1_000

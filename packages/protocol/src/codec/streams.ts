@@ -1,0 +1,40 @@
+// Ordered streams (PROTOCOL 0, rule O1). A small message may overtake a large one on a connection, but
+// never one of its own stream. There are two kinds of streams:
+//
+//   a watch            its changes and its end. Key watches, published topics, lock grants, leader
+//                      changes and cache revocations are all watches.
+//   a client session   its requests and skips in one direction, its replies and refusals in the other
+//
+// Every other message is correct in any order: reads and control messages carry an id that their
+// answer repeats, and servers tolerate reordering among themselves.
+import { readU53 } from '../bytes.js'
+import { RUN_REQUESTS, RUN_SKIP } from '../record.js'
+import { KIND_CHANGES, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
+
+/**
+ * The stream of a message that belongs to none.
+ * @internal
+ */
+export const NO_STREAM = 0
+
+/**
+ * Identifies the stream of an encoded message within one direction of a connection: positive for a
+ * client session, negative for a watch.
+ * @internal
+ */
+export function streamOf(encoded: Uint8Array): number {
+  switch (encoded[0]) {
+    case RUN_REQUESTS:
+    case RUN_SKIP:
+    case KIND_REPLIES:
+      return readU53(encoded, 1)
+    case KIND_REFUSED:
+      // The clerkId is 0, and so NO_STREAM, in refusals of reads and registrations.
+      return readU53(encoded, 2)
+    case KIND_CHANGES:
+    case KIND_WATCH_END:
+      return -1 - readU53(encoded, 1)
+    default:
+      return NO_STREAM
+  }
+}

@@ -1,0 +1,63 @@
+// The conditions that a server reports in its status: a code for programs and a message for people.
+import { conditionsInNote } from './released-sentences.js'
+
+/** The codes of this release. A later release may add more. */
+export type ConditionCode =
+  | 'no-leader' // a config server knows no leader; a majority must be up to elect one
+  | 'not-formed' // the same before the first election, which needs all config servers
+  | 'unknown-store' // a config server has lost its data, and with it its vote
+  | 'removed' // a config server was removed and can be stopped
+  | 'not-a-voter' // a config server waits to be added
+  | 'group' // the config leader reports a problem of a group, or a change in progress
+  | 'state-differs' // the primary's state differs from that of the member in `server`
+  | 'upgrade-failed' // the state machine could not be upgraded and keeps its version
+  | 'no-space' // disk or memory is nearly full
+  | 'rebuilding' // a replica is loading its state
+  | 'leaving' // a replica waits to be replaced before it stops
+  | 'sealed' // a replica is sealed for the next epoch
+  | 'draining' // a replica takes part in a handover
+  | 'becoming-primary' // a replica is the primary of its epoch, but does not accept writes yet
+  | 'other' // a released server reported something that has no code
+
+/** One thing that an operator should know about a server. */
+export interface StatusCondition {
+  readonly code: ConditionCode | (string & {})
+  readonly message: string
+  /** The other server that the condition concerns, if there is one. */
+  readonly server?: string | undefined
+}
+
+/** The part of a server's status that describes its conditions. */
+export interface StatusRemarks {
+  /** The messages of all conditions, joined for display. */
+  readonly note?: string | undefined
+  /** Sent since wire version 8. */
+  readonly conditions?: readonly StatusCondition[] | undefined
+}
+
+/** The conditions in the status of a server of any release. */
+export function conditionsOf(status: StatusRemarks | undefined): readonly StatusCondition[] {
+  return status?.conditions ?? conditionsInNote(status?.note ?? '')
+}
+
+/**
+ * The first condition with this code.
+ * @internal
+ */
+export function findCondition(status: StatusRemarks | undefined, code: ConditionCode): StatusCondition | undefined {
+  return conditionsOf(status).find((condition) => condition.code === code)
+}
+
+const MAX_TEXT_CHARS = 2_000
+
+/**
+ * The fields of a status that report these conditions.
+ * @internal
+ */
+export function remarksOf(conditions: readonly StatusCondition[]): { note: string; conditions: StatusCondition[] } {
+  const note = conditions.map(({ message }) => message).join('; ')
+  return {
+    note: note.slice(0, MAX_TEXT_CHARS),
+    conditions: conditions.map((each) => ({ ...each, message: each.message.slice(0, MAX_TEXT_CHARS) })),
+  }
+}

@@ -1,0 +1,58 @@
+// Text that peers of wire versions 3 to 7 use in place of codes. These peers match parts of our
+// messages, and we must match parts of theirs, so nothing in this file may be reworded. Peers of
+// version 8 and later send and read codes. No other file may match the text of a message.
+import type { StatusCondition } from './conditions.js'
+
+/**
+ * The beginning of the status note of a voting config server that knows no leader.
+ * @internal
+ */
+export const NO_LEADER_KNOWN = 'no leader is known'
+/**
+ * Part of the status note of a config server that has lost its data, and with it its vote.
+ * @internal
+ */
+export const STORE_NOT_KNOWN = 'is not the one the cluster knows under this name'
+/**
+ * Part of the status note of a primary whose state differs from that of a member.
+ * @deprecated Look for the code `state-differs` in `conditionsOf(status)`.
+ */
+export const STATE_DIFFERS = 'its state differs from'
+/**
+ * Part of the status note of a primary whose state machine could not be upgraded.
+ * @deprecated Look for the code `upgrade-failed` in `conditionsOf(status)`.
+ */
+export const UPGRADE_FAILED = 'the upgrade to'
+/**
+ * Part of the rejection of an operation that needs a newer version of the state machine.
+ * @internal
+ */
+export const NOT_YET = ': not yet: '
+
+/** Rejections of an operation or query that the server's program does not know, or not in this form. */
+const UNKNOWN = /unknown (operation|query|flags|step|relation) \d|operation \d+ takes no|^txn .* limit of 1024$/
+
+/**
+ * Whether a rejection by a released server means what the reason `unsupported` means today.
+ * @internal
+ */
+export function saysUnsupported(message: string): boolean {
+  return message.includes(NOT_YET) || UNKNOWN.test(message)
+}
+
+/**
+ * The conditions in the status note of a released server.
+ * @internal
+ */
+export function conditionsInNote(note: string): StatusCondition[] {
+  if (note === '') return []
+  if (note.includes(STORE_NOT_KNOWN)) return [{ code: 'unknown-store', message: note }]
+  if (note.startsWith(NO_LEADER_KNOWN))
+    return [{ code: note.startsWith(`${NO_LEADER_KNOWN}; a majority`) ? 'no-leader' : 'not-formed', message: note }]
+  return note.split('; ').map((message) => {
+    if (message.startsWith(UPGRADE_FAILED)) return { code: 'upgrade-failed', message }
+    if (!message.startsWith(STATE_DIFFERS)) return { code: 'other', message }
+    const server = /that of ([^,]+),/.exec(message)?.[1]
+    return { code: 'state-differs', message, ...(server === undefined ? {} : { server }) }
+  })
+}

@@ -1,0 +1,150 @@
+// A message above FRAGMENT_BYTES travels as several frames (rule R6):
+//
+//   first          u8 0xf3 · u32 message id · u32 total bytes of the message · bytes
+//   middle, last   u8 0xf4 or 0xf5 · u32 message id · bytes
+import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '../bytes.js'
+import { BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_MESSAGE_BYTES } from '../limits.js'
+
+const FRAME_FIRST = 0xf3
+const FRAME_MIDDLE = 0xf4
+const FRAME_LAST = 0xf5
+
+const FIRST_HEADER_BYTES = 9
+const NEXT_HEADER_BYTES = 5
+/** Messages in reassembly at one time. A sender finishes one before it begins the next. */
+const MAX_PARTIAL_MESSAGES = 4
+
+/**
+ * How messages are cut. The simulator uses small sizes, so that ordinary messages are fragmented.
+ * @internal
+ */
+export interface Framing {
+  readonly fragmentBytes: number
+  /** Fragments wait while the socket has buffered this many bytes. At least `fragmentBytes`. */
+  readonly windowBytes: number
+  /** Returns memory whose every byte will be overwritten. */
+  readonly allocate: (length: number) => Uint8Array
+}
+
+/**
+ * The sizes of production.
+ * @internal
+ */
+export const DEFAULT_FRAMING: Framing = {
+  fragmentBytes: FRAGMENT_BYTES,
+  windowBytes: BULK_WINDOW_BYTES,
+  allocate: (length) => new Uint8Array(length),
+}
+
+/**
+ * Whether a frame with this first byte is a fragment.
+ * @internal
+ */
+export function isFragment(kind: number | undefined): boolean {
+  return kind !== undefined && kind >= FRAME_FIRST && kind <= FRAME_LAST
+}
+
+/**
+ * Cuts one large message, which is `bytes` followed by `tail`, into fragments, one at a time.
+ * @internal
+ */
+export class Fragmenter {
+  /** Bytes that many messages may share. Their identity tells a retransmission from a new message. */
+  readonly tail: Uint8Array
+  readonly #bytes: Uint8Array
+  readonly #id: number
+  readonly #framing: Framing
+  #at = 0
+
+  constructor(bytes: Uint8Array, id: number, tail: Uint8Array = EMPTY_BYTES, framing = DEFAULT_FRAMING) {
+    this.#framing = framing
+    this.#bytes = bytes
+    this.#id = id
+    this.tail = tail
+  }
+
+  get bytesLeft(): number {
+    return this.#bytes.length + this.tail.length - this.#at
+  }
+
+  next(): Uint8Array {
+    const first = this.#at === 0
+    const n = Math.min(this.#framing.fragmentBytes, this.bytesLeft)
+    const header = first ? FIRST_HEADER_BYTES : NEXT_HEADER_BYTES
+    const frame = this.#framing.allocate(header + n)
+    frame[0] = first ? FRAME_FIRST : n === this.bytesLeft ? FRAME_LAST : FRAME_MIDDLE
+    writeU32(frame, 1, this.#id)
+    if (first) writeU32(frame, NEXT_HEADER_BYTES, this.bytesLeft)
+    const { tail } = this
+    const bytes = this.#bytes
+    const at = this.#at
+    const end = at + n
+    const fromBytes = Math.max(0, Math.min(bytes.length, end) - at)
+    if (fromBytes > 0) frame.set(bytes.subarray(at, at + fromBytes), header)
+    if (fromBytes < n) frame.set(tail.subarray(at + fromBytes - bytes.length, end - bytes.length), header + fromBytes)
+    this.#at = end
+    return frame
+  }
+}
+
+interface Assembling {
+  readonly bytes: Uint8Array
+  length: number
+}
+
+/**
+ * Reassembles messages from their fragments, within limits on messages and bytes. Throws DecodeError.
+ * @internal
+ */
+export class Reassembly {
+  readonly #byId = new Map<number, Assembling>()
+  readonly #allocate: Framing['allocate']
+  #announced = 0
+
+  constructor({ allocate } = DEFAULT_FRAMING) {
+    this.#allocate = allocate
+  }
+
+  /** Takes one first, middle or last frame; returns the message that it completes, if any. */
+  add(frame: Uint8Array): Uint8Array | undefined {
+    const kind = frame[0]
+    const id = readU32(frame, 1)
+    if (kind === FRAME_FIRST) {
+      this.#begin(id, frame)
+      return undefined
+    }
+    const message = this.#byId.get(id)
+    if (message === undefined) throw new DecodeError(`fragment of message ${id}, which was not begun`)
+    append(message, frame.subarray(NEXT_HEADER_BYTES))
+    if (kind === FRAME_MIDDLE) return undefined
+    if (message.length !== message.bytes.length) {
+      throw new DecodeError(`message of ${message.bytes.length} bytes ended after ${message.length}`)
+    }
+    this.#byId.delete(id)
+    this.#announced -= message.bytes.length
+    return message.bytes
+  }
+
+  #begin(id: number, frame: Uint8Array): void {
+    const total = readU32(frame, NEXT_HEADER_BYTES)
+    if (this.#byId.has(id)) throw new DecodeError(`message ${id} was begun twice`)
+    if (this.#byId.size >= MAX_PARTIAL_MESSAGES)
+      throw new DecodeError(`more than ${MAX_PARTIAL_MESSAGES} messages in fragments at once`)
+    // The announced size is allocated at once, so it is checked first.
+    if (total > MAX_MESSAGE_BYTES || this.#announced + total > 2 * MAX_MESSAGE_BYTES) {
+      throw new DecodeError(`message of ${total} bytes is above the limit of ${MAX_MESSAGE_BYTES}`)
+    }
+    const message = { bytes: this.#allocate(total), length: 0 }
+    append(message, frame.subarray(FIRST_HEADER_BYTES))
+    this.#byId.set(id, message)
+    this.#announced += total
+  }
+}
+
+function append(message: Assembling, piece: Uint8Array): void {
+  if (piece.length > message.bytes.length - message.length) {
+    throw new DecodeError(`message of ${message.bytes.length} bytes has more fragments than that`)
+  }
+  message.bytes.set(piece, message.length)
+  message.length += piece.length
+}

@@ -1,0 +1,72 @@
+// A new or restored server accepts connections before it knows its cluster id. It must serve no
+// request of a client that belongs to another cluster, either then or after it has learned the id.
+import type { ClientToReplica, ReplicaToClient } from '@coppice/protocol'
+import { wsDialer, type WsDialerOptions } from '@coppice/runtime'
+import { afterEach, expect, test } from 'vitest'
+import { Inbox, startReplicaWire, stopAllWires } from './wire-kit.js'
+
+afterEach(stopAllWires)
+
+const REGISTER: ClientToReplica = { kind: 'register', nonce: new Uint8Array(16) }
+const STATUS: ClientToReplica = { kind: 'status', requestId: 1 }
+
+async function connected(ids: { server: string; client: string }, options: Partial<WsDialerOptions> = {}) {
+  const server = await startReplicaWire('r1', { clusterId: () => ids.server })
+  const dialer = wsDialer<ClientToReplica, ReplicaToClient>({
+    linkKind: 'client-replica',
+    clusterId: () => ids.client,
+    ...options,
+  })
+  const link = dialer.dial(server.address)
+  const events = new Inbox<string>()
+  link.onOpen = () => events.push('open')
+  link.onMessage = ({ kind }) => events.push(kind)
+  link.onClose = (reason) => events.push(reason)
+  /** Resolves with the reason for which the link is closed, or with 'served'. */
+  const outcomeOf = (message: ClientToReplica): Promise<string> => {
+    link.send(message)
+    return Promise.race([events.next(), server.clients.next().then(() => 'served')])
+  }
+  return { server, link, events, outcomeOf, first: await events.next() }
+}
+
+test('request_serverHasLearnedAnotherIdSinceTheHello_isNotServed', async () => {
+  const ids = { server: '', client: 'old' }
+  const { outcomeOf } = await connected(ids)
+  ids.server = 'restored'
+  expect(await outcomeOf(REGISTER)).toBe('cluster old met cluster restored')
+})
+
+test('request_serverHasLearnedTheSameIdSinceTheHello_isServed', async () => {
+  const ids = { server: '', client: 'same' }
+  const { outcomeOf } = await connected(ids)
+  ids.server = 'same'
+  expect(await outcomeOf(REGISTER)).toBe('served')
+})
+
+test('request_serverKnowsNoIdYet_isNotServed', async () => {
+  const { outcomeOf } = await connected({ server: '', client: 'old' })
+  expect(await outcomeOf(REGISTER)).toMatch(/not joined/)
+})
+
+test('request_bothLearnDifferentIdsAfterTheHello_isNotServed', async () => {
+  const ids = { server: '', client: '' }
+  const { outcomeOf } = await connected(ids)
+  Object.assign(ids, { server: 'restored', client: 'old' })
+  expect(await outcomeOf(REGISTER)).toBe('cluster old met cluster restored')
+})
+
+test('status_serverKnowsNoIdYet_isServed_butNotAnsweredOnceTheIdsDiffer', async () => {
+  const ids = { server: '', client: 'old' }
+  const { server, link, events } = await connected(ids)
+  link.send(STATUS)
+  const { connection } = await server.clients.next()
+  ids.server = 'restored'
+  server.wire.reply(connection, { kind: 'config', requestId: 1, leader: '', configuration: null })
+  expect(await events.next()).toBe('cluster restored met cluster old')
+})
+
+test('dial_joinedOnly_doesNotOpenToAServerWithoutAnId', async () => {
+  const { first } = await connected({ server: '', client: 'old' }, { joinedOnly: true })
+  expect(first).toMatch(/not joined/)
+})

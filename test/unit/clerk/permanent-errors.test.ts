@@ -1,0 +1,76 @@
+// When the clerk reports a permanent error to long-lived things, and how it reads the refusals of servers.
+import { NEWEST_PROTOCOL, NOT_YET, type CoppiceError, type RefusedMessage } from '@coppice/protocol'
+import { expect, test } from 'vitest'
+import { withCurrentReason } from '../../../packages/clerk/src/client/routing/refusal.js'
+import { bytesOf, errorOf, FakeCluster } from './support/fake-cluster.js'
+
+async function connected() {
+  const cluster = new FakeCluster()
+  const clerk = cluster.newClerk()
+  await cluster.time.until(clerk.submit(bytesOf('first')))
+  const errors: CoppiceError[] = []
+  const failed = new Promise<CoppiceError>((resolve) => clerk.onPermanentError(resolve))
+  const stop = clerk.onPermanentError((error) => errors.push(error))
+  const breakLinks = (): void => [...cluster.network.links].forEach((link) => link.break('connection reset'))
+  return { cluster, clerk, errors, failed, stop, breakLinks }
+}
+
+test.each([
+  ['WRONG_CLUSTER', 'WRONG_CLUSTER'],
+  ['PROTOCOL_VERSION', 'PROTOCOL_VERSION'],
+  ['NOT_PROVED', 'UNAUTHORIZED'],
+])('everyServerRefuses_%s_isReportedWithoutACall', async (refusal, code) => {
+  const { cluster, failed, breakLinks } = await connected()
+  for (const address of cluster.network.servers.keys()) cluster.network.refusals.set(address, refusal)
+  breakLinks()
+  expect(await cluster.time.until(failed)).toMatchObject({ code })
+})
+
+test('groupIsRemoved_isReportedWithoutACall', async () => {
+  const { cluster, failed } = await connected()
+  cluster.ended = true
+  cluster.killPrimary()
+  expect(await cluster.time.until(failed)).toMatchObject({ code: 'NOT_FOUND' })
+})
+
+test('tokenIsRevoked_isReportedWithTheNextWrite_butNotToARemovedListener', async () => {
+  const { cluster, clerk, failed, stop, errors } = await connected()
+  stop()
+  cluster.refuse = () => 'denied'
+  await cluster.time.until(errorOf(clerk.submit(bytesOf('next'))))
+  expect(await failed).toMatchObject({ code: 'UNAUTHORIZED' })
+  expect(errors).toEqual([])
+})
+
+test('someAddressesPassToAnotherCluster_duringAFailover_isNoPermanentError', async () => {
+  const { cluster, clerk, errors, breakLinks } = await connected()
+  for (const address of ['c1:1', 'r3:1']) cluster.network.refusals.set(address, 'WRONG_CLUSTER')
+  cluster.killPrimary()
+  breakLinks()
+  const error = await cluster.time.until(errorOf(clerk.submit(bytesOf('next'))))
+  expect(error.code).toBe('UNAVAILABLE')
+  expect(errors).toEqual([])
+})
+
+test('timeout_isOverloaded_onlyAfterARefusalForLoad', async () => {
+  const { cluster, clerk } = await connected()
+  cluster.refuse = () => 'retry'
+  expect((await cluster.time.until(errorOf(clerk.submit(bytesOf('a'))))).code).toBe('TIMEOUT')
+  cluster.refuse = () => 'overloaded'
+  expect((await cluster.time.until(errorOf(clerk.submit(bytesOf('b'))))).code).toBe('OVERLOADED')
+})
+
+test.each([
+  `increment${NOT_YET}the store goes by vkv/3, and this needs vkv/6`,
+  'unknown operation 90',
+  'unknown query 9',
+  'put has unknown flags 32',
+  'txn: unknown step 5',
+  'txn: unknown relation 9',
+  'operation 90 takes no idempotency key',
+  'txn has at least 1025 comparisons and steps, above the limit of 1024',
+])('refusal_%j_isUnsupportedFromReleasedServersOnly', (message) => {
+  const refused = { kind: 'refused', reason: 'invalid', message } as RefusedMessage
+  expect(withCurrentReason(refused, 7).reason).toBe('unsupported')
+  expect(withCurrentReason(refused, NEWEST_PROTOCOL).reason).toBe('invalid')
+})
