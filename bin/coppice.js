@@ -1,8 +1,30 @@
 #!/usr/bin/env node
-// The command of the one package `coppice`: as it is installed, or as a checkout has built it.
+// The command of the package `coppice`, both as it is installed and in a clone.
 import { existsSync } from 'node:fs'
 
-const [checkout, installed] = ['../packages/cli/bin/coppice.js', '../dist/packages/cli/bin/coppice.js'].map(
-  (file) => new URL(file, import.meta.url),
-)
-await import((existsSync(checkout) ? checkout : installed).href)
+const at = (path) => new URL(`../${path}`, import.meta.url)
+const has = (path) => existsSync(at(path))
+
+const NOT_BUILT = `coppice is installed but not built, because the install from git did not run its "prepare" script.
+This happens with --ignore-scripts, and with package managers that block scripts by default.
+
+Either allow the script for this install:
+  npm uninstall coppice && npm install --ignore-scripts=false GIT_URL
+
+or build a tarball once, which then installs without any script:
+  npm pack --ignore-scripts=false GIT_URL && npm install --ignore-scripts ./coppice-*.tgz`
+
+function fail(message) {
+  process.stderr.write(`${message}\n`)
+  process.exit(1)
+}
+
+if (has('packages/cli/bin/coppice.js')) {
+  // In a clone, build first if nobody has, or wait for the command that is building.
+  if (has('.build-lock') || !has('dist/index.d.ts') || !has('packages/cli/dist/main.js')) {
+    const { setup } = await import(at('scripts/setup.mjs').href)
+    await setup().catch((error) => fail(error.message))
+  }
+  await import(at('packages/cli/bin/coppice.js').href)
+} else if (has('dist/packages/cli/bin/coppice.js')) await import(at('dist/packages/cli/bin/coppice.js').href)
+else fail(NOT_BUILT)

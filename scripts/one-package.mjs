@@ -1,122 +1,158 @@
-// Makes `dist`, which is what the one package `coppice` consists of. npm runs it as `prepare`: after an
-// install in a checkout, before `npm pack`, and when somebody installs from a git URL.
+// Builds `dist`, the content of the package `coppice`. npm runs this file as `prepare`: after an install in a clone,
+// before `npm pack`, and during an install from a git URL.
 //
-//   dist/packages/NAME/…    every public package, as it is packed by itself; the command also as a whole
-//   dist/NAME.js            `coppice/NAME`, which is all of `@coppice/NAME`; `coppice` itself is the store
+//   dist/packages/NAME/…    each public package, and the bundled command
+//   dist/adapters/NAME/…    each adapter
+//   dist/ENTRY_DIR/NAME.js  the entry point `coppice/NAME`; its types are dist/NAME.d.ts
 //
-// An installed package has no workspaces, so packages name each other's files instead of each other.
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, posix, relative, sep } from 'node:path'
+// An installed package has no workspaces, so imports between packages are rewritten to relative paths.
+import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, posix, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { commonJsDoor, genericClasses } from './common-js-door.mjs'
-import { publicPackages } from './pack.mjs'
+import { withBuildLock } from './package/build-lock.mjs'
+import { cjsShim, declaredExports, genericClasses, loadedExports } from './package/cjs-shim.mjs'
+import {
+  adapterDirs,
+  entriesOf,
+  ENTRY_DIR,
+  manifestOf,
+  publicPackages,
+  reexport,
+  specifierOf,
+  writeIfChanged,
+} from './package/entries.mjs'
 import { build, removeRemains } from './prepack.mjs'
 import { root } from './setup.mjs'
 import { putCommandWhole } from './whole-command.mjs'
 
 const DIST = join(root, 'dist')
 const COMMAND = join(DIST, 'packages', 'cli')
-const STORE = '@coppice/vkv'
+/** A hash of the inputs from which dist/packages was made. */
+const STAMP = join(DIST, 'packages', '.inputs')
 const SPECIFIER = /(\bfrom |\bimport |\bimport\()(['"])(@coppice\/[^'"]+)\2/g
 
 const read = (file) => readFileSync(file, 'utf8')
-/** As an import names a file. */
-const named = (path) => (path.startsWith('.') ? path : `./${path}`)
-const posixPath = (path) => path.split(sep).join('/')
+const filesIn = (dir) => readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()
 
-/** Everything that packages export: its name, its package's directory in dist, and the files there. */
-function exportsOf(manifest) {
-  const directory = `packages/${manifest.name.slice('@coppice/'.length)}`
-  const entries = Object.entries(manifest.exports).filter(([path]) => path !== './package.json')
-  return entries.map(([path, files]) => ({
-    name: posix.join(manifest.name, path),
-    js: posix.join(directory, files.default),
-  }))
-}
-
-/** Where bundlers for browsers take other files than Node does. */
+/** The files that bundlers for browsers use in place of those for Node. */
 function browserFiles({ browser = {}, exports }) {
   const entries = Object.values(exports).filter((files) => files.browser !== undefined)
   return { ...browser, ...Object.fromEntries(entries.map((files) => [files.default, files.browser])) }
 }
 
-function copyPackage(dir, manifest, byName) {
-  const into = join(DIST, 'packages', manifest.name.slice('@coppice/'.length))
-  const wanted = manifest.files.filter((file) => !file.startsWith('!'))
-  for (const part of wanted) {
-    for (const file of readdirSync(join(dir, part), { recursive: true, encoding: 'utf8' })) {
-      const to = join(into, part, file)
-      if (!/\.(js|d\.ts|html|css|svg)$/.test(file)) continue
-      mkdirSync(dirname(to), { recursive: true })
-      if (/\.(js|d\.ts)$/.test(file)) writeFileSync(to, linked(read(join(dir, part, file)), to, byName))
-      else cpSync(join(dir, part, file), to)
-    }
-  }
-  const { name, version, type } = manifest
-  writeFileSync(join(into, 'package.json'), JSON.stringify({ name, version, type, browser: browserFiles(manifest) }))
-}
-
-/** The same code with the files of other packages in place of their names. */
+/** Replaces the names of our packages with relative paths, and drops the link to the source map. */
 function linked(code, file, byName) {
   const withFiles = code.replace(SPECIFIER, (_, before, quote, name) => {
     const entry = byName.get(name)
     if (entry === undefined) throw new Error(`${relative(root, file)} imports ${name}, which no package exports`)
-    return `${before}${quote}${named(posixPath(relative(dirname(file), join(DIST, entry.js))))}${quote}`
+    return `${before}${quote}${specifierOf(file, join(DIST, entry.file))}${quote}`
   })
-  // Maps stay at home.
   return withFiles.replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n')
 }
 
-/** The files that `coppice/NAME` resolves to. */
-async function writeEntry(entry, generics) {
-  const path = entry.name === STORE ? 'index' : entry.name.slice('@coppice/'.length)
-  const file = join(DIST, path)
-  const at = (other) => named(posix.relative(posix.dirname(path), other))
-  mkdirSync(dirname(file), { recursive: true })
-  for (const kind of ['js', 'd.ts']) writeFileSync(`${file}.${kind}`, `export * from '${at(entry.js)}'\n`)
-  const name = entry.name === STORE ? 'coppice' : `coppice/${path}`
-  const door = {
-    name,
-    module: `./${posix.basename(path)}.js`,
-    file: `${file}.js`,
-    late: at('late-module.cjs'),
-    generics,
+/** Returns the path and content of each file that the built packages contribute to dist. */
+function packageFiles(dirs) {
+  const byName = new Map(entriesOf(dirs).map((entry) => [entry.name, entry]))
+  const files = new Map()
+  for (const dir of dirs) {
+    const manifest = manifestOf(dir)
+    const into = join(DIST, relative(root, dir))
+    for (const part of manifest.files.filter((file) => !file.startsWith('!'))) {
+      for (const file of filesIn(join(dir, part)).filter((name) => /\.(js|d\.ts|html|css|svg)$/.test(name))) {
+        const [content, to] = [read(join(dir, part, file)), join(into, part, file)]
+        files.set(to, /\.(js|d\.ts)$/.test(file) ? linked(content, to, byName) : content)
+      }
+    }
+    const { name, version, type } = manifest
+    files.set(join(into, 'package.json'), JSON.stringify({ name, version, type, browser: browserFiles(manifest) }))
   }
-  const { code, types } = await commonJsDoor(door)
-  writeFileSync(`${file}.cjs`, code)
-  writeFileSync(`${file}.d.cts`, types)
+  return files
 }
 
-/** Copies what is built; answers what the packages export. */
-function copyPackages(dirs) {
-  const manifests = new Map(dirs.map((dir) => [dir, JSON.parse(read(join(dir, 'package.json')))]))
-  const entries = [...manifests.values()].flatMap(exportsOf)
-  const byName = new Map(entries.map((entry) => [entry.name, entry]))
-  for (const [dir, manifest] of manifests) copyPackage(dir, manifest, byName)
-  return entries
-}
-
-/** The command alone, of packages that are built: how a checkout starts it. Answers its program. */
-export async function makeCommand() {
-  copyPackages(publicPackages())
-  return putCommandWhole(COMMAND)
-}
-
-export async function makeOnePackage() {
-  const dirs = publicPackages()
-  build(dirs)
-  for (const dir of dirs) removeRemains(dir)
-  if (existsSync(DIST)) rmSync(DIST, { recursive: true })
-  const entries = copyPackages(dirs)
+/**
+ * Copies the built packages into dist and bundles the command. The cluster of `npm start` runs from these files, so
+ * they stay untouched unless one of their inputs has changed.
+ */
+async function copyPackages(dirs) {
+  const files = packageFiles(dirs)
+  const hash = createHash('sha256')
+  for (const [file, content] of files) hash.update(`${relative(root, file)}\0${content}\0`)
+  for (const input of ['package-lock.json', 'scripts/whole-command.mjs']) hash.update(read(join(root, input)))
+  const stamp = hash.digest('hex')
+  if (existsSync(STAMP) && read(STAMP) === stamp) return
+  rmSync(join(DIST, 'packages'), { recursive: true, force: true })
+  for (const [file, content] of files) writeIfChanged(file, content)
   await putCommandWhole(COMMAND)
-  cpSync(join(root, 'scripts', 'late-module.cjs'), join(DIST, 'late-module.cjs'))
-  const generics = genericClasses(join(DIST, 'packages'))
-  for (const entry of entries) await writeEntry(entry, generics)
+  writeIfChanged(STAMP, stamp)
+}
+
+/**
+ * Compiles the adapters into dist without checking types, because their libraries are not installed here.
+ * `npm run suites` checks the types, and `isolatedDeclarations` guarantees that both produce the same declarations.
+ */
+function compileAdapters(entries) {
+  const byName = new Map(entries.map((entry) => [entry.name, entry]))
+  const outDir = mkdtempSync(join(tmpdir(), 'coppice-adapters-'))
+  try {
+    const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+    const args = [tsc, '-p', join(root, 'adapters', 'tsconfig.unchecked.json'), '--outDir', outDir]
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    if (status !== 0) throw new Error(`compiling the adapters failed:\n${stdout}${stderr}`)
+    rmSync(join(DIST, 'adapters'), { recursive: true, force: true })
+    for (const file of filesIn(outDir).filter((name) => /\.(js|d\.ts)$/.test(name))) {
+      const to = join(DIST, 'adapters', file.replace(/([\\/])src([\\/])/, '$1dist$2'))
+      writeIfChanged(to, linked(read(join(outDir, file)), to, byName))
+    }
+  } finally {
+    rmSync(outDir, { recursive: true, force: true })
+  }
+}
+
+/** Writes the files that `coppice/NAME` resolves to. */
+async function writeEntry(entry, generics) {
+  const [code, types, target] = [join(DIST, ENTRY_DIR, entry.path), join(DIST, entry.path), join(DIST, entry.file)]
+  writeIfChanged(`${code}.js`, reexport(specifierOf(code, target), entry))
+  writeIfChanged(`${types}.d.ts`, reexport(specifierOf(types, target), entry))
+  const shim = cjsShim({
+    name: entry.path === 'index' ? 'coppice' : `coppice/${entry.path}`,
+    module: `./${posix.basename(entry.path)}.js`,
+    kinds: await (entry.isAdapter ? declaredExports(target) : loadedExports(target)),
+    late: specifierOf(code, join(DIST, 'late-module.cjs')),
+    generics,
+  })
+  writeIfChanged(`${code}.cjs`, shim.code)
+  writeIfChanged(`${types}.d.cts`, shim.types)
+}
+
+/** Bundles the command from the packages as they are built, and returns the path of its program. */
+export async function makeCommand() {
+  await withBuildLock(() => copyPackages(publicPackages()))
+  return join(COMMAND, 'bin', 'coppice.js')
+}
+
+export function makeOnePackage() {
+  return withBuildLock(async () => {
+    const dirs = publicPackages()
+    build(dirs)
+    for (const dir of dirs) removeRemains(dir)
+    await copyPackages(dirs)
+    for (const name of readdirSync(DIST)) if (name !== 'packages') rmSync(join(DIST, name), { recursive: true })
+    const entries = entriesOf([...dirs, ...adapterDirs()])
+    compileAdapters(entries)
+    writeIfChanged(join(DIST, 'late-module.cjs'), read(join(root, 'scripts', 'package', 'late-module.cjs')))
+    const generics = genericClasses(join(DIST, 'packages'))
+    for (const entry of entries) await writeEntry(entry, generics)
+  })
 }
 
 if (process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href) {
   try {
-    await makeOnePackage()
+    // `npx coppice` in a clone links the clone into npm's cache, which runs `prepare`, perhaps while nothing is
+    // installed yet. A failure would leave that cache entry broken. bin/coppice.js builds what is missing instead.
+    if (process.env.npm_command !== 'exec') await makeOnePackage()
   } catch (error) {
     process.stderr.write(`${error.message}\n`)
     process.exitCode = 1

@@ -2,19 +2,14 @@
 // The adapters as tarballs, beside those of `node scripts/pack.mjs`. A project installs the ones that it wants.
 //
 //   node scripts/pack-adapters.mjs [DIR]          (default: ./tarballs/adapters)
-import { existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { packAll } from './pack.mjs'
+import { adapterDirs } from './package/entries.mjs'
 import { build, install, root, setup } from './setup.mjs'
 
 const ADAPTERS = join(root, 'adapters')
-
-/** Directories of the adapters. */
-export function adapterDirs() {
-  const dirs = readdirSync(ADAPTERS).map((name) => join(ADAPTERS, name))
-  return dirs.filter((dir) => !dir.endsWith('node_modules') && existsSync(join(dir, 'package.json')))
-}
 
 /** Installs what the adapters are built against, and builds them. They find each other as if they were installed. */
 export async function buildAdapters() {

@@ -6,18 +6,14 @@
 //
 // Prints one line a package: its tarball, files and size.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { publicPackages } from './package/entries.mjs'
 import { prepack } from './prepack.mjs'
 import { root } from './setup.mjs'
 
-/** Directories of the packages that are published. */
-export function publicPackages() {
-  const dirs = readdirSync(join(root, 'packages')).map((name) => join(root, 'packages', name))
-  const manifests = dirs.filter((dir) => existsSync(join(dir, 'package.json')))
-  return manifests.filter((dir) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')).private !== true)
-}
+export { publicPackages }
 
 /**
  * Packs all of them, or those in `dirs`, into `into`; answers what npm says of each: name, filename, files, size

@@ -6,6 +6,8 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { withBuildLock } from './package/build-lock.mjs'
+import { writeForwardingEntries, writeForwardingPackage } from './package/entries.mjs'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 /** Files of an npm project. */
@@ -20,9 +22,14 @@ const filesOf = (dir) => ({
 /** Throws an Error in plain words when a step fails. */
 export async function setup() {
   checkNode()
-  // Without `prepare`: the one package is made when it is packed.
-  await install(root, '--ignore-scripts')
-  await build(root)
+  await withBuildLock(async () => {
+    // Without `prepare`: the one package is made when it is packed.
+    await install(root, '--ignore-scripts')
+    await build(root)
+    // Node resolves `coppice` through dist for files of the root package, and through node_modules for all others.
+    writeForwardingPackage(root)
+    writeForwardingEntries(join(root, 'dist'))
+  })
 }
 
 function checkNode() {

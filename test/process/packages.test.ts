@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { writeForwardingPackage } from '../../scripts/package/entries.mjs'
 import { Dev } from './support/dev.js'
 import { ForeignProject, REPOSITORY as root } from './support/foreign-project.js'
 import { examplesOf, wrongExamples } from './support/readme.js'
@@ -38,6 +39,8 @@ beforeAll(async () => {
   packages = readdirSync(installed).map(
     (name) => JSON.parse(readFileSync(join(installed, name, 'package.json'), 'utf8')) as Manifest,
   )
+  // The manual imports `coppice` and `coppice/NAME`; here they lead to the installed packages.
+  writeForwardingPackage(project.dir)
   await dev.start()
 }, 120_000)
 

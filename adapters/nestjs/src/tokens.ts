@@ -2,7 +2,7 @@
 import { Inject } from '@nestjs/common'
 
 /** The provider that is the `Db` of @coppice/vkv. */
-export const COPPICE = Symbol.for('coppice')
+export const COPPICE: unique symbol = Symbol.for('coppice')
 
 /** `constructor(@InjectCoppice() private readonly db: Db)` */
 export function InjectCoppice(): PropertyDecorator & ParameterDecorator {

@@ -1,12 +1,12 @@
-// Stands for a module of the one package where Node cannot require() it (before 20.19 and 22.12), and is
-// copied into the package. The module itself is loaded meanwhile, once for the whole process: async functions
-// wait for it, classes know its objects, and whatever else is there once it is loaded.
+// Stands in for an entry point where Node cannot require() an ECMAScript module (before 20.19 and 22.12). This file is
+// copied into the package. It starts to load the real module at once: async functions wait for the load, `instanceof`
+// works with the classes, and every other export is available when the load has finished.
 'use strict'
 
 module.exports = function lateModule(name, load, kinds) {
   let loaded
   const loading = load().then((module) => (loaded = module))
-  // Whoever calls something hears of it.
+  // A failed load is reported by each call that waits for it.
   loading.catch(() => {})
 
   const now = (key) => {

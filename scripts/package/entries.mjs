@@ -1,0 +1,94 @@
+// The entry points of the package `coppice`: `coppice` is `@coppice/vkv`, and `coppice/NAME` is `@coppice/NAME`.
+// This file uses only Node's built-in modules, because it is loaded before anything is installed.
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join, posix, relative, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+const SCOPE = '@coppice/'
+
+/**
+ * The directory in `dist` that holds the code of the entry points. An install from git with `--ignore-scripts` builds
+ * nothing, and Node then fails to resolve an import before any code of ours can run. The path in Node's error message
+ * is therefore the only place to tell the user what happened. The command `coppice` explains it in full.
+ */
+export const ENTRY_DIR = 'if-missing--ignore-scripts-skipped-the-build--run-npx-coppice'
+
+export const manifestOf = (dir) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
+
+function publishedIn(parent) {
+  const dirs = readdirSync(join(root, parent)).map((name) => join(root, parent, name))
+  return dirs.filter((dir) => existsSync(join(dir, 'package.json')) && manifestOf(dir).private !== true)
+}
+
+/** The directories of the published packages, without the adapters. */
+export const publicPackages = () => publishedIn('packages')
+
+/** The directories of the adapters. */
+export const adapterDirs = () => publishedIn('adapters')
+
+/** The import specifier with which the file `from` reaches the file `to`. */
+export function specifierOf(from, to) {
+  const path = relative(dirname(from), to).split(sep).join('/')
+  return path.startsWith('.') ? path : `./${path}`
+}
+
+/**
+ * The entry points of the packages in `dirs`. `name` is the scoped specifier, `path` is the subpath in `coppice`, and
+ * `file` is the built module, relative to the repository and also to `dist`.
+ */
+export function entriesOf(dirs) {
+  return dirs.flatMap((dir) => {
+    const manifest = manifestOf(dir)
+    const directory = relative(root, dir).split(sep).join('/')
+    const exported = Object.entries(manifest.exports).filter(([subpath]) => subpath !== './package.json')
+    return exported.map(([subpath, files]) => {
+      const name = posix.join(manifest.name, subpath)
+      const isAdapter = directory.startsWith('adapters/')
+      return {
+        name,
+        path: name === `${SCOPE}vkv` ? 'index' : name.slice(SCOPE.length),
+        file: posix.join(directory, files.default),
+        isAdapter,
+        hasDefault: isAdapter && /^export default /m.test(readFileSync(join(dir, 'src', 'index.ts'), 'utf8')),
+      }
+    })
+  })
+}
+
+/** Replaces a file atomically, and leaves it untouched if it already has this content. */
+export function writeIfChanged(file, content) {
+  if (existsSync(file) && readFileSync(file, 'utf8') === content) return
+  mkdirSync(dirname(file), { recursive: true })
+  const temporary = `${file}.${process.pid}.tmp`
+  writeFileSync(temporary, content)
+  renameSync(temporary, file)
+}
+
+/** A module that exports everything that `specifier` exports. */
+export function reexport(specifier, { hasDefault }) {
+  return `export * from '${specifier}'\n${hasDefault ? `export { default } from '${specifier}'\n` : ''}`
+}
+
+/**
+ * Writes entry points into `dist` that forward to the `@coppice/*` packages instead of copies of them. With these,
+ * programs in a clone import `coppice` and get the latest build.
+ */
+export function writeForwardingEntries(dist) {
+  for (const entry of entriesOf([...publicPackages(), ...adapterDirs()])) {
+    // Adapters are not workspaces, so they cannot be imported by name.
+    const target = (from) => (entry.isAdapter ? specifierOf(from, join(root, entry.file)) : entry.name)
+    const [code, types] = [join(dist, ENTRY_DIR, entry.path), join(dist, entry.path)]
+    writeIfChanged(`${code}.js`, reexport(target(code), entry))
+    writeIfChanged(`${code}.cjs`, `module.exports = require('${target(code)}')\n`)
+    for (const extension of ['d.ts', 'd.cts']) writeIfChanged(`${types}.${extension}`, reexport(target(types), entry))
+  }
+}
+
+/** Puts a package `coppice` with forwarding entries into the node_modules of a project that has `@coppice/*`. */
+export function writeForwardingPackage(project) {
+  const dir = join(project, 'node_modules', 'coppice')
+  const { name, version, type, exports } = manifestOf(root)
+  writeIfChanged(join(dir, 'package.json'), JSON.stringify({ name, version, type, exports }))
+  writeForwardingEntries(join(dir, 'dist'))
+}
