@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { packAll } from '../../scripts/pack.mjs'
-import { adapterDirs } from '../../scripts/pack-adapters.mjs'
+import { adapterDirs } from '../../scripts/package/entries.mjs'
 
 const into = mkdtempSync(join(tmpdir(), 'coppice-adapters-'))
 afterAll(() => rmSync(into, { recursive: true, force: true }))
