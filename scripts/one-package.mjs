@@ -66,8 +66,9 @@ function packageFiles(dirs) {
         files.set(to, /\.(js|d\.ts)$/.test(file) ? linked(content, to, byName) : content)
       }
     }
-    const { name, version, type } = manifest
-    files.set(join(into, 'package.json'), JSON.stringify({ name, version, type, browser: browserFiles(manifest) }))
+    const { name, version, type, imports } = manifest
+    const browser = browserFiles(manifest)
+    files.set(join(into, 'package.json'), JSON.stringify({ name, version, type, imports, browser }))
   }
   return files
 }

@@ -6,7 +6,6 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './setup.mjs'
-import { putWsAsModule } from './ws-as-module.mjs'
 
 const OUTPUT = /\.(d\.ts|js)(\.map)?$/
 
@@ -18,7 +17,6 @@ export function build(dirs) {
   const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   const { status, stdout, stderr } = spawnSync(process.execPath, [tsc, '-b', ...dirs], { encoding: 'utf8' })
   if (status !== 0) throw new Error(`build failed:\n${stdout}${stderr}`)
-  putWsAsModule()
 }
 
 /** Removes outputs without a source; answers their names. */

@@ -38,6 +38,8 @@ export async function putCommandWhole(dir) {
 const librariesOutside = {
   name: 'libraries outside',
   setup({ onResolve }) {
+    // The command runs on Node, where the runtime's `#ws` is the library itself.
+    onResolve({ filter: /^#ws$/ }, () => ({ path: 'ws', external: true }))
     onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
       kind === 'entry-point' || LIBRARIES_WITHIN.test(path) ? undefined : { path, external: true },
     )

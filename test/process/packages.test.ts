@@ -156,7 +156,7 @@ test('clientEntry_loadsNoServerCode', async () => {
   expect(code).toBe(0)
   const urls = err.split('\n')
   expect(urls.some((url) => url.includes('@coppice/vkv/dist/index.js'))).toBe(true)
-  expect(urls.some((url) => url.includes('@coppice/runtime/dist/websocket/ws.js'))).toBe(true)
+  expect(urls.some((url) => url.includes('node_modules/ws/'))).toBe(true)
   const server =
     /node_modules\/(lmdb|pino|msgpackr|commander)\/|@coppice\/(replica|configsvc|sim|cli)\/|@coppice\/.*server/
   expect(urls.filter((url) => server.test(url))).toEqual([])

@@ -1,3 +1,8 @@
-// The library ws, which is CommonJS. A packed runtime has it here as one ECMAScript module
-// (scripts/ws-as-module.mjs), so that bundlers make modules of programs that use it.
-export { WebSocket, WebSocketServer, type ClientOptions } from 'ws'
+// The library ws. Bun replaces the name `ws` with an imitation that hides the TCP socket, so `#ws` in package.json
+// leads Bun to the same library under an alias. The order of the imports matters: see lend-require.ts.
+import { takeRequireBack } from './lend-require.js'
+import { WebSocket, WebSocketServer, type ClientOptions } from '#ws'
+
+takeRequireBack()
+
+export { WebSocket, WebSocketServer, type ClientOptions }
