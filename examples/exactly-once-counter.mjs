@@ -4,8 +4,8 @@
 //
 //   coppice dev
 //   node examples/exactly-once-counter.mjs
-import { run } from '@coppice/cli'
-import { connect } from '@coppice/vkv'
+import { run } from 'coppice/cli'
+import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const CLIENTS = 4

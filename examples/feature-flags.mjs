@@ -4,7 +4,7 @@
 //   coppice dev
 //   node examples/feature-flags.mjs
 import { once, EventEmitter } from 'node:events'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const PREFIX = 'flags/'

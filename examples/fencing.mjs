@@ -6,7 +6,7 @@
 //   node examples/fencing.mjs      (not on Windows, which has no SIGSTOP)
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const LOCK = 'orders/42'

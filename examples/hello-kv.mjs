@@ -2,7 +2,7 @@
 //
 //   coppice dev                    in one terminal
 //   node examples/hello-kv.mjs     in another
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const db = await connect(`coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`)
 

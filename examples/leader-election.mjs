@@ -5,7 +5,7 @@
 //   node examples/leader-election.mjs
 import { fork } from 'node:child_process'
 import { EventEmitter, on, once } from 'node:events'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const NAME = 'nightly-report'

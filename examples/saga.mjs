@@ -3,8 +3,8 @@
 //
 //   node examples/saga.mjs         brings its own cluster
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startEmbedded } from '@coppice/embedded'
-import { command, defineMachine, query } from '@coppice/machine'
+import { startEmbedded } from 'coppice/embedded'
+import { command, defineMachine, query } from 'coppice/machine'
 import { z } from 'zod'
 
 const payment = z.object({ who: z.string(), price: z.number().positive() })

@@ -7,8 +7,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { copies, counter, latest, log, option } from '@coppice/mergeable'
-import { connect } from '@coppice/vkv'
+import { copies, counter, latest, log, option } from 'coppice/mergeable'
+import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const SEATS = ['A1', 'A2', 'A3', 'A4']

@@ -1,5 +1,5 @@
 // A program that uses the machine:   node app.mjs NAME
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 import { seats } from './seats.mjs'
 
 const who = process.argv[2] ?? 'ada'

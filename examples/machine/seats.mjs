@@ -1,5 +1,5 @@
 // The machine: what its commands do to its state.
-import { command, defineMachine, query } from '@coppice/machine'
+import { command, defineMachine, query } from 'coppice/machine'
 import { z } from 'zod'
 
 const guest = z.object({ who: z.string().min(1) })

@@ -1,8 +1,8 @@
 // Its tests:   node --test
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startEmbedded } from '@coppice/embedded'
-import { simulate } from '@coppice/simulate'
+import { startEmbedded } from 'coppice/embedded'
+import { simulate } from 'coppice/simulate'
 import { seats } from './seats.mjs'
 
 test('a seat is held once, also when the primary dies', async () => {

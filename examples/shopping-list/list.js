@@ -1,7 +1,7 @@
 // What the terminal and the page have in common: a list that is edited here at once, and sent and
 // followed whenever there is a network.
-import { copies, list } from '@coppice/mergeable'
-import { connect } from '@coppice/vkv'
+import { copies, list } from 'coppice/mergeable'
+import { connect } from 'coppice'
 
 /**
  * `dir`: where this person's copy is kept. `show` gets the items whenever something has changed, and
