@@ -74,6 +74,8 @@ const NEWS: Readonly<Record<number, News>> = {
     statusAnswer: without('status.conditions'),
     // Older clients recognize the case by its text (released-sentences.ts).
     refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
+    // An older config leader keeps its regular heartbeat.
+    report: without('idle'),
   },
 }
 

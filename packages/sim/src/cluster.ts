@@ -299,7 +299,7 @@ export class Cluster {
         snapshotEveryBytes: plan.snapshotEveryBytes,
         minLogBytesKept: plan.minLogBytesKept,
         changeLogBytes: plan.changeLogBytes,
-        ...(plan.rests ? { restAfterMs: REST_AFTER_MS } : {}),
+        ...(plan.rests ? { restAfterMs: REST_AFTER_MS } : plan.idles ? { idleAfterMs: REST_AFTER_MS } : {}),
         ...(plan.clockErrorMs === undefined ? {} : { clockErrorMs: plan.clockErrorMs }),
       }
       this.replicas.push(new ReplicaHost(options, this.#clock(), plan.diskMs, this.bytes, this.oracle, around))

@@ -86,6 +86,8 @@ export interface Plan {
    * each process.
    */
   readonly rests: boolean
+  /** The group is the first one of its servers, and quiesces as soon as it has no work. */
+  readonly idles: boolean
   /** Pause between the calls of one client, ms. */
   readonly thinkMs: number
   /** How likely it is a long silence instead: sessions expire only when nobody uses them. */
@@ -193,6 +195,7 @@ export function planOf(random: Prng): Plan {
     ...plan,
     endsHeard,
     rests,
+    idles: plan.faultsFromMs % 1 >= 0.75,
     zoned,
     txns,
     merges,

@@ -12,6 +12,7 @@ function atRest() {
   const shared = {
     now: 0,
     resting: true,
+    quiescent: true,
     activated: true,
     commitIndex: 1,
     meta,

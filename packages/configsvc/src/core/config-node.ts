@@ -75,6 +75,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     this.view = this.#makeView()
   }
 
+  /** Whether the cluster has no work, so that the driver may check this process less often. */
+  get idle(): boolean {
+    return this.#leadership?.idle ?? this.#election.followsIdleLeader
+  }
+
   /** What it knows in figures, as of its last step. */
   get figures(): ConfigFigures {
     const leadership = this.#leadership

@@ -22,6 +22,7 @@ import { AlarmClock } from './group/alarm-clock.js'
 import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller.js'
 import type { AdminRequest } from './group/operators.js'
+import { IdlePace } from './liveness/idle-pace.js'
 import { Processes } from './liveness/processes.js'
 import { genesisState } from './register/formation.js'
 import type { Won } from './register/formation.js'
@@ -68,6 +69,7 @@ export class Leadership {
   readonly #processes = new Processes()
   readonly #alarm = new AlarmClock(this.#controllerByGroup, this.#processes)
   readonly #changes: ConfigServerChanges
+  readonly #pace: IdlePace
   /** Groups with a new value since all were told. */
   readonly #news = new Set<GroupName>()
   #tellAllAt: Millis = -Infinity
@@ -85,6 +87,7 @@ export class Leadership {
     this.#repeatAt = host.now
     this.#callAt = host.now + CALL_SILENT_MS
     const { options } = host
+    this.#pace = new IdlePace(options.election, host.now)
     if (won.kind === 'adopt') {
       this.#electorate = new Electorate(won.values.get(DEFAULT_GROUP)!.configServers)
     } else {
@@ -117,7 +120,19 @@ export class Leadership {
 
   get wakeAt(): Millis {
     const steppingDownAt = this.#rounds.confirmedSince + this.#host.options.election.stepDownMs + 1
-    return Math.min(this.#heartbeatAt, this.#repeatAt, steppingDownAt, this.#alarm.wakeAt(this.#host.now))
+    const roundAt = this.idle ? this.#nextRoundAt : Math.min(this.#heartbeatAt, this.#repeatAt)
+    return Math.min(Math.max(roundAt, this.#host.now), steppingDownAt, this.#alarm.wakeAt(this.#host.now))
+  }
+
+  /** Whether all groups are quiescent and nothing is being changed. */
+  get idle(): boolean {
+    return this.#pace.isIdle(this.#host.now) && this.#proposing.size === 0 && !this.#changes.busy
+  }
+
+  /** P5: an idle leader slows its heartbeat, except while a round is unconfirmed or followers lack a chosen value. */
+  get #nextRoundAt(): Millis {
+    const isSlow = this.idle && this.#rounds.confirmed === this.#rounds.begun && this.#news.size === 0
+    return this.#heartbeatAt + (isSlow ? this.#pace.extraMs : 0)
   }
 
   /** How all groups stand, and the names of those that have ended. */
@@ -153,7 +168,7 @@ export class Leadership {
 
   onTick(): void {
     const awake = this.#alarm.awake(this.#host.now)
-    if (this.#host.now >= this.#heartbeatAt) this.#beginRound()
+    if (this.#host.now >= this.#nextRoundAt) this.#beginRound()
     if (this.#host.now >= this.#repeatAt) {
       this.#repeatAt = this.#host.now + this.#host.options.election.heartbeatMs
       if (this.#host.now >= this.#callAt) {
@@ -229,6 +244,7 @@ export class Leadership {
     this.#alarm.touch(message.group)
     const controller = this.#controllerByGroup.get(message.group)
     this.#processes.onHeard(this.#host.now, from.storeId)
+    this.#pace.onMessage(this.#host.now, message)
     if (message.kind !== 'report') return controller?.onMessage(from, message)
     const { server } = message
     // A report speaks for its sender only.

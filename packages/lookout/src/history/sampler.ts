@@ -21,7 +21,8 @@ export class Sampler {
   beat(): void {
     const now = monotonicMs()
     if (now < this.#nextMs) return
-    this.#nextMs = now + EVERY_MS
+    // An idle host calls less often, which must not stretch the interval.
+    this.#nextMs = Math.max(this.#nextMs + EVERY_MS, now + EVERY_MS / 2)
     const { replica } = this.#server.figures()
     // A server that loads its state has none: there is nothing to note.
     if (replica !== undefined) this.history.add(rowOf(wallMs(), replica, this.#before))

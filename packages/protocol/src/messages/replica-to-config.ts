@@ -67,6 +67,8 @@ export const reportSchema = z.strictObject({
    * the first one of their process.
    */
   rests: z.literal(true).optional(),
+  /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
+  idle: z.literal(true).optional(),
   /** Told by a primary now and then, while it should follow its writers. */
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
   /** What is left for what is written, beside the next snapshot. */

@@ -243,10 +243,15 @@ export interface ReplicaOptions {
   /** How many members its group shall have; undefined: as many as the config servers give a new one. */
   readonly wanted?: number
   /**
-   * After so long without anything to do it says nothing, for another group of its process is heard.
-   * Default: it never rests.
+   * For an additional group: after this long without work, the replica stops all heartbeats and lease renewals.
+   * Default: never.
    */
   readonly restAfterMs?: Millis
+  /**
+   * For the first group of a process: after this long without work, the replica stops renewing its lease and slows
+   * its heartbeats. Default: never.
+   */
+  readonly idleAfterMs?: Millis
   readonly pid: number
   /** When the process started. */
   readonly startedAt: Millis

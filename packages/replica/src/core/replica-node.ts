@@ -38,7 +38,7 @@ import { Primary } from './writes/primary.js'
 import { Reads } from './reads/reads.js'
 import { Replication } from './writes/replication.js'
 import { Reporter } from './report.js'
-import { Rest } from './rest.js'
+import { Quiescence } from './quiescence.js'
 import { Sealing } from './epochs/seal.js'
 import { Shared } from './shared.js'
 import type { Recovered } from './shared.js'
@@ -70,6 +70,7 @@ type Asked = Extract<ClientToReplica, { kind: 'status' | 'getConfig' | 'time' | 
 
 /** The host is told every so often what to remember of the log's time, ms. */
 const KEEP_TIME_MS = 1_000
+const QUIESCENT_KEEP_TIME_MS = 10_000
 
 /**
  * The core of a replica: primary, backup or spare of one group (PROTOCOL 2–6). Pure; a
@@ -104,7 +105,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   readonly #questions: Questions
   readonly #tokens: TokenRequests
   readonly #standing: Standing
-  readonly #rest: Rest
+  readonly #quiescence: Quiescence
   #released = 0
   #begun = false
   readonly #alarms: SpaceAlarms
@@ -142,7 +143,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#questions = new Questions(s, this.#lease, this.#reads.ping)
     this.#tokens = new TokenRequests(s, this.#primary, this.#switch)
     this.#standing = new Standing(s, this.#reads, this.#watches)
-    this.#rest = new Rest(s, this.#replication, this.#watches, this.#reporter)
+    this.#quiescence = new Quiescence(s, this.#replication, this.#watches, this.#reporter, this.#lease)
     this.#alarms = new SpaceAlarms(s)
     this.#released = s.commitIndex
     this.view = viewOf(s, this.#lease)
@@ -180,7 +181,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       this.#upkeep.wakeAt,
       this.#switch.wakeAt,
       this.#primary.machineTime.wakeAt,
-      this.#rest.wakeAt,
+      this.#quiescence.wakeAt,
       this.#snapshots.wakeAt,
       this.#drain.wakeAt,
     )
@@ -189,6 +190,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   /** It says nothing by itself, and need not be looked after, until something stirs it. */
   get resting(): boolean {
     return this.#s.resting
+  }
+
+  /** Whether the replica has no work and holds no lease, so that the driver may check its process less often. */
+  get idle(): boolean {
+    return this.#s.quiescent
   }
 
   get wantsFlush(): boolean {
@@ -212,7 +218,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     s.now = now
     s.effects.length = 0
     if (!this.#begun) this.#begin()
-    this.#rest.heard(input)
+    this.#quiescence.onInput(input)
     this.#route(input)
     // What the commit index allows leaves in the step that raised it.
     if (s.commitIndex > this.#released) {
@@ -231,7 +237,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#leaving.settle()
     this.#watches.settle()
     this.#switch.mark()
-    this.#rest.settle()
+    this.#quiescence.settle()
     if (s.stateless || s.reloading) this.#hash.drop()
     if (!s.reloading) this.#primary.admitHeld()
     // The first entry of an epoch makes all earlier notes worthless.
@@ -428,7 +434,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const s = this.#s
     switch (m.kind) {
       case 'status':
-        return s.reply(connection, { kind: 'statusAnswer', requestId: m.requestId, status: statusOf(s, this.#lease) })
+        return this.#quiescence.whenAwake(() =>
+          s.reply(connection, { kind: 'statusAnswer', requestId: m.requestId, status: statusOf(s, this.#lease) }),
+        )
       case 'getConfig': {
         // A clerk whose config servers all are gone asks a replica; of another group nothing is
         // known here.
@@ -484,7 +492,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#switch.tick()
     this.#deeds.tick()
     this.#primary.machineTime.tick()
-    this.#rest.tick()
+    this.#quiescence.tick()
     this.#snapshots.maybeCommit()
   }
 
@@ -493,9 +501,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    * clocks since then.
    */
   #keepTime(): void {
-    const { clock, now } = this.#s
+    const { clock, now, quiescent } = this.#s
     const { epoch, at } = this.#timeKept
-    if (clock.epoch === epoch && now < at + KEEP_TIME_MS) return
+    if (clock.epoch === epoch && now < at + (quiescent ? QUIESCENT_KEEP_TIME_MS : KEEP_TIME_MS)) return
     this.#timeKept = { epoch: clock.epoch, at: now }
     this.#s.keepTime()
   }
@@ -587,7 +595,7 @@ function viewOf(s: Shared, lease: Lease): ReplicaView {
       return s.stateless
     },
     get resting() {
-      return s.resting
+      return s.quiescent
     },
     leaseValid: (now) => lease.valid(now),
     epochAt: (index) => s.epochAt(index),

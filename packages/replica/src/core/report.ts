@@ -22,6 +22,8 @@ const RESTING_MS = 300_000
  */
 const SLOWEST_FACTOR = 4
 const SLOWEST_RESTING_FACTOR = 16
+/** A quiescent replica of a process's first group reports this many times within the failure timeout. */
+const REPORTS_PER_FAIL_MS = 3
 /** The time between two reports is renewMs, more or less this part of it. */
 const JITTER = 0.2
 /** Least time between two reports, ms. */
@@ -75,7 +77,7 @@ export class Reporter {
     if (s.now < this.wakeAt) return
     if (s.leading) this.#toldLeading = s.meta.epoch
     this.#sentAt = s.now
-    const everyMs = s.params.renewMs * (s.leaving ? LEAVING_PART : this.#slowness)
+    const everyMs = this.#intervalMs * (s.leaving ? LEAVING_PART : this.#slowness)
     this.#at = s.now + this.#jittered(everyMs)
     if (this.#unanswered >= MAX_UNANSWERED) this.#leader = ''
     this.#unanswered++
@@ -113,7 +115,8 @@ export class Reporter {
     this.#unanswered = 0
     // The one asked does not lead: the report belongs to the other, soon (two that name each other
     // must not be flooded).
-    if (m.leader !== from) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
+    // A new leader also needs a quiescent replica's report before its next regular one.
+    if (m.leader !== from || this.#s.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
   }
 
   /**
@@ -128,7 +131,13 @@ export class Reporter {
   /** The group's own pace may be faster than what was assumed before its parameters were known. */
   keepPace(): void {
     if (this.#s.resting) return
-    this.#at = Math.min(this.#at, this.#sentAt + this.#s.params.renewMs * (1 + JITTER))
+    this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + JITTER))
+  }
+
+  /** A quiescent replica renews no lease, and reports only often enough not to be taken for dead. */
+  get #intervalMs(): Millis {
+    const { params, quiescent, resting } = this.#s
+    return quiescent && !resting ? Math.max(params.renewMs, params.failMs / REPORTS_PER_FAIL_MS) : params.renewMs
   }
 
   get #slowness(): number {
@@ -147,7 +156,8 @@ export class Reporter {
     const { freeDiskBytes, memory } = s.space
     const meta = s.disk.durableMeta // what is told is on disk
     const entered = meta.epoch > 0 && meta.epoch === s.meta.epoch
-    const asks = entered && !s.resting && !s.reloading && s.params.leaseReads && this.#lease.noLeaseBelow <= meta.epoch
+    const asks =
+      entered && !s.quiescent && !s.reloading && s.params.leaseReads && this.#lease.noLeaseBelow <= meta.epoch
     const trouble = this.#trouble()
     const writes = this.#writes.due()
     return {
@@ -175,6 +185,7 @@ export class Reporter {
       ...(writes === undefined ? {} : { writes }),
       ...(s.leaving ? { leaving: true as const } : {}),
       ...(s.resting ? { rests: true as const } : {}),
+      ...(s.quiescent && !s.resting ? { idle: true as const } : {}),
       // Later the register knows it.
       ...(wanted === undefined || meta.epoch > 0 ? {} : { wanted }),
     }

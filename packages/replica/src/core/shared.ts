@@ -71,8 +71,8 @@ export class Shared extends EpochState {
   readonly counts: Counts
   /** Time of the present step. */
   now: Millis
-  /** Nothing happens in this group, and this replica has said so (rest.ts). */
-  resting = false
+  /** Whether the group is idle and this replica has stopped renewing its lease (quiescence.ts). */
+  quiescent = false
   /** Whether there is room for what is written. */
   readonly space = new Space()
   /** What a small durable write takes; undefined: not known. */
@@ -96,6 +96,11 @@ export class Shared extends EpochState {
     this.trueTime = new TrueTime(options.clockErrorMs)
     this.clock = new LogClock(this.logEnd, now, recovered.time)
     this.#seed = options.seed >>> 0
+  }
+
+  /** Whether this replica is quiescent and sends no heartbeats, because the first group of its process does. */
+  get resting(): boolean {
+    return this.quiescent && this.options.restAfterMs !== undefined
   }
 
   /** Whether the state was discarded to load an incoming snapshot (rebuild.ts). Nothing reads or changes it then. */

@@ -27,7 +27,7 @@ export interface ReplicaView {
   readonly appliedIndex: Index
   /** Its state was given up for one that is being brought. */
   readonly stateless: boolean
-  /** It says nothing while nothing happens in its group. */
+  /** Whether the replica is quiescent, because its group has no work. */
   readonly resting: boolean
   leaseValid(now: Millis): boolean
   epochAt(index: Index): Epoch

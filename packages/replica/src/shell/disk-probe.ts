@@ -3,7 +3,8 @@
 // down; a spare is asked, too, for it has no writes by which one could tell.
 import { open, unlink, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
+import { monotonicMs } from '@coppice/runtime'
+import { Housekeeping } from '@coppice/runtime/server'
 
 const EVERY_MS = 1_000
 /** The middle of so many is told: one slow write says nothing. */
@@ -14,7 +15,7 @@ export class DiskProbe {
   readonly #dir: string | undefined
   readonly #everyMs: number
   #file: FileHandle | undefined
-  #timer: Timer | undefined
+  #timer: Housekeeping | undefined
   #tookMs: readonly number[] = []
   #stopped = false
 
@@ -34,13 +35,13 @@ export class DiskProbe {
 
   async stop(): Promise<void> {
     this.#stopped = true
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
     await this.#file?.close()
   }
 
   #schedule(): void {
     if (this.#stopped) return
-    this.#timer = setTimeout(() => {
+    this.#timer = new Housekeeping(() => {
       // One at a time: a disk that hangs gets no more of them.
       this.#try().then(
         () => this.#schedule(),
@@ -52,7 +53,6 @@ export class DiskProbe {
         },
       )
     }, this.#everyMs)
-    this.#timer.unref()
   }
 
   async #try(): Promise<void> {

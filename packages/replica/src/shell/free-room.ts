@@ -3,8 +3,7 @@
 import { execFile } from 'node:child_process'
 import { statfs } from 'node:fs/promises'
 import type { MemoryRoom } from '@coppice/protocol'
-import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
-import { freeMemory } from '@coppice/runtime/server'
+import { freeMemory, Housekeeping } from '@coppice/runtime/server'
 
 const EVERY_MS = 1_000
 /**
@@ -21,7 +20,7 @@ export class FreeRoom {
   memory: MemoryRoom | undefined
   readonly #dir: string | undefined
   readonly #heldBytes: () => Promise<number>
-  #timer: Timer | undefined
+  #timer: Housekeeping | undefined
   /** What the disk counts in; undefined: not asked yet. */
   #unit: number | undefined
 
@@ -38,18 +37,17 @@ export class FreeRoom {
   }
 
   stop(): void {
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
     this.#timer = undefined
   }
 
   #schedule(): void {
-    this.#timer = setTimeout(() => {
+    this.#timer = new Housekeeping(() => {
       // One question at a time: the next one is asked when this one is answered.
       void this.#ask().then(() => {
         if (this.#timer !== undefined) this.#schedule()
       })
     }, EVERY_MS)
-    this.#timer.unref()
   }
 
   async #ask(): Promise<void> {

@@ -47,6 +47,8 @@ import type { LogSlice, ReplicaStorage, SnapshotPiece } from './storage.js'
 const MiB = 1024 * 1024
 /** A group in which nothing happened for so long rests, ms. */
 const REST_AFTER_MS = 10_000
+/** The first group of a process quiesces after this long without work, ms. */
+const IDLE_AFTER_MS = 3_000
 
 type HostEffect = Extract<ReplicaEffect, { kind: 'readLog' | 'readSnapshot' | 'keepTime' | 'left' | 'reload' }>
 
@@ -365,7 +367,7 @@ export class ReplicaHost implements LivingServer {
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       ...(wanted === undefined ? {} : { wanted }),
       // The first group of a process speaks for all.
-      ...(this.#options.beside === undefined ? {} : { restAfterMs: REST_AFTER_MS }),
+      ...(this.#options.beside === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       counts: this.#counts,
       configServers,
       pid: process.pid,

@@ -3,7 +3,7 @@
 // Asked in the background: a disk that hangs must not stop the event loop.
 import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
-import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
+import { Housekeeping } from '../time/housekeeping.js'
 
 /**
  * The first directory of a process is looked at every second, the second one every two, and so on: that of the server
@@ -26,7 +26,7 @@ export class DirectoryWatch {
   readonly #file: string
   readonly #words: string
   readonly #inode: bigint
-  #timer: Timer | undefined
+  #timer: Housekeeping | undefined
 
   /** `file`: lies in `dir` as long as that is in use; `words`: what this process wrote into it. */
   constructor(dir: string, file: string, words: string) {
@@ -44,19 +44,18 @@ export class DirectoryWatch {
   }
 
   #look(onLost: (reason: string) => void): void {
-    this.#timer = setTimeout(() => {
+    this.#timer = new Housekeeping(() => {
       void this.#whatIsLost().then((lost) => {
         if (this.#timer === undefined) return
         this.#look(onLost)
         if (lost !== undefined) onLost(`${lost} was deleted or replaced while this server was using it`)
       })
     }, this.#everyMs)
-    this.#timer.unref()
   }
 
   stop(): void {
     if (this.#timer !== undefined) watched--
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
     this.#timer = undefined
   }
 

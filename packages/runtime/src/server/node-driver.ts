@@ -2,6 +2,7 @@
 // wakes it, and stops at the first broken invariant. It knows nothing of the protocol.
 import { Durations, latestOf } from '@coppice/protocol'
 import type { Clock, CommonEffect, ConnectionId, Core, EventName, Millis, NodeId } from '@coppice/protocol'
+import { setIdle } from '../time/housekeeping.js'
 import { joinPulse, leavePulse, PULSED_FROM_MS } from '../time/pulse.js'
 import { afterSending } from '../time/turn.js'
 
@@ -15,6 +16,8 @@ export interface DrivenCore<I, E> extends Core<I, E> {
   readonly wantsCapture?: boolean
   /** Nothing is to be done before `wakeAt`, nor told: of one of many, which then costs nothing. */
   readonly resting?: boolean
+  /** The core has no work and relies on no lease. The driver then checks the process only when it wakes the core. */
+  readonly idle?: boolean
 }
 
 // What the effects of a core carry, by their kind.
@@ -62,6 +65,8 @@ export interface NodeDriverOptions<I, E> {
 }
 
 const HEALTH_EVERY_MS = 100
+/** An idle core is woken after this long without an input, so that a stall of the process is still noticed. */
+const IDLE_HEALTH_MS = 400
 /** A health check later than this was held up by a stall, not by ordinary work. */
 const STALL_MS = 100
 /** One of many is told about its process every so many pulses. */
@@ -96,6 +101,7 @@ export class NodeDriver<I, E> {
   #pulses = 0
   /** The pulse passes by, because the core rests. */
   #resting = false
+  #idle = false
   #cancelHealth: (() => void) | undefined
   #healthAt: Millis
   /** The clock's doubt as the core knows it; a new one knows of none. */
@@ -112,6 +118,7 @@ export class NodeDriver<I, E> {
     this.#clock = options.clock
     this.#core = options.core
     this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
+    setIdle(this, false)
     if (options.pulsed === true) joinPulse(this)
     else if (options.health !== undefined) this.#armHealth()
     this.#afterStep()
@@ -129,7 +136,7 @@ export class NodeDriver<I, E> {
 
   /** Somebody wants to know more than a core that is one of many is told by itself. */
   lookNow(): void {
-    if (this.#options.pulsed === true && !this.#suspended && !this.#stepping) this.#checkHealth()
+    if ((this.#options.pulsed === true || this.#idle) && !this.#suspended && !this.#stepping) this.#checkHealth()
   }
 
   /** Gives one input to the core; queued while another one is being worked on. */
@@ -166,6 +173,7 @@ export class NodeDriver<I, E> {
     this.#cancelWake?.()
     this.#cancelHealth?.()
     leavePulse(this)
+    setIdle(this, undefined)
   }
 
   /**
@@ -183,7 +191,7 @@ export class NodeDriver<I, E> {
     if (this.#options.health !== undefined) {
       if (this.#hasNews()) this.#checkHealth()
       this.#cancelHealth?.()
-      if (this.#options.pulsed !== true) this.#armHealth()
+      if (this.#options.pulsed !== true && !this.#idle) this.#armHealth()
     }
     const held = this.#queue
     this.#queue = []
@@ -254,7 +262,9 @@ export class NodeDriver<I, E> {
     const core = this.#core
     if (core === undefined || this.#stopped || this.#suspended) return
     if (this.#options.pulsed === true && (core.resting === true) !== this.#resting) this.#restOrNot()
-    if (core.wakeAt < this.#wakeSetFor) this.#armWake(core.wakeAt)
+    if ((core.idle === true) !== this.#idle && this.#options.pulsed !== true) this.#toggleIdle()
+    if (this.#idle) this.#armIdleWake(core.wakeAt)
+    else if (core.wakeAt < this.#wakeSetFor) this.#armWake(core.wakeAt)
     if (!this.#turnEndSet && (core.wantsFlush === true || core.wantsCapture === true)) {
       this.#turnEndSet = true
       this.#clock.endOfTurn(this.#onTurnEnd)
@@ -311,6 +321,7 @@ export class NodeDriver<I, E> {
     this.#cancelWake = undefined
     const core = this.#core
     if (core === undefined || this.#stopped || this.#suspended) return
+    if (this.#idle) this.#checkHealth()
     // Timers may fire a fraction of a millisecond early.
     if (this.#clock.now() >= core.wakeAt) this.input(TICK as I)
     else this.#afterStep()
@@ -318,8 +329,25 @@ export class NodeDriver<I, E> {
 
   #restOrNot(): void {
     this.#resting = !this.#resting
+    setIdle(this, this.#resting)
     if (this.#resting) leavePulse(this)
     else joinPulse(this)
+  }
+
+  #toggleIdle(): void {
+    this.#idle = !this.#idle
+    setIdle(this, this.#idle)
+    this.#cancelHealth?.()
+    if (this.#idle || this.#options.health === undefined) return
+    this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
+    this.#armHealth()
+  }
+
+  /** An idle core has one timer for its ticks and its health checks, which moves with every step. */
+  #armIdleWake(wakeAt: Millis): void {
+    const now = this.#clock.now()
+    this.#healthAt = Math.max(now, Math.min(wakeAt, now + IDLE_HEALTH_MS))
+    if (this.#healthAt !== this.#wakeSetFor) this.#armWake(this.#healthAt)
   }
 
   #armHealth(): void {
@@ -329,7 +357,8 @@ export class NodeDriver<I, E> {
   readonly #onHealth = (): void => {
     if (this.#stopped || this.#suspended) return
     if (this.#clock.now() >= this.#healthAt) this.#checkHealth()
-    if (!this.#stopped) this.#armHealth()
+    this.#cancelHealth?.()
+    if (!this.#stopped && !this.#idle) this.#armHealth()
   }
 
   /** The clocks are compared with each input: it may be the first after a sleep of the machine. */
@@ -344,7 +373,7 @@ export class NodeDriver<I, E> {
     this.#doubtTold = this.#clock.doubtMs ?? 0
     const now = this.#clock.now()
     const late = now - this.#healthAt
-    this.loopDelays.add(late)
+    this.loopDelays.add(Math.max(0, late))
     this.#healthAt = now + HEALTH_EVERY_MS
     // Timers do not count what the machine has slept.
     if (late > STALL_MS) this.#wakeSetFor = Infinity

@@ -33,4 +33,31 @@ export const REST_MUTANTS: readonly Mutant[] = [
     story: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
+  {
+    name: 'a quiescent first group reports too rarely',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'replica/dist/core/report.js',
+        find: 'params.failMs / REPORTS_PER_FAIL_MS',
+        replace: 'params.failMs * 2',
+      },
+    ],
+    story: 'first-group-quiesces-and-loses-its-primary',
+    seeds: 1,
+  },
+  {
+    name: 'an idle config leader sends heartbeats too rarely',
+    rule: 'P5',
+    edits: [{ file: `${LIVENESS}/idle-pace.js`, find: '/ HEARTBEATS_PER_TIMEOUT', replace: '* 2' }],
+    story: 'first-group-quiesces-and-loses-its-primary',
+    seeds: 1,
+  },
+  {
+    name: 'a request does not wake a quiescent replica',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: 'replica/dist/core/replica-node.js', find: 'this.#quiescence.onInput(input);', replace: '' }],
+    story: 'first-group-quiesces-and-is-read',
+    seeds: 1,
+  },
 ]

@@ -39,6 +39,7 @@ const QUIET: Partial<Plan> = {
   healMs: 7_000,
   endsHeard: false,
   rests: false,
+  idles: false,
   keys: 1,
   verifier: false,
 }

@@ -17,7 +17,15 @@ export interface Story {
 export const START_MS = 3_000
 
 /** Defaults that keep a story the same for every seed but for delays. */
-const CALM: Partial<Plan> = { healMs: 9_000, thinkMs: 15, keys: 2, spares: 1, endsHeard: false, rests: false }
+const CALM: Partial<Plan> = {
+  healMs: 9_000,
+  thinkMs: 15,
+  keys: 2,
+  spares: 1,
+  endsHeard: false,
+  rests: false,
+  idles: false,
+}
 
 /** Calls `act` a moment after `condition` first holds. */
 export function when(cluster: Cluster, condition: () => boolean, act: () => void): void {

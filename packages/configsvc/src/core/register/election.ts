@@ -61,6 +61,8 @@ export class Election {
   #deadline: Millis
   /** Who led when last heard, and when that was. */
   #heardLeader: { readonly id: NodeId; readonly at: Millis } | undefined
+  /** Whether the leader's last two messages were further apart than its regular heartbeat. */
+  #leaderIsIdle = false
   /** Highest round seen anywhere; the next candidacy goes above it. */
   #highestRound = 0
   readonly #host: ElectionHost
@@ -73,6 +75,11 @@ export class Election {
 
   get isLeader(): boolean {
     return this.#role.kind === 'leader'
+  }
+
+  /** Whether this server follows a leader that has slowed its heartbeat. */
+  get followsIdleLeader(): boolean {
+    return this.#role.kind === 'follower' && this.#leaderIsIdle
   }
 
   get wakeAt(): Millis {
@@ -95,6 +102,7 @@ export class Election {
 
   /** A message of a leader whose ballot this server's acceptor did not refuse. */
   onLeader(now: Millis, id: NodeId): void {
+    this.#leaderIsIdle = now - (this.#heardLeader?.at ?? now) > 2 * this.#host.params.heartbeatMs
     this.#heardLeader = { id, at: now }
     if (id === this.#host.self.id) return
     this.#follow(now)

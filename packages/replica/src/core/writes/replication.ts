@@ -33,6 +33,8 @@ const MAX_DOUBLINGS = 3
 const RESEND_BYTES = 4 * 1024 * 1024
 /** An idle primary says so every so often, ms. */
 const HEARTBEAT_MS = 75
+/** The same for a quiescent primary. Its heartbeat carries the log's time, and accepts a backup that has restarted. */
+const QUIESCENT_HEARTBEAT_MS = 2_000
 
 interface Backup {
   readonly id: NodeId
@@ -207,7 +209,8 @@ export class Replication {
   }
 
   #heartbeatAt({ sentAt }: Backup): Millis {
-    return this.#s.resting ? Infinity : sentAt + HEARTBEAT_MS
+    if (!this.#s.quiescent) return sentAt + HEARTBEAT_MS
+    return this.#s.resting ? Infinity : sentAt + QUIESCENT_HEARTBEAT_MS
   }
 
   /**

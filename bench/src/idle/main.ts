@@ -1,0 +1,120 @@
+// npm run bench:idle: the cost of an idle cluster beside an idle etcd, and the start-up time of the command.
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { ROOT } from '../base/coppice.js'
+import { markdownTable } from '../base/markdown.js'
+import { findProgram, freePorts } from '../base/server-process.js'
+import { median } from '../base/stats.js'
+import { note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.js'
+import { startEtcd } from '../peers/etcd.js'
+import { usageOf } from './usage.js'
+
+const HELP = `npm run bench:idle -- [--settle 30] [--seconds 10] [--rounds 3] [--against BUILT_CHECKOUT]
+
+Starts three hosts with "init" and "join", "coppice dev", and three members of etcd if it is on the PATH. After
+--settle seconds it measures all of them at once, and prints the median of the rounds. Linux only.`
+const START_UP_RUNS = 11
+
+interface Cluster {
+  readonly name: string
+  readonly pids: readonly number[]
+}
+
+await runTool(async (atEnd) => {
+  const options = optionsOf(HELP, { settle: '30', seconds: '10', rounds: '3', against: '' })
+  const seconds = numberOf('seconds', options.seconds)
+  const dir = tempDir(atEnd)
+  const clusters: Cluster[] = []
+  const commands: [string, string[]][] = [['node -e 0', ['-e', '0']]]
+  for (const [i, root] of [ROOT, ...(options.against === '' ? [] : [resolve(options.against)])].entries()) {
+    const label = i === 0 ? '' : ' (--against)'
+    const command = await commandOf(root)
+    clusters.push({ name: `three hosts${label}`, pids: await startHosts(atEnd, command, join(dir, `hosts-${i}`)) })
+    const data = ['--data', join(dir, `dev-${i}`)]
+    const dev = await start(atEnd, command, ['dev', '--port', '0', '-o', 'json', ...data])
+    clusters.push({ name: `coppice dev${label}`, pids: [dev.pid] })
+    commands.push([`coppice kv put${label}`, [command, 'kv', 'put', 'key', 'value', ...data]])
+  }
+  const etcd = findProgram('etcd')
+  if (etcd === undefined) note('etcd is not on the PATH and is skipped')
+  else clusters.push({ name: 'etcd', pids: (await startEtcd(atEnd, etcd, dir)).watched.map(({ pid }) => pid) })
+  await sleep(numberOf('settle', options.settle, 0) * 1_000)
+
+  const samples = [clusters.map(({ pids }) => usageOf(pids))]
+  for (let round = 0; round < numberOf('rounds', options.rounds); round++) {
+    await sleep(seconds * 1_000)
+    samples.push(clusters.map(({ pids }) => usageOf(pids)))
+  }
+  const rows = clusters.map(({ name }, i) => {
+    const perSecond = (field: 'cpuMs' | 'wakeUps'): number =>
+      median(samples.slice(1).map((sample, round) => (sample[i]![field] - samples[round]![i]![field]) / seconds))
+    const { processes, pssMiB } = samples.at(-1)![i]!
+    return [
+      name,
+      `${processes}`,
+      (perSecond('cpuMs') / 10).toFixed(1),
+      perSecond('wakeUps').toFixed(0),
+      pssMiB.toFixed(0),
+    ]
+  })
+  process.stdout.write(`${markdownTable(['idle', 'processes', '% of a core', 'wake-ups/s', 'PSS, MiB'], rows)}\n\n`)
+
+  const runs = Array.from({ length: START_UP_RUNS }, () => commands.map(([, args]) => durationOf(args)))
+  const times = commands.map(([name], i) => [name, median(runs.map((run) => run[i]!)).toFixed(0)])
+  process.stdout.write(`${markdownTable(['whole process', 'ms'], times)}\n`)
+})
+
+/** The bundled command of a checkout, which is the one that users install. */
+async function commandOf(root: string): Promise<string> {
+  const script = (await import(pathToFileURL(join(root, 'scripts/one-package.mjs')).href)) as {
+    makeCommand(): Promise<string>
+  }
+  return script.makeCommand()
+}
+
+async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<number[]> {
+  const host = async (name: string): Promise<string[]> => {
+    const [port] = await freePorts(1)
+    return ['--listen', `127.0.0.1:${port}`, '--data', join(dir, name), '--log-level', 'error']
+  }
+  const first = await start(atEnd, command, ['init', '-o', 'json', ...(await host('a'))])
+  const { join: joinLine } = JSON.parse(first.line) as { join: string }
+  const pids = [first.pid]
+  for (const name of ['b', 'c']) pids.push((await start(atEnd, command, ['join', ...(await host(name))], joinLine)).pid)
+  return pids
+}
+
+/** Runs the command until the benchmark ends. Resolves with its first line of output. */
+async function start(
+  atEnd: AtEnd,
+  command: string,
+  args: string[],
+  input = '',
+): Promise<{ pid: number; line: string }> {
+  const child = spawn(process.execPath, [command, ...args], { detached: true })
+  const exited = once(child, 'exit')
+  atEnd(async () => {
+    child.kill('SIGINT')
+    await exited
+  })
+  let errors = ''
+  child.stderr.on('data', (data: Buffer) => (errors += data.toString()))
+  child.stdin.end(`${input}\n`)
+  const line = await Promise.race([
+    once(createInterface({ input: child.stdout }), 'line'),
+    exited.then(() => undefined),
+  ])
+  if (line === undefined) throw new Error(`coppice ${args[0]} exited:\n${errors}`)
+  return { pid: child.pid!, line: line[0] as string }
+}
+
+function durationOf(args: readonly string[]): number {
+  const startedAt = performance.now()
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  if (status !== 0) throw new Error(`node ${args.join(' ')} failed:\n${stderr}`)
+  return performance.now() - startedAt
+}

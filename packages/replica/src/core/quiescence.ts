@@ -1,0 +1,118 @@
+// An idle group quiesces (PROTOCOL 2): its replicas stop renewing their leases until the next request. The
+// replicas of an additional group send a last report and then nothing at all. Those of a process's first group
+// keep a slow heartbeat, which proves liveness for all groups of the process.
+import type { Index, Millis } from '@coppice/protocol'
+import type { ReplicaInput } from './io.js'
+import type { Lease } from './lease.js'
+import type { Reporter } from './report.js'
+import type { Shared } from './shared.js'
+import type { Watches } from './watches/watches.js'
+import type { Replication } from './writes/replication.js'
+
+/** The messages that servers exchange without any work to do. They do not wake a replica. */
+const IDLE_MESSAGES: ReadonlySet<string> = new Set(['grant', 'answer', 'commit', 'appendAck'])
+
+export class Quiescence {
+  readonly #s: Shared
+  readonly #replication: Replication
+  readonly #watches: Watches
+  readonly #reporter: Reporter
+  readonly #lease: Lease
+  readonly #afterMs: Millis
+  #checkAt: Millis
+  /** The end of the log and the configuration's version after the previous step. */
+  #nextIndex: Index
+  #version = 0
+  /** Until this time, a member that has just woken expects its first lease. */
+  #leaseExpectedUntil: Millis = -Infinity
+  #waitingForLease: (() => void)[] = []
+
+  constructor(shared: Shared, replication: Replication, watches: Watches, reporter: Reporter, lease: Lease) {
+    this.#s = shared
+    this.#replication = replication
+    this.#watches = watches
+    this.#reporter = reporter
+    this.#lease = lease
+    this.#afterMs = shared.options.restAfterMs ?? shared.options.idleAfterMs ?? Infinity
+    this.#checkAt = shared.now + this.#afterMs
+    this.#nextIndex = shared.log.nextIndex
+  }
+
+  get wakeAt(): Millis {
+    if (this.#s.quiescent) return Infinity
+    return this.#waitingForLease.length > 0 ? this.#leaseExpectedUntil : this.#checkAt
+  }
+
+  /** Called before an input is processed. */
+  onInput(input: ReplicaInput): void {
+    switch (input.kind) {
+      case 'message':
+        if (!IDLE_MESSAGES.has(input.message.kind)) this.#wake()
+        return
+      case 'client':
+      case 'caller':
+      case 'clientGone':
+      case 'leave':
+        return this.#wake()
+    }
+  }
+
+  /**
+   * Runs `run` now or, in a member that has just woken, once it has a lease again or one renewal interval has
+   * passed. Health checks take a member without a lease for unhealthy.
+   */
+  whenAwake(run: () => void): void {
+    if (this.#expectsLease) this.#waitingForLease.push(run)
+    else run()
+  }
+
+  /** Called after each step. A timer may have added an entry, or a config server may have sent a new configuration. */
+  settle(): void {
+    if (this.#waitingForLease.length > 0 && !this.#expectsLease)
+      for (const run of this.#waitingForLease.splice(0)) run()
+    const { log, configuration } = this.#s
+    const version = configuration?.version ?? 0
+    if (log.nextIndex === this.#nextIndex && version === this.#version) return
+    this.#nextIndex = log.nextIndex
+    this.#version = version
+    this.#wake()
+  }
+
+  tick(): void {
+    const s = this.#s
+    if (s.quiescent || s.now < this.#checkAt) return
+    this.#checkAt = s.now + this.#afterMs
+    if (!this.#isIdle) return
+    s.quiescent = true
+    this.#reporter.soon()
+  }
+
+  #wake(): void {
+    const s = this.#s
+    this.#checkAt = s.now + this.#afterMs
+    if (!s.quiescent) return
+    s.quiescent = false
+    this.#leaseExpectedUntil = s.now + s.params.renewMs
+    this.#reporter.soon()
+  }
+
+  get #expectsLease(): boolean {
+    const s = this.#s
+    return s.now < this.#leaseExpectedUntil && s.running && s.params.leaseReads && !this.#lease.valid(s.now)
+  }
+
+  /** Whether every member has the whole log and knows that it is committed, and no client is waiting. */
+  get #isIdle(): boolean {
+    const s = this.#s
+    const { nextIndex } = s.log
+    const { configuration } = s
+    // A group without members is about to start.
+    if (configuration === undefined || configuration.members.length === 0) return false
+    if (s.leaving || s.drain !== undefined) return false
+    // A spare is idle once it has left its last epoch.
+    if (!configuration.members.includes(s.options.id)) return !s.activated
+    if (!s.running || configuration.epoch !== s.meta.epoch) return false
+    if (s.commitIndex < nextIndex || s.disk.durableIndex < nextIndex || this.#watches.size > 0) return false
+    return s.leading ? this.#replication.isIdle && s.versions.next === undefined : s.acceptedByPrimary
+  }
+}
