@@ -24,9 +24,12 @@ export async function putCommandWhole(dir) {
     format: 'esm',
     platform: 'node',
     target: 'node20',
+    // Less text is parsed sooner and takes less memory. Names stay, for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
     legalComments: 'inline',
     logLevel: 'error',
-    plugins: [librariesOutside, oneLanguage, ownPlaces(outdir)],
+    plugins: [librariesOutside, oneLanguage, pureIndexFiles, ownPlaces(outdir)],
   })
   const program = join(dir, 'bin', 'coppice.js')
   const code = readFileSync(program, 'utf8')
@@ -56,14 +59,27 @@ const oneLanguage = {
   },
 }
 
+/** Importing a name from an index file of the server package loads the module of that name, and not all others. */
+const pureIndexFiles = {
+  name: 'pure index files',
+  setup({ onResolve }) {
+    onResolve({ filter: /\/server\/dist\/[a-z]+\/index\.js$/ }, ({ path, resolveDir }) => ({
+      path: join(resolveDir, path),
+      sideEffects: false,
+    }))
+  },
+}
+
 /** Each module goes on finding the files that lie beside it: `import.meta.url` stays what it was. */
 const ownPlaces = (outdir) => ({
   name: 'own places',
   setup({ onLoad }) {
     const { transform } = require('esbuild')
     onLoad({ filter: /[\\/]dist[\\/].*\.js$/ }, async ({ path }) => {
-      const code = readFileSync(path, 'utf8')
-      if (!code.includes('import.meta.url') || path.includes(`${sep}node_modules${sep}`)) return undefined
+      if (path.includes(`${sep}node_modules${sep}`)) return undefined
+      // esbuild drops the unused parts of zod only if it is imported as a namespace.
+      const code = readFileSync(path, 'utf8').replace("import { z } from 'zod'", "import * as z from 'zod'")
+      if (!code.includes('import.meta.url')) return { contents: code }
       const place = relative(outdir, dirname(path)).split(sep).join('/')
       const here = `const placeOfThisModule = new URL('${place}/module.js', import.meta.url).href\n`
       const define = { 'import.meta.url': 'placeOfThisModule' }

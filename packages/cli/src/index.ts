@@ -1,3 +1,4 @@
 // The coppice command as a library: what other tools may call.
-export { buildProgram, run } from './program.js'
+export { buildProgram } from './program.js'
+export { run } from './run.js'
 export { EXIT } from '@coppice/server/internal/base'

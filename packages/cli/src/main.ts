@@ -1,7 +1,7 @@
 // Entry of the coppice command.
 import { EXIT } from '@coppice/server/internal/base'
 import { flushed, onLostReader } from './base/output.js'
-import { run } from './program.js'
+import { run } from './run.js'
 
 onLostReader()
 process.exitCode = await run(process.argv)

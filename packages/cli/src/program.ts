@@ -1,10 +1,5 @@
-// The coppice command: its options, its verbs, and how a failure ends it.
-import { readFileSync } from 'node:fs'
-import { withoutSecrets } from '@coppice/protocol'
-import { EXIT, exitCodeOf, failureJson, messageOf } from '@coppice/server/internal/base'
-import { Command, CommanderError } from 'commander'
-import { checkArguments } from './base/arguments.js'
-import { note, paint } from './base/output.js'
+// The coppice command with all its subcommands, in the order of the help text.
+import type { Command } from 'commander'
 import { addAffinity } from './commands/members/affinity.js'
 import { addAlerts } from './commands/inspect/alerts.js'
 import { addBackup } from './commands/backup/backup.js'
@@ -42,51 +37,11 @@ import { addStatus } from './commands/inspect/status.js'
 import { addToken } from './commands/security/token.js'
 import { addTxn } from './commands/kv/txn.js'
 import { addVerify } from './commands/inspect/verify.js'
+import { rootCommand } from './root-command.js'
 
-const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
-
-/**
- * The command with all its verbs, before it has seen any arguments: for whoever prints its help
- * elsewhere.
- */
+/** Builds the command with all its subcommands, for example to print its help elsewhere. */
 export function buildProgram(): Command {
-  const program = new Command('coppice')
-    .description('A linearizable, exactly-once, self-healing key-value store and the tools around it')
-    .version(version)
-    .option('-o, --output <format>', 'table or json')
-    .option('--timeout <duration>', 'of each call, retries included: 500ms, 10s, 2m')
-    .option(
-      '--config <addresses>',
-      "the cluster's URL, or its config servers HOST:PORT,… (default: the cluster whose server is in --data)",
-    )
-    .option('--data <dir>', 'data directory of the dev cluster or of the server (default: ./coppice-data)')
-    .option('--group <name>', 'replicated state machine (default: main)')
-    .option(
-      '--zone <name>',
-      'where this process stands: a client reads at a replica there, a replica is registered there',
-    )
-    .option('--token <text>', 'presented to every server; better in a file, or as COPPICE_TOKEN')
-    .option('--token-file <file>', 'whose first line is the token; - reads stdin')
-    .addHelpText(
-      'after',
-      `
-Settings come from flags, then COPPICE_OUTPUT, COPPICE_TIMEOUT, COPPICE_CONFIG (or COPPICE_URL), COPPICE_DATA, COPPICE_GROUP,
-COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. Data goes to stdout, everything else to stderr.
-
-Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quorum, 6 outcome unknown, 7 auth,
-8 import or export left files out, 130 interrupted.
-
-Examples:
-  coppice dev                                        a cluster on this machine, until Ctrl-C
-  coppice kv put greeting hello && coppice kv get greeting
-  coppice status -o json
-  coppice lock nightly -- ./backup.sh
-  coppice elect scheduler -- ./scheduler`,
-    )
-    .showHelpAfterError('(see --help)')
-    // They stand behind a verb as well as before it.
-    .configureHelp({ showGlobalOptions: true })
-    .configureOutput({ outputError: (text, write) => write(paint('red', withoutSecrets(text), process.stderr)) })
+  const program = rootCommand()
   const look = [addStatus, addDoctor, addEvents, addEpochs, addVerify, addAlerts]
   const save = [addBackup, addRestore, addRestored]
   const members = [addGroup, addReconfigure, addHandover, addAffinity, addReplica, addConfigsvc, addRestart]
@@ -121,27 +76,5 @@ Examples:
     addIds,
   ])
     add(program)
-  overrideExits(program)
   return program
-}
-
-// Commander would end the process by itself, with 1 for wrong usage.
-function overrideExits(command: Command): void {
-  command.exitOverride()
-  for (const child of command.commands) overrideExits(child)
-}
-
-/** Runs the command; resolves with its exit code. */
-export async function run(argv: readonly string[]): Promise<number> {
-  const program = buildProgram()
-  try {
-    checkArguments(argv)
-    await program.parseAsync([...argv])
-    return Number(process.exitCode ?? EXIT.ok)
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage
-    const asJson = (program.opts<{ output?: string }>().output ?? process.env['COPPICE_OUTPUT']) === 'json'
-    note(asJson ? failureJson(error) : `${paint('red', 'error:', process.stderr)} ${messageOf(error)}`)
-    return exitCodeOf(error)
-  }
 }

@@ -6,7 +6,7 @@ import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { openRegisterStore } from '@coppice/configsvc/server'
 import { openReplicaStore } from '@coppice/replica/server'
 import { afterEach, expect, test } from 'vitest'
-import { run } from '../../../packages/cli/src/program.js'
+import { run } from '../../../packages/cli/src/run.js'
 import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
 
 const dirs: string[] = []

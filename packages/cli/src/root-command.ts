@@ -1,0 +1,52 @@
+// The coppice command without its subcommands: the global options and the general help.
+import { readFileSync } from 'node:fs'
+import { withoutSecrets } from '@coppice/protocol'
+import { Command } from 'commander'
+import { paint } from './base/output.js'
+
+const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
+
+/** Subcommands inherit the settings that are made here. */
+export function rootCommand(): Command {
+  return (
+    new Command('coppice')
+      .description('A linearizable, exactly-once, self-healing key-value store and the tools around it')
+      .version(version)
+      .option('-o, --output <format>', 'table or json')
+      .option('--timeout <duration>', 'of each call, retries included: 500ms, 10s, 2m')
+      .option(
+        '--config <addresses>',
+        "the cluster's URL, or its config servers HOST:PORT,… (default: the cluster whose server is in --data)",
+      )
+      .option('--data <dir>', 'data directory of the dev cluster or of the server (default: ./coppice-data)')
+      .option('--group <name>', 'replicated state machine (default: main)')
+      .option(
+        '--zone <name>',
+        'where this process stands: a client reads at a replica there, a replica is registered there',
+      )
+      .option('--token <text>', 'presented to every server; better in a file, or as COPPICE_TOKEN')
+      .option('--token-file <file>', 'whose first line is the token; - reads stdin')
+      .addHelpText(
+        'after',
+        `
+Settings come from flags, then COPPICE_OUTPUT, COPPICE_TIMEOUT, COPPICE_CONFIG (or COPPICE_URL), COPPICE_DATA, COPPICE_GROUP,
+COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. Data goes to stdout, everything else to stderr.
+
+Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quorum, 6 outcome unknown, 7 auth,
+8 import or export left files out, 130 interrupted.
+
+Examples:
+  coppice dev                                        a cluster on this machine, until Ctrl-C
+  coppice kv put greeting hello && coppice kv get greeting
+  coppice status -o json
+  coppice lock nightly -- ./backup.sh
+  coppice elect scheduler -- ./scheduler`,
+      )
+      .showHelpAfterError('(see --help)')
+      // Global options may come before or after the subcommand.
+      .configureHelp({ showGlobalOptions: true })
+      .configureOutput({ outputError: (text, write) => write(paint('red', withoutSecrets(text), process.stderr)) })
+      // Commander would exit by itself, with the code 1 for a usage error.
+      .exitOverride()
+  )
+}

@@ -1,0 +1,27 @@
+// The command loads only the subcommand that it runs, and that subcommand is the same as in the whole program.
+import { expect, test } from 'vitest'
+import { COMMAND_LOADERS, commandNameIn } from '../../../packages/cli/src/lazy-commands.js'
+import { buildProgram } from '../../../packages/cli/src/program.js'
+import { rootCommand } from '../../../packages/cli/src/root-command.js'
+
+test('everyCommand_hasALoader_thatAddsTheSameCommand', async () => {
+  for (const command of buildProgram().commands.filter((each) => each.name() !== 'completion')) {
+    const load = COMMAND_LOADERS.get(command.name())
+    expect(load, `${command.name()} is missing in lazy-commands.ts`).toBeDefined()
+    const program = rootCommand()
+    ;(await load!())(program)
+    const alone = program.commands.find((each) => each.name() === command.name())
+    expect(alone?.helpInformation()).toBe(command.helpInformation())
+  }
+})
+
+test.each([
+  [['kv', 'get', 'status'], 'kv'],
+  [['--data', 'status', '-o', 'json', 'kv'], 'kv'],
+  [['--data=dir', 'status'], 'status'],
+  [['--help', 'kv'], undefined],
+  [['-ojson', 'kv'], undefined],
+  [['--data'], undefined],
+])('commandNameIn_%j', (args, name) => {
+  expect(commandNameIn(args, rootCommand())).toBe(name)
+})
