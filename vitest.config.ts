@@ -8,14 +8,19 @@ const ssr = { resolve: { conditions: ['coppice-source', 'node', 'import', 'modul
 // One for each of two cores: by default vitest leaves one idle.
 const maxWorkers = 2
 
+// Transformed modules are kept on disk, under the hash of their source.
+const experimental = { fsModuleCache: true }
+
 export default defineConfig({
   test: {
+    experimental,
     projects: [
       {
         resolve,
         ssr,
         test: {
           name: 'unit',
+          experimental,
           include: ['test/{unit,scenario,conformance}/**/*.test.ts'],
           testTimeout: 60_000,
           // What is waited for comes late on a busy machine.
@@ -26,13 +31,14 @@ export default defineConfig({
       {
         resolve,
         ssr,
-        test: { name: 'fuzz', include: ['test/fuzz/**/*.test.ts'], testTimeout: 1_200_000, maxWorkers },
+        test: { name: 'fuzz', experimental, include: ['test/fuzz/**/*.test.ts'], testTimeout: 1_200_000, maxWorkers },
       },
       {
         resolve,
         ssr,
         test: {
           name: 'process',
+          experimental,
           include: ['test/process/**/*.test.ts'],
           globalSetup: ['test/process/support/made-command.ts'],
           testTimeout: 180_000,
