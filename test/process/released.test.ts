@@ -1,6 +1,6 @@
 // Released is released: what the first released commit wrote opens whole, its programs run on
 // today's packages, its clients and servers meet today's, and its cluster is upgraded server by
-// server, and back. test/released has its packages, examples and data.
+// server, and back. test/released/826efd4 has its packages, examples and data.
 import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,2 +1,3 @@
-export function unpackPackages(project: string): string
-export function unpackReleased(what: 'examples' | 'data', into: string): void
+export const RELEASES: readonly string[]
+export function unpackPackages(project: string, release?: string): string
+export function unpackReleased(what: 'examples' | 'data', into: string, release?: string): void

@@ -7,6 +7,9 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
+/** The released commits, oldest first. Each has a directory here. */
+export const RELEASES = ['826efd4', '7b201c16']
+
 /** Packs the files below `dir` whose paths are `wanted`. */
 export function pack(dir, wanted, into) {
   const entries = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
@@ -33,10 +36,10 @@ function unpack(archive, into) {
   }
 }
 
-/** The released packages as if they were installed in `project`; what they stand on is this repository's. Answers its node_modules. */
-export function unpackPackages(project) {
+/** Installs a release's packages in `project`, with this repository's libraries. Returns its node_modules. */
+export function unpackPackages(project, release = RELEASES[0]) {
   const installed = join(project, 'node_modules')
-  unpack(join(here, 'packages.json.gz'), join(installed, '@coppice'))
+  unpack(join(here, release, 'packages.json.gz'), join(installed, '@coppice'))
   for (const name of readdirSync(join(installed, '@coppice'))) {
     // Tests run this repository's sources by that condition; there are none here.
     const manifest = join(installed, '@coppice', name, 'package.json')
@@ -51,6 +54,6 @@ export function unpackPackages(project) {
 }
 
 /** `examples`, or the `data` directory that released programs wrote. */
-export function unpackReleased(what, into) {
-  unpack(join(here, `${what}.json.gz`), into)
+export function unpackReleased(what, into, release = RELEASES[0]) {
+  unpack(join(here, release, `${what}.json.gz`), into)
 }

@@ -1,21 +1,24 @@
-// Makes what the tests of released.test.ts need of a released commit: `node test/released/make.mjs COMMIT`.
+// Makes the files that the tests need of a released commit: `node test/released/make.mjs COMMIT`. The directory
+// test/released/COMMIT must hold a write-data.mjs. A release's files are made once and never changed.
 //
 //   packages.json.gz   its packages as they were built, without declarations and source maps
 //   examples.json.gz   its examples
 //   data.json.gz       a small data directory that its programs wrote (write-data.mjs)
+//   surface.json       its documented exports, commands, flags and exit codes
 //
-// Both hold files by their paths: a bare machine has zlib, and may have no tar.
+// The archives are JSON, because a bare machine has zlib and may have no tar.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { pack, unpackPackages } from './archive.mjs'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pack } from './archive.mjs'
+import { commandsOf, documentedIn, missingFrom } from './surface.mjs'
 
-const here = fileURLToPath(new URL('.', import.meta.url))
-const root = join(here, '../..')
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const commit = process.argv[2]
 if (commit === undefined) throw new Error('usage: node test/released/make.mjs COMMIT')
+const target = join(root, 'test/released', commit)
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-'))
 try {
@@ -24,31 +27,29 @@ try {
   const archive = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: 2 ** 30 })
   execFileSync('tar', ['x'], { cwd: built, input: archive })
   const modules = join(root, 'node_modules')
-  // Its own packages, among those of others.
+  // The links to the workspaces are relative, so they lead to the release's own packages.
   cpSync(modules, join(built, 'node_modules'), {
     recursive: true,
     verbatimSymlinks: true,
     filter: (source) => source !== join(modules, '.cache'),
   })
   execFileSync(process.execPath, [join(modules, 'typescript/bin/tsc'), '-b'], { cwd: built, stdio: 'inherit' })
-  const wanted = /^[a-z]+\/(package\.json|README\.md|bin\/[a-z]+\.js|dist\/.*\.js)$/
-  pack(join(built, 'packages'), wanted, join(here, 'packages.json.gz'))
-  pack(join(built, 'examples'), /\.mjs$/, join(here, 'examples.json.gz'))
+  const wanted = /^[a-z-]+\/(package\.json|README\.md|bin\/[a-z]+\.js|dist\/.*\.js|page\/.*)$/
+  pack(join(built, 'packages'), wanted, join(target, 'packages.json.gz'))
+  pack(join(built, 'examples'), /\.mjs$/, join(target, 'examples.json.gz'))
 
-  const released = unpackPackages(join(scratch, 'released'))
-  // The embedded cluster keeps a long log on a disk; a small directory needs a snapshot sooner.
-  const start = join(released, '@coppice/embedded/dist/shell/start.js')
-  const text = readFileSync(start, 'utf8')
-  const sooner = text.replace(
-    "storage === 'memory' ? MEMORY_LOG : {}",
-    '{ snapshotEveryBytes: 8_000, minLogBytesKept: 0 }',
-  )
-  if (sooner === text) throw new Error('the embedded cluster of that commit has other options')
-  writeFileSync(start, sooner)
+  const { buildProgram, EXIT } = await import(pathToFileURL(join(built, 'packages/cli/dist/index.js')).href)
+  const documented = documentedIn(join(built, 'docs/api'))
+  // The reference lists classes that are exported as types only, and members that are not public.
+  const untrue = new Set(missingFrom(built, documented))
+  const exports = documented.filter((name) => !untrue.has(name))
+  const surface = { exitCodes: EXIT, commands: commandsOf(buildProgram()), exports }
+  writeFileSync(join(target, 'surface.json'), `${JSON.stringify(surface, undefined, 1)}\n`)
+
   const data = join(scratch, 'data')
-  cpSync(join(here, 'write-data.mjs'), join(released, '../write-data.mjs'))
-  execFileSync(process.execPath, [join(released, '../write-data.mjs'), data], { stdio: 'inherit' })
-  pack(data, /^[cr]1\/(?!.*lock)/, join(here, 'data.json.gz'))
+  cpSync(target, join(built, 'writer'), { recursive: true })
+  execFileSync(process.execPath, ['writer/write-data.mjs', data], { cwd: built, stdio: 'inherit' })
+  pack(data, /^(?!.*lock$)/, join(target, 'data.json.gz'))
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }

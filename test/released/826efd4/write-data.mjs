@@ -1,6 +1,12 @@
-// Writes the data directory that later programs must open whole: run by make.mjs beside the released packages. What it holds is checked
-// by released.test.ts.
-import { startEmbedded } from '@coppice/embedded'
+// Writes the data directory that later programs must open whole: make.mjs runs it in a build of
+// the release, and released.test.ts checks the contents.
+import { readFileSync, writeFileSync } from 'node:fs'
+
+// The embedded cluster keeps a long log on a disk; a small directory needs a snapshot sooner.
+const start = 'packages/embedded/dist/shell/start.js'
+const sooner = '{ snapshotEveryBytes: 8_000, minLogBytesKept: 0 }'
+writeFileSync(start, readFileSync(start, 'utf8').replace("storage === 'memory' ? MEMORY_LOG : {}", sooner))
+const { startEmbedded } = await import('@coppice/embedded')
 
 const DAY_MS = 86_400_000
 const storage = process.argv[2]

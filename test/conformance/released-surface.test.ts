@@ -1,0 +1,43 @@
+// Everything that a release documented is still there: exports, members, commands, flags and exit codes.
+// released-data.test.ts does the same for HTTP routes and metrics.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { buildProgram, EXIT } from '@coppice/cli'
+import { describe, expect, test } from 'vitest'
+import { RELEASES } from '../released/archive.mjs'
+import { commandsOf, missingFrom } from '../released/surface.mjs'
+
+interface Surface {
+  exitCodes: object
+  commands: Record<string, string>
+  exports: string[]
+}
+
+/** Members in the reference of 826efd4 that the next release did not have. This list must not grow. */
+const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 'restMs'].map(
+  (name) => `@coppice/vkv/core member KvMachine['${name}']`,
+)
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+const words = (text: string) => text.split(' ').filter(Boolean)
+
+describe.each(RELEASES)('the surface of %s', (release) => {
+  const surface: Surface = JSON.parse(readFileSync(join(root, 'test/released', release, 'surface.json'), 'utf8'))
+
+  test('keeps its commands, flags and exit codes', () => {
+    const today: Record<string, string> = commandsOf(buildProgram())
+    const gone = Object.entries(surface.commands).flatMap(([command, flags]) => {
+      if (today[command] === undefined) return [command]
+      const known = words(`${today[command]} ${today['coppice']}`)
+      return words(flags).flatMap((flag) => (known.includes(flag) ? [] : `${command} ${flag}`))
+    })
+    expect(gone).toEqual([])
+    expect(EXIT).toMatchObject(surface.exitCodes)
+  })
+
+  test('keeps its exports and their members', { timeout: 180_000 }, () => {
+    expect(surface.exports.length).toBeGreaterThan(1_000)
+    expect(missingFrom(root, surface.exports).filter((name) => !GONE_BEFORE_7B201C16.includes(name))).toEqual([])
+  })
+})

@@ -1,0 +1,108 @@
+// A cluster of 7b201c16 with a user's state machine is upgraded server by server, from another directory, while
+// clients of both releases call it. No call fails, and none is lost or executed twice.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { connectAdmin } from '@coppice/clerk'
+import { connect, type Db } from '@coppice/vkv'
+import { expect, onTestFinished, test } from 'vitest'
+import { shop } from '../released/7b201c16/shop-2.mjs'
+import { unpackPackages } from '../released/archive.mjs'
+import { runNode, withoutSettings } from './support/command.js'
+import { Load } from './support/load.js'
+import { freeAddress } from './support/ports.js'
+import { COMMAND } from './support/server-process.js'
+import { until, within } from './support/wait.js'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+const CONFIG_SERVERS = ['c1', 'c2', 'c3']
+const REPLICAS = ['r1', 'r2', 'r3']
+
+/** Calls `sell` one call after the other, until `finish`. */
+function seller(machine: object) {
+  const calls = machine as { sell(): Promise<number> }
+  const sold: number[] = []
+  let isStopping = false
+  const selling = (async () => {
+    while (!isStopping) sold.push(await calls.sell())
+  })()
+  const more = async (goal = sold.length + 10) => Promise.race([selling, until('sales', () => sold.length >= goal)])
+  selling.catch(() => undefined)
+  return { sold, more, finish: () => ((isStopping = true), selling) }
+}
+
+test('a rolling upgrade under load, with one rollback, fails no call', { timeout: 600_000 }, async () => {
+  const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-upgrade-')))
+  const directories = { released: join(scratch, 'released'), today: join(scratch, 'opt/today') }
+  const installed = unpackPackages(directories.released, '7b201c16')
+  mkdirSync(directories.today, { recursive: true })
+  symlinkSync(join(root, 'node_modules'), join(directories.today, 'node_modules'), 'junction')
+  for (const directory of Object.values(directories))
+    cpSync(join(root, 'test/released/7b201c16/shop-2.mjs'), join(directory, 'shop.mjs'))
+  const commands = { released: join(installed, '@coppice/cli/bin/coppice.js'), today: COMMAND }
+
+  const at: Record<string, string> = {}
+  for (const id of [...CONFIG_SERVERS, ...REPLICAS]) at[id] = await freeAddress()
+  const config = CONFIG_SERVERS.map((id) => at[id]!)
+  const stops = new Map<string, () => Promise<unknown>>()
+  let log = ''
+  function start(id: string, release: keyof typeof commands): void {
+    const role = CONFIG_SERVERS.includes(id)
+      ? ['configsvc', '--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
+      : ['replica', '--config', config.join(), '--machines', directories[release]]
+    const args = [commands[release], 'server', ...role, '--id', id, '--listen', at[id]!, '--data', join(scratch, id)]
+    const cwd = release === 'today' ? scratch : directories.released
+    const child = spawn(process.execPath, args, { cwd, env: withoutSettings() })
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (log += data))
+    const ended = once(child, 'close')
+    stops.set(id, () => (child.kill('SIGTERM'), within(`end of ${id}`, ended)))
+  }
+  const clients: { close(): unknown }[] = []
+  onTestFinished(async () => {
+    await Promise.all(clients.map((client) => client.close()))
+    await Promise.all([...stops.values()].map((stop) => stop()))
+    rmSync(scratch, { recursive: true, force: true })
+  }, 90_000)
+
+  for (const id of Object.keys(at)) start(id, 'released')
+  const admins = ['main', 'shop'].map((group) => connectAdmin(config, { group, timeout: '30s' }))
+  clients.push(...admins)
+  const isReady = async (id: string) => (await fetch(`http://${at[id]}/readyz`)).ok
+  const whole = async (ofGroups: typeof admins) => {
+    for (const id of Object.keys(at)) await until(`${id} ready`, () => isReady(id), 120_000)
+    for (const admin of ofGroups)
+      await until('three members', async () => (await admin.getGroup()).state.members.length === 3, 120_000)
+  }
+  await whole(admins.slice(0, 1))
+  const create = ['--config', config.join(), '--timeout', '60s', 'group', 'create', 'shop', '--machine', 'shop.mjs']
+  expect(await runNode([commands.released, ...create])).toMatchObject({ code: 0 })
+  await whole(admins)
+
+  const old = await import(/* @vite-ignore */ pathToFileURL(join(installed, '@coppice/vkv/dist/index.js')).href)
+  const loads = []
+  const sellers = []
+  for (const [name, connectWith] of Object.entries({ released: old.connect as typeof connect, today: connect })) {
+    const dbs = await Promise.all(['main', 'shop'].map((group) => connectWith(config, { group, timeout: '120s' })))
+    const [main, shopDb] = dbs as [Db, Db]
+    clients.push(...dbs)
+    loads.push(new Load(main, name, 3, [main]))
+    const stored = pathToFileURL(join(scratch, 'r1/groups/shop/machine/shop-2.mjs')).href
+    sellers.push(seller(shopDb.machine(name === 'today' ? shop : (await import(/* @vite-ignore */ stored)).shop)))
+  }
+
+  const steps = ['c1 today', 'r1 today', 'r1 released', 'r2 today', 'c2 today', 'r1 today', 'c3 today', 'r3 today']
+  for (const [id, release] of steps.map((step) => step.split(' ') as [string, keyof typeof commands])) {
+    await stops.get(id)!()
+    start(id, release)
+    await whole(admins)
+    await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])
+  }
+  await Promise.all([...loads, ...sellers].map((each) => each.finish()))
+  expect(loads.map((load) => load.unknown)).toEqual([0, 0])
+  const sold = sellers.flatMap((each) => each.sold).sort((a, b) => a - b)
+  expect(sold).toEqual(sold.map((_, i) => i + 1))
+  expect(log).not.toMatch(/accept-machine-change|statesDiffer/)
+})
