@@ -1,6 +1,6 @@
 // Asks a server something over HTTPS. What is said goes to nobody but a server whose certificate is
 // believed: to one without TLS nothing is said at all.
-import { request, type IncomingMessage } from 'node:http'
+import { request } from 'node:http'
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import {
@@ -10,6 +10,7 @@ import {
   nameIn,
   secureConnect,
   setTimeout,
+  textOf,
   type Trust,
 } from '@coppice/runtime'
 import type { z } from 'zod'
@@ -100,12 +101,6 @@ function post(socket: Socket, path: string, text: string): Promise<{ status: num
       .once('error', reject)
       .end(text)
   })
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = []
-  for await (const part of response as AsyncIterable<Buffer>) parts.push(part)
-  return Buffer.concat(parts).toString()
 }
 
 function refusalIn(body: string): string | undefined {

@@ -1,5 +1,5 @@
 // HTTP with JSON both ways: one handler for each path, and refusals in words.
-import type { CertificateName } from '@coppice/runtime'
+import { readBody, type CertificateName } from '@coppice/runtime'
 import { z } from 'zod'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
@@ -52,15 +52,10 @@ export async function answerHttp(
 }
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
-  const parts: Buffer[] = []
-  let bytes = 0
-  for await (const part of request as AsyncIterable<Buffer>) {
-    bytes += part.length
-    if (bytes > MAX_BODY) throw new Refusal(413, `a request has at most ${MAX_BODY} bytes`)
-    parts.push(part)
-  }
+  const text = await readBody(request, MAX_BODY)
+  if (text === undefined) throw new Refusal(413, `a request has at most ${MAX_BODY} bytes`)
   try {
-    return JSON.parse(Buffer.concat(parts).toString())
+    return JSON.parse(text)
   } catch {
     throw new Refusal(400, 'the request is no JSON')
   }

@@ -1,5 +1,6 @@
 // The words every process shares: ids, limits, errors, ports, log records, messages and their
 // bytes. Pure.
+export { backoffMs } from './backoff.js'
 export * from './ids.js'
 export * from './limits.js'
 export * from './params.js'

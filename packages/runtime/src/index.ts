@@ -24,6 +24,7 @@ export {
   type HttpAnswer,
   type HttpQuestion,
 } from './http/client.js'
+export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type { Channel, ChannelOwner, Dial, Doorkeeper, Listener, OnRefused, Transport } from './link/channel.js'
 export type { Knock } from './websocket/probe-port.js'

@@ -2,6 +2,7 @@
 // and epochs. One replica serves all watches of a clerk. When it is lost, each watch goes on at
 // another from where it was.
 import {
+  backoffMs,
   CompactedError,
   copyOf,
   MAX_TOPIC_BYTES,
@@ -159,7 +160,7 @@ export class Watches {
   tick(now: Millis): void {
     if (this.#held.size > 0) this.#ports.schedule()
     for (const watch of this.#asked) {
-      const patienceMs = this.#ports.silenceMs * 2 ** Math.min(watch.silences, MAX_SILENCE_DOUBLINGS)
+      const patienceMs = backoffMs(Math.min(watch.silences, MAX_SILENCE_DOUBLINGS), this.#ports.silenceMs)
       if (now - watch.askedAt < patienceMs) continue
       watch.silences++
       const { member } = watch

@@ -1,4 +1,5 @@
 // /page/do: carries out what the buttons of the page ask for, in a cluster that is there to be broken.
+import { readBody } from '@coppice/runtime'
 import { nodeIdSchema } from '@coppice/protocol'
 import type { IncomingMessage } from '../node-types.js'
 import { sendText, type Route } from '../route.js'
@@ -15,7 +16,7 @@ export function deedRoute(keeper: Keeper | undefined): Route {
       const { carryOut } = keeper ?? {}
       if (carryOut === undefined) return sendText(response, 'this is done in clusters of "coppice dev" only', 403)
       if (!isOwnPage(request)) return sendText(response, 'only the page of this server may ask for that', 403)
-      const deed = deedIn(await textOf(request))
+      const deed = deedIn((await readBody(request, MOST_BYTES)) ?? '')
       if (deed === undefined) return sendText(response, `asked for nothing that is known: ${DEEDS.join(', ')}`, 400)
       const done = await carryOut(deed).then(
         (words) => ({ words, status: 200 }),
@@ -45,13 +46,4 @@ function deedIn(text: string): Deed | undefined {
   } catch {
     return undefined
   }
-}
-
-async function textOf(request: IncomingMessage): Promise<string> {
-  let text = ''
-  for await (const part of request as AsyncIterable<Buffer>) {
-    text += part.toString()
-    if (text.length > MOST_BYTES) return ''
-  }
-  return text
 }

@@ -1,6 +1,6 @@
 // Reports to the config service (PROTOCOL 2, 3 L1): registration, heartbeat and lease request in
 // one, sent to the leader, or to all config servers until the leader is known.
-import { SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
+import { backoffMs, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
 import type { Lease } from './lease.js'
 import type { Replication } from './writes/replication.js'
@@ -143,7 +143,7 @@ export class Reporter {
   get #slowness(): number {
     const { options, resting } = this.#s
     if (options.restAfterMs === undefined || this.#unanswered < MAX_UNANSWERED) return 1
-    return Math.min(resting ? SLOWEST_RESTING_FACTOR : SLOWEST_FACTOR, 2 ** (this.#unanswered - MAX_UNANSWERED + 1))
+    return backoffMs(this.#unanswered - MAX_UNANSWERED, 2, resting ? SLOWEST_RESTING_FACTOR : SLOWEST_FACTOR)
   }
 
   #jittered(ms: Millis): Millis {

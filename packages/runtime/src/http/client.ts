@@ -1,6 +1,7 @@
 // One HTTP request to a server's port, over a connection of the caller's choice.
 import { request } from 'node:http'
 import { connect as connectPlain } from 'node:net'
+import { readBody } from './body.js'
 import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
 
@@ -80,7 +81,5 @@ function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {
 
 /** The whole of an answer. */
 export async function textOf(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = []
-  for await (const part of response as AsyncIterable<Buffer>) parts.push(part)
-  return Buffer.concat(parts).toString()
+  return (await readBody(response, Infinity))!
 }

@@ -1,7 +1,7 @@
 // Another server as this process reaches it. It is dialled, with backoff, when there is something
 // to send. An inbound link is used as well, and when both ends dial at once, the link of the lower
 // id stays.
-import { NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
+import { backoffMs, NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
 import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
 import { systemRandom } from '../process/random.js'
@@ -144,7 +144,7 @@ export class Peer {
     }
     const jitter = 0.5 + systemRandom()
     this.#dialNotBefore = monotonicMs() + this.#backoffMs * jitter
-    this.#backoffMs = Math.min(this.#backoffMs * 2, LONGEST_BACKOFF_MS)
+    this.#backoffMs = backoffMs(1, this.#backoffMs, LONGEST_BACKOFF_MS)
   }
 
   #openLink(): Link | undefined {

@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
+import { backoffMs } from '@coppice/protocol'
 import type { Keeper } from '@coppice/lookout'
 import { isPaused, startTimeOf } from './processes.js'
 import { answerChild, FROM_DEV, type FromChild } from './parent.js'
@@ -121,7 +122,7 @@ export class Child {
     this.#options.onChange(inOrder ? 'ended' : 'died', how)
     if (inOrder) return this.#later(0)
     const { restartMs } = this.#options
-    this.#later(Math.min(restartMs * 2 ** this.#failures, Math.max(restartMs, MAX_RESTART_MS)))
+    this.#later(backoffMs(this.#failures, restartMs, Math.max(restartMs, MAX_RESTART_MS)))
   }
 
   #later(ms: number): void {

@@ -1,6 +1,7 @@
 // The operator's client: asks config servers and replicas questions, and asks for changes of
 // members. It follows the leader. A repeated change keeps its adminId and gets the first one's
 // answer.
+import { backoffMs } from '@coppice/protocol'
 import type {
   AdminResult,
   Affinity,
@@ -22,7 +23,6 @@ import type {
   TokenChange,
 } from '@coppice/protocol'
 import { AdminCall, type AdminCallHost, type AdminCallOptions, type Silence } from './admin-call.js'
-import { backoffMs } from '../routing/backoff.js'
 import { refusedCall } from '../calls/failures.js'
 import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 

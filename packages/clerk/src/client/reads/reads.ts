@@ -1,7 +1,7 @@
 // Reads (PROTOCOL 4). They are batched like requests but need no lasting ids, because a read may be
 // asked again anywhere. One replica answers them: chosen at random, in the clerk's zone if
 // possible, and kept.
-import { DecodeError, FRAGMENT_BYTES, MAX_RUN_REQUESTS, readU32 } from '@coppice/protocol'
+import { backoffMs, DecodeError, FRAGMENT_BYTES, MAX_RUN_REQUESTS, readU32 } from '@coppice/protocol'
 import type {
   Clock,
   Epoch,
@@ -214,7 +214,7 @@ export class Reads implements CallOwner {
       for (const [id, call] of this.#sent.entries()) {
         if (call.id !== id || call.queue !== undefined || call.link !== member.link) continue
         const since = Math.max(call.sentAt, member.arrivingAt)
-        if (now - since < patienceMs * 2 ** (call.attempts - 1)) continue
+        if (now - since < backoffMs(call.attempts - 1, patienceMs)) continue
         silent = true
         // Asked again elsewhere; the answer that may still come is as good.
         call.earlierIds ??= []

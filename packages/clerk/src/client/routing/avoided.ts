@@ -1,6 +1,6 @@
 // Replicas that refused reads or were silent, and for how long each is passed over.
+import { backoffMs } from '@coppice/protocol'
 import type { Clock, Millis, NodeId, Random } from '@coppice/protocol'
-import { backoffMs } from './backoff.js'
 
 const AVOID_MAX_MS = 1_000
 

@@ -1,5 +1,6 @@
 // Finds the configuration of a group. It asks one config server after the other (P6) until one
 // knows a newer configuration than the clerk, and follows hints to the leader.
+import { backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
   ClientToConfig,
@@ -13,7 +14,6 @@ import type {
   NodeId,
   Random,
 } from '@coppice/protocol'
-import { backoffMs } from './backoff.js'
 import { lastingRefusal } from './refusal.js'
 
 /**

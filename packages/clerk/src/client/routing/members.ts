@@ -1,5 +1,6 @@
 // Connections to the members of the configuration. They are opened as soon as the members are
 // known, so that a failover finds them open.
+import { backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
   ClientToReplica,
@@ -10,7 +11,6 @@ import type {
   Random,
   ReplicaToClient,
 } from '@coppice/protocol'
-import { backoffMs } from './backoff.js'
 
 const REDIAL_BASE_MS = 50
 const REDIAL_MAX_MS = 1_000

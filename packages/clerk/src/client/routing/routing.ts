@@ -1,6 +1,7 @@
 // Where requests go: which member is the primary as far as this clerk knows, and when it must ask
 // the config service again. A wrong guess is harmless, because whoever is not the primary says so
 // and every request is executed once.
+import { backoffMs } from '@coppice/protocol'
 import type {
   Clock,
   ClientToConfig,
@@ -19,7 +20,6 @@ import type {
   ServerEntry,
 } from '@coppice/protocol'
 import { refusedCall } from '../calls/failures.js'
-import { backoffMs } from './backoff.js'
 import { ConfigurationFinder } from './configuration.js'
 import { type Member, Members } from './members.js'
 import { codeOfRefusal } from './refusal.js'

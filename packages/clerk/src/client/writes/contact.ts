@@ -1,5 +1,6 @@
 // When a session was last known to the cluster, since when answers are missing, and the last
 // refusal.
+import { backoffMs } from '@coppice/protocol'
 import type { Millis, RefusalReason } from '@coppice/protocol'
 
 const MAX_SILENCE_DOUBLINGS = 3
@@ -65,7 +66,7 @@ export class Contact {
    * How many silences in a row there are with this one; 0: it has not lasted long enough to be one.
    */
   silence(now: Millis): number {
-    const patienceMs = this.#silenceMs * 2 ** Math.min(this.#silences, MAX_SILENCE_DOUBLINGS)
+    const patienceMs = backoffMs(Math.min(this.#silences, MAX_SILENCE_DOUBLINGS), this.#silenceMs)
     if (now - this.#progressAt < patienceMs) return 0
     this.#progressAt = now
     return ++this.#silences

@@ -1,5 +1,5 @@
 // What servers answer to a session (PROTOCOL 6): replies, registration, refusals, silence, expiry.
-import { DecodeError, latestOf, REPLY_FORGOTTEN, REPLY_OK, REPLY_SKIPPED, readU32 } from '@coppice/protocol'
+import { backoffMs, DecodeError, latestOf, readU32, REPLY_FORGOTTEN, REPLY_OK, REPLY_SKIPPED } from '@coppice/protocol'
 import type {
   ErrorCode,
   Millis,
@@ -9,7 +9,6 @@ import type {
   RepliesMessage,
   RequestId,
 } from '@coppice/protocol'
-import { backoffMs } from '../routing/backoff.js'
 import type { Call, CallQueue } from '../calls/call.js'
 import { failure } from '../calls/failures.js'
 import type { Resolution } from '../api.js'

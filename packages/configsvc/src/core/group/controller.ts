@@ -1,7 +1,7 @@
 // The controller of one group, alive while its server leads (PROTOCOL 2). It watches the members,
 // decides when a new epoch is needed, and runs one attempt at a time. It stores nothing: a new
 // leader begins from the register and from the members' reports.
-import { configurationOf, firstStoreOf, unreachable } from '@coppice/protocol'
+import { backoffMs, configurationOf, firstStoreOf, unreachable } from '@coppice/protocol'
 import type {
   AdminResult,
   Ballot,
@@ -495,7 +495,7 @@ export class GroupController {
     // A failover that only leaves a member out goes on at once; what fails again and again is tried
     // ever more slowly.
     this.#failures++
-    const again = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** Math.min(this.#failures, 10))
+    const again = backoffMs(this.#failures, RETRY_MIN_MS, RETRY_MAX_MS)
     this.#retryAt = now + (this.#failures === 1 || result.overtaken ? 0 : again)
     this.#maybeBegin()
   }

@@ -1,6 +1,6 @@
 // The proposer of one group's register while its server leads (PROTOCOL 1): first the recommit,
 // then one proposal at a time, repeated unchanged until it is chosen.
-import { assert } from '@coppice/protocol'
+import { assert, backoffMs } from '@coppice/protocol'
 import type { Ballot, ConfigState, ConfigToConfig, GroupName, Millis, NodeId, Sender, StoreId } from '@coppice/protocol'
 import type { Outbox } from '../outbox.js'
 import { fitted } from './fitted.js'
@@ -148,7 +148,7 @@ export class Proposer {
     const again = this.#againById.get(to)
     const newest = this.#newest
     if (newest === undefined || (again !== undefined && now < again.at)) return
-    const pauseMs = again === undefined ? AGAIN_AFTER_MS : Math.min(AGAIN_AT_MOST_MS, again.pauseMs * 2)
+    const pauseMs = again === undefined ? AGAIN_AFTER_MS : backoffMs(1, again.pauseMs, AGAIN_AT_MOST_MS)
     this.#againById.set(to, { at: now + pauseMs, pauseMs })
     out.send(to, this.#proposal(newest))
   }

@@ -1,6 +1,6 @@
 // The source's side of a transfer (PROTOCOL 5 D6, R6): reads log and snapshot from disk and ships
 // them, one chunk for each question.
-import { LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
+import { backoffMs, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { MOST_CHUNKS } from './incoming-snapshot.js'
 import type { ReplicaInput } from '../io.js'
@@ -145,7 +145,7 @@ export class TransferSource {
     const asked = this.#asked.get(q.peer)?.get(q.token)
     if (asked === undefined) return
     // Asked again after all, the link is slower than was thought.
-    const factor = 2 ** Math.min(asked.repeated++, MAX_DOUBLINGS)
+    const factor = backoffMs(Math.min(asked.repeated++, MAX_DOUBLINGS), 1)
     asked.until = this.#s.now + (SHIPPING_MS + bytes / SHIPPED_BYTES_PER_MS) * factor
   }
 

@@ -1,7 +1,7 @@
 // The primary's side of replication (PROTOCOL 5 R1–R3). A closed record goes to the own disk and to
 // every backup at once, and is sent again where it is lost. The commit index is the least durable
 // index over all members.
-import { FRAGMENT_BYTES, RangeCounter, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
+import { backoffMs, FRAGMENT_BYTES, RangeCounter, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { AppendAckMessage, AppendMessage, Index, Millis, NodeId, Sender } from '@coppice/protocol'
 import { Tail } from '../log/log.js'
 import type { TailRecord } from '../log/log.js'
@@ -279,7 +279,7 @@ export class Replication {
   /** What it lacks may need as long as its bytes do. */
   #resendLater(b: Backup): void {
     const bytes = this.tail.bytesFrom(b.received.low)
-    const factor = bytes <= FRAGMENT_BYTES ? 1 : 2 ** Math.min(b.resends, MAX_DOUBLINGS)
-    b.resendAt = this.#s.now + (RESEND_AFTER_MS + bytes / RESEND_BYTES_PER_MS) * factor
+    const doublings = bytes <= FRAGMENT_BYTES ? 0 : Math.min(b.resends, MAX_DOUBLINGS)
+    b.resendAt = this.#s.now + backoffMs(doublings, RESEND_AFTER_MS + bytes / RESEND_BYTES_PER_MS)
   }
 }

@@ -1,6 +1,7 @@
 // /groups: which groups this process hosts, and changes of that, for whoever may have all that the server
 // stores.
-import { sendJson, sendText, type Call, type HttpRefusal, type Route } from '@coppice/lookout'
+import { readBody } from '@coppice/runtime'
+import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
 import { groupToDropIn, groupToHostIn } from '@coppice/protocol'
 import type { Shown } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
@@ -29,7 +30,7 @@ export function groupRoutes(
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
       let question: T
       try {
-        question = questionIn(await textOf(call))
+        question = questionIn((await readBody(call.request, MOST_BYTES)) ?? '')
       } catch (error) {
         return sendText(response, `what was asked cannot be understood: ${(error as Error).message}`, 400)
       }
@@ -52,13 +53,4 @@ export function groupRoutes(
     ],
     ['/groups/drop', changing(groupToDropIn, async (group) => ({ group, data: await begun().remove(group) }))],
   ])
-}
-
-async function textOf({ request }: Call): Promise<string> {
-  let text = ''
-  for await (const part of request as AsyncIterable<Buffer>) {
-    text += part.toString()
-    if (text.length > MOST_BYTES) return ''
-  }
-  return text
 }

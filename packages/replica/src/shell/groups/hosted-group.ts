@@ -1,5 +1,6 @@
 // One further group in this process. What goes wrong with it ends it alone, and it is tried again: the
 // other groups go on.
+import { backoffMs } from '@coppice/protocol'
 import type { GroupName } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
 import type { HostedServer, Logger } from '@coppice/runtime/server'
@@ -68,6 +69,6 @@ export class HostedGroup {
     this.#logger.error(`group ${this.group} does not run, and is tried again in ${this.#pauseMs / 1_000} s: ${reason}`)
     this.#timer = setTimeout(() => void this.keepUp(), this.#pauseMs)
     this.#timer.unref()
-    this.#pauseMs = Math.min(this.#pauseMs * 2, LONGEST_PAUSE_MS)
+    this.#pauseMs = backoffMs(1, this.#pauseMs, LONGEST_PAUSE_MS)
   }
 }

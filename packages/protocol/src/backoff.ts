@@ -1,0 +1,16 @@
+// Exponential backoff, for every retry loop of clients and servers.
+import type { Millis } from './ids.js'
+import type { Random } from './ports.js'
+
+/** Keeps the result finite after any number of attempts. */
+const MAX_DOUBLINGS = 40
+
+/**
+ * The delay after `attempt` earlier failures: `baseMs` · 2^attempt, at most `maxMs`. With `random`, the delay is
+ * jittered to between half and all of that.
+ * @internal
+ */
+export function backoffMs(attempt: number, baseMs: Millis, maxMs: Millis = Infinity, random?: Random): Millis {
+  const full = Math.min(maxMs, baseMs * 2 ** Math.min(attempt, MAX_DOUBLINGS))
+  return random === undefined ? full : full * (0.5 + random() / 2)
+}
