@@ -38,11 +38,12 @@ function well() {
   add('coppice_members_wanted', { server: 'c1', group }, () => 3)
   for (const server of ['r1', 'r2', 'r3']) {
     add('process_start_time_seconds', { server, group }, () => -DAY_S)
+    add('coppice_epoch', { server, group }, () => 1)
     add('coppice_has_primary', { server, group }, (i) => (i === HOUR ? 0 : 1))
     add('coppice_next_index', { server, group }, (i) => i * EVERY_S * 3_000)
     // The log grows, and is cut behind each snapshot.
-    add('coppice_room', { server, group, of: 'disk' }, (i) => 180 - (i % 40) / 20)
-    add('coppice_room', { server, group, of: 'memory' }, (i) => 5 + (i % 9) / 10)
+    add('coppice_space_headroom_ratio', { server, group, resource: 'disk' }, (i) => 180 - (i % 40) / 20)
+    add('coppice_space_headroom_ratio', { server, group, resource: 'memory' }, (i) => 5 + (i % 9) / 10)
     add('coppice_no_space', { server, group }, () => 0)
     add('coppice_primary', { server, group }, () => (server === 'r1' ? 1 : 0))
     add('coppice_certificate_left_seconds', { server, group }, (i) => 12 * DAY_S - i * EVERY_S)
@@ -64,7 +65,9 @@ const YOUNG = {
   change: ({ name, labels }, i) => {
     if (labels.server !== 'r3') return undefined
     if (name === 'process_start_time_seconds') return FROM * EVERY_S
-    return name === 'coppice_room' && labels.of === 'memory' ? Math.max(40, 87 - (i - FROM) * 2) : undefined
+    return name === 'coppice_space_headroom_ratio' && labels.resource === 'memory'
+      ? Math.max(40, 87 - (i - FROM) * 2)
+      : undefined
   },
 }
 /** `change`: the number that a series has during the fault; null: nobody answers; undefined: as ever. */
@@ -111,20 +114,22 @@ const FAULTS = [
   },
   {
     what: 'a disk fills up within a day',
-    alerts: ['CoppiceFillsUp'],
+    alerts: ['CoppiceFillingUp'],
     lasts: 2.5 * HOUR,
     change: ({ name, labels }, i) =>
-      name === 'coppice_room' && labels.of === 'disk' && labels.server === 'r2'
+      name === 'coppice_space_headroom_ratio' && labels.resource === 'disk' && labels.server === 'r2'
         ? 180 * (1 - ((i - FROM) * EVERY_S) / DAY_S)
         : undefined,
   },
   {
     what: 'a member has little memory left',
-    alerts: ['CoppiceFillsUp'],
+    alerts: ['CoppiceFillingUp'],
     // What has gone at once may go on to do so.
     forgotten: 100 * MINUTE,
     change: ({ name, labels }) =>
-      name === 'coppice_room' && labels.of === 'memory' && labels.server === 'r3' ? 1.1 : undefined,
+      name === 'coppice_space_headroom_ratio' && labels.resource === 'memory' && labels.server === 'r3'
+        ? 1.1
+        : undefined,
   },
   {
     what: 'the group refuses what needs room',
@@ -133,7 +138,7 @@ const FAULTS = [
   },
   {
     what: 'certificates are not renewed',
-    alerts: ['CoppiceCertificateEnds'],
+    alerts: ['CoppiceCertificateExpiring'],
     change: ({ name }, i) => (name === 'coppice_certificate_left_seconds' ? 7 * DAY_S - i * EVERY_S : undefined),
   },
   {

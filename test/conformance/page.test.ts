@@ -30,9 +30,11 @@ test('page_mayLoadItsOwnFilesAlone_andNobodyMayFrameIt', async () => {
   const html = await page.text()
   expect(html).not.toMatch(/<script>|<style|style=|https?:/)
   const named = [...html.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, path]) => path!)
+  // A proxy may serve the page below a path of its own.
+  expect(named.filter((path) => path.startsWith('/'))).toEqual([])
   const own = readdirSync(FILES).filter((name) => name !== 'index.html')
   for (const path of [...named, ...own.map((name) => `/page/${name}`), '/page/uplot.js']) {
-    const file = await fetch(origin + path)
+    const file = await fetch(new URL(path, origin))
     expect([path, file.status]).toEqual([path, 200])
     expect(await file.text()).not.toBe('')
   }

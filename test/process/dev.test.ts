@@ -114,11 +114,13 @@ test('statusWhileAConfigServerIsDown_namesIt_exitCode0', async () => {
   expect((await dev.coppice(['chaos', 'kill', id, '--no-restart'])).code).toBe(0)
   await allGone([pid])
   // It may have led the others.
-  await until('a leader', async () => !(await dev.coppice(['status'])).out.includes('an election is under way'))
+  await until('a leader', async () => !(await dev.coppice(['status'])).out.includes('an election is in progress'))
   const { code, out, err } = await dev.coppice(['status', '--timeout', '30s'])
   expect({ code, err }).toEqual({ code: 0, err: '' })
   expect(out).toContain(`1 of 7 processes does not answer: ${id}\n`)
-  expect(out).toContain(`which is enough, but none more may fail. Start it again: coppice chaos resume ${id}.`)
+  expect(out).toContain(
+    `one more failure stops the config service. Start it again: "coppice chaos resume ${id} --data ${dev.dataDir}".`,
+  )
   expect((await status()).unreachable).toEqual([id])
   expect((await dev.coppice(['chaos', 'resume', id])).code).toBe(0)
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
@@ -131,8 +133,8 @@ test('statusWhileTheConfigServiceIsStopped_saysHowManyAreNeeded', async () => {
   // Much else may run on this machine.
   const { code, out, err } = await dev.coppice(['status', '--timeout', '30s'])
   expect({ code, err }).toEqual({ code: 0, err: '' })
-  expect(out).toContain('the config service is stopped: 1 of 3 config servers answers')
-  expect(out).toContain('Start at least 1 of them again: coppice chaos resume ID.')
+  expect(out).toContain('the config service is stopped: 1 of 3 config servers is up')
+  expect(out).toContain(`Start at least 1 of them again: "coppice chaos resume ${down[0]!.id} --data`)
   for (const { id } of down) expect((await dev.coppice(['chaos', 'resume', id])).code).toBe(0)
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })

@@ -128,7 +128,7 @@ test('addressesOfTwoClusters_ofNone_andOfARemovedConfigServer', async () => {
   await until('one config server less', async () => (await cluster.admin.changeConfigServers(change, 'less')).ok)
   expect(await fromAfar(address)).toEqual(
     expect.arrayContaining([
-      finding('address', `of two clusters: c1 .* answers at ${address}`, `Take ${address} out of --config`),
+      finding('address', `to two clusters: c1 .* answers at ${address}`, `Remove ${address} from --config`),
       finding('removed', `^${removed.id} was removed`, `Stop ${removed.id}`),
     ]),
   )
@@ -175,7 +175,7 @@ test('closedCluster_tokenMissingOrRevoked_certificateThatEnds', async () => {
   const admin = connectAdmin([c1!.address], { timeout: '30s' }, secureDial({ credentials: Credentials.ofFiles(files) }))
   const { secret } = await until('a token', () => admin.tokens.create({ id: 'app', scopes: ['read'] }))
   expect(await doctor('--config', url, '--token', secret)).toContainEqual(
-    finding('certificate', 'the certificate of r1 ends on', '--cert'),
+    finding('certificate', 'the certificate of r1 expires on', '--cert'),
   )
   await admin.tokens.revoke('app')
   admin.close()

@@ -50,9 +50,9 @@ test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {
   await (await cluster.connect()).kv.put('k', 'v')
   const [first, second, third] = cluster.configServers as [ServerProcess, ServerProcess, ServerProcess]
   const bringBack = await startEmpty(third)
-  await untilSaid('status', 'c3 is a config server, but its register is not the one it had')
+  await untilSaid('status', 'c3 is a config server, but its data directory was lost')
   await second.kill()
-  await untilSaid('status', 'the config service is stopped: 1 of 3 config servers answers with its data (c1)')
+  await untilSaid('status', 'the config service is stopped: 1 of 3 config servers is up with its data (c1)')
   await until('the first to be without a leader', async () =>
     (await cluster.admin.status(first.address, 'config')).note.startsWith('no leader is known'),
   )
@@ -65,7 +65,7 @@ test('allConfigServers_onEmptyDirectories_doctorSaysSo_andTheReplicaKeepsItsData
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.configServers[0]!)
-  await untilSaid('doctor', 'the config servers have begun a new cluster')
+  await untilSaid('doctor', 'the config servers have formed a new cluster')
   await bringBack()
   expect(await read('k')).toBe('v')
 })
@@ -74,7 +74,7 @@ test('onlyMember_onAnEmptyDirectory_groupIsSaidToBeStopped', async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.replicas[0]!)
-  await untilSaid('status', 'the group main is stopped: none of 1 members answer with their data')
+  await untilSaid('status', 'group main is stopped: none of 1 members are up with their data')
   await bringBack()
   expect(await read('k')).toBe('v')
 })

@@ -29,22 +29,22 @@ function shown(words: RegExp): Promise<RegExpExecArray> {
 }
 
 test.skipIf(BROWSER === undefined)('page_primaryKilledByItsButton_showsWhoLeadsNow', async () => {
-  const [, first] = await shown(/All is well: (r\d) leads/)
+  const [, first] = await shown(/Healthy: (r\d) is the primary/)
   await page.getByRole('button', { name: `Kill ${first}` }).press('Enter')
   await shown(new RegExp(`${first} was killed`))
-  const [, next] = await shown(new RegExp(`(?!${first})(r\\d) leads`))
-  await shown(/epoch 2: r\d leads.*because a server failed/)
+  const [, next] = await shown(new RegExp(`(?!${first})(r\\d) is the primary`))
+  await shown(/epoch 2: primary r\d.*because a server failed/)
   const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
   expect(members[0]).toBe(next)
   expect(problems).toEqual([])
 })
 
 test.skipIf(BROWSER === undefined)('page_aMemberMadeLeaderByItsButton_leads', async () => {
-  const [, first] = await shown(/All is well: (r\d) leads/)
-  const another = page.getByRole('button', { name: /^Make it lead r\d$/ }).first()
+  const [, first] = await shown(/Healthy: (r\d) is the primary/)
+  const another = page.getByRole('button', { name: /^Make primary r\d$/ }).first()
   const [, next] = /(r\d)$/.exec((await another.getAttribute('aria-label'))!)!
   await another.press('Enter')
-  await shown(new RegExp(`All is well: ${next} leads`))
+  await shown(new RegExp(`Healthy: ${next} is the primary`))
   expect(next).not.toBe(first)
   const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
   expect(members[0]).toBe(next)
@@ -80,12 +80,12 @@ test.skipIf(BROWSER === undefined)('page_openedBeforeAnythingWasNoted_showsAnEmp
     chart.show(['writes', 'reads'], [[], [], []], [])
     return chart.element.innerText
   })`)
-  expect(words).toContain('nothing is known yet')
+  expect(words).toContain('no data yet')
 })
 
 test.skipIf(BROWSER === undefined)('page_itsServerGone_goesOnAtAnother', async () => {
-  const [, from] = await shown(/as (\w+) sees it/)
+  const [, from] = await shown(/live from (\w+)/)
   await dev.coppice(['chaos', 'kill', from!, '--no-restart'])
-  await shown(new RegExp(`as (?!${from})\\w+ sees it`))
-  await shown(new RegExp(`${from} does not answer.*2 of 3 config servers answer`))
+  await shown(new RegExp(`live from (?!${from})\\w+`))
+  await shown(new RegExp(`${from} does not answer.*2 of 3 config servers are up`))
 })

@@ -7,6 +7,7 @@ type AddCommand = (program: Command) => void
 export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['affinity', async () => (await import('./commands/members/affinity.js')).addAffinity],
   ['alerts', async () => (await import('./commands/inspect/alerts.js')).addAlerts],
+  ['audit', async () => (await import('./commands/security/audit.js')).addAudit],
   ['backup', async () => (await import('./commands/backup/backup.js')).addBackup],
   ['bench', async () => (await import('./commands/testing/bench.js')).addBench],
   ['certs', async () => (await import('./commands/security/certs.js')).addCerts],
@@ -21,6 +22,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['events', async () => (await import('./commands/inspect/events.js')).addEvents],
   ['group', async () => (await import('./commands/members/group.js')).addGroup],
   ['handover', async () => (await import('./commands/members/handover.js')).addHandover],
+  ['host', async () => (await import('./commands/members/host.js')).addHost],
   ['ids', async () => (await import('./commands/shell/ids.js')).addIds],
   ['init', async () => (await import('./commands/hosts/init.js')).addInit],
   ['invite', async () => (await import('./commands/hosts/invite.js')).addInvite],
@@ -31,6 +33,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['unlock', async () => (await import('./commands/locks/locks.js')).addUnlock],
   ['reconfigure', async () => (await import('./commands/members/reconfigure.js')).addReconfigure],
   ['replica', async () => (await import('./commands/members/replica.js')).addReplica],
+  ['reset-cluster-id', async () => (await import('./commands/backup/restored.js')).addRestored],
   ['restart', async () => (await import('./commands/hosts/restart.js')).addRestart],
   ['restore', async () => (await import('./commands/backup/restore.js')).addRestore],
   ['restored', async () => (await import('./commands/backup/restored.js')).addRestored],

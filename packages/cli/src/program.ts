@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addAffinity } from './commands/members/affinity.js'
 import { addAlerts } from './commands/inspect/alerts.js'
+import { addAudit } from './commands/security/audit.js'
 import { addBackup } from './commands/backup/backup.js'
 import { addBench } from './commands/testing/bench.js'
 import { addCerts } from './commands/security/certs.js'
@@ -16,6 +17,7 @@ import { addEpochs } from './commands/inspect/epochs.js'
 import { addEvents } from './commands/inspect/events.js'
 import { addGroup } from './commands/members/group.js'
 import { addHandover } from './commands/members/handover.js'
+import { addHost } from './commands/members/host.js'
 import { addIds } from './commands/shell/ids.js'
 import { addInit } from './commands/hosts/init.js'
 import { addInvite } from './commands/hosts/invite.js'
@@ -44,7 +46,7 @@ export function buildProgram(): Command {
   const program = rootCommand()
   const look = [addStatus, addDoctor, addEvents, addEpochs, addVerify, addAlerts]
   const save = [addBackup, addRestore, addRestored]
-  const members = [addGroup, addReconfigure, addHandover, addAffinity, addReplica, addConfigsvc, addRestart]
+  const members = [addGroup, addReconfigure, addHandover, addAffinity, addReplica, addConfigsvc, addHost, addRestart]
   const change = [
     ...members,
     addSecure,
@@ -57,6 +59,7 @@ export function buildProgram(): Command {
     addElect,
     addSession,
     addToken,
+    addAudit,
     addChaos,
   ]
   for (const add of [

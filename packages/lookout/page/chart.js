@@ -1,5 +1,5 @@
 // One chart: lines over time, with a line where each epoch began.
-import UPlot from '/page/uplot.js'
+import UPlot from './uplot.js'
 import { make, say } from './dom.js'
 import { figure, moment } from './text.js'
 
@@ -45,9 +45,9 @@ export class Chart {
   #summary([, ...lines]) {
     const highest = (values) => values.reduce((x, y) => Math.max(x, y ?? -Infinity), -Infinity)
     const most = highest(lines.map(highest))
-    if (most === -Infinity) return 'nothing is known yet'
+    if (most === -Infinity) return 'no data yet'
     const now = highest(lines.map((line) => line.at(-1)))
-    return `${now === -Infinity ? '' : `now ${figure(now)}${this.#unit}, `}at most ${figure(most)}${this.#unit}`
+    return `${now === -Infinity ? '' : `now ${figure(now)}${this.#unit}, `}max ${figure(most)}${this.#unit}`
   }
 
   get #size() {

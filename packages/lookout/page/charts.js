@@ -11,25 +11,25 @@ const writes = ofPrimary((now, before) => rate(now, before, 'writes'))
 
 const CHARTS = [
   {
-    chart: new Chart('Calls', ' a second'),
+    chart: new Chart('Requests', '/s'),
     lines: {
       writes,
       reads: (now, before) => rate(now, before, 'reads'),
     },
   },
   {
-    chart: new Chart('Until all members have a write', ' ms'),
+    chart: new Chart('Write latency', ' ms'),
     lines: {
-      'on average': ofPrimary((now, before) => {
+      mean: ofPrimary((now, before) => {
         const count = growth(now, before, 'writes')
         return count > 0 ? growth(now, before, 'writesMs') / count : undefined
       }),
-      'the slowest of a hundred, at most': ofPrimary(({ slowWriteMs }) => (slowWriteMs > 0 ? slowWriteMs : undefined)),
+      'p99 (upper bound)': ofPrimary(({ slowWriteMs }) => (slowWriteMs > 0 ? slowWriteMs : undefined)),
     },
   },
   {
-    chart: new Chart('The member that is furthest behind', ' entries'),
-    lines: { behind: ofPrimary(({ lag }) => lag) },
+    chart: new Chart('Maximum replication lag', ' entries'),
+    lines: { lag: ofPrimary(({ lag }) => lag) },
   },
 ]
 box.append(...CHARTS.map(({ chart }) => chart.element))

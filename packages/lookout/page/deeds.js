@@ -3,7 +3,7 @@ import { make } from './dom.js'
 
 const done = document.querySelector('#done')
 
-const WORDS = { kill: 'Kill', pause: 'Pause', resume: 'Resume', handover: 'Make it lead' }
+const WORDS = { kill: 'Kill', pause: 'Pause', resume: 'Resume', handover: 'Make primary' }
 
 export function deedsFor(cell, { id, kind, silence }, isPrimary, isMember) {
   const offered = silence === null ? ['kill', 'pause'] : ['resume']
@@ -28,14 +28,14 @@ async function ask(button, what, id) {
   button.disabled = true
   done.textContent = '…'
   try {
-    const response = await fetch('/page/do', {
+    const response = await fetch('page/do', {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ what, id }),
     })
     done.textContent = (await response.text()).trim()
   } catch {
-    done.textContent = 'The server of this page did not answer; look whether it happened.'
+    done.textContent = 'The server did not respond, so the outcome is unknown.'
   }
   button.disabled = false
 }

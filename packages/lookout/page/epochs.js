@@ -10,9 +10,9 @@ const LONGEST_MS = 30_000
 const CAUSES = {
   bootstrap: 'the group was formed',
   failover: 'a server failed',
-  restore: 'a server came back',
-  operator: 'somebody asked for it',
-  leave: 'a server went in order',
+  restore: 'a server joined or replaced a member',
+  operator: 'an operator requested it',
+  leave: 'a server shut down gracefully',
   affinity: 'the primary follows its writers',
 }
 
@@ -28,13 +28,13 @@ export function showEpochs({ atMs, epochs }) {
         make('time'),
         ' ',
         make('strong', {}, `epoch ${epoch}`),
-        `: ${members[0]} leads${members.length > 1 ? `, with ${names(members.slice(1))}` : ''}, because ${CAUSES[cause] ?? cause}${detail === '' ? '' : `: ${detail}`}`,
+        `: primary ${members[0]}${members.length > 1 ? ` with ${names(members.slice(1))}` : ''}, because ${CAUSES[cause] ?? cause}${detail === '' ? '' : `: ${detail}`}`,
         make('span', { class: 'pause' }),
         make('span', { class: 'bar', 'aria-hidden': 'true' }),
       ),
     (item, { atMs: begun, writePauseMs }) => {
       say(item.querySelector('time'), begun === null ? '' : moment(begun, atMs))
-      say(item.querySelector('.pause'), writePauseMs === null ? '' : `. Writes waited ${duration(writePauseMs)}.`)
+      say(item.querySelector('.pause'), writePauseMs === null ? '' : `. Writes paused for ${duration(writePauseMs)}.`)
       const bar = item.querySelector('.bar')
       bar.hidden = writePauseMs === null
       bar.classList.toggle('short', writePauseMs < SHORT_MS)

@@ -27,5 +27,5 @@ export function showEvents(look) {
         ` ${words}`,
       ),
   )
-  if (events.length === 0) box.replaceChildren(make('li', {}, 'Nothing that a server remembers.'))
+  if (events.length === 0) box.replaceChildren(make('li', {}, 'No recent events.'))
 }

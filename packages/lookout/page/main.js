@@ -3,6 +3,7 @@ import { offerSpans, showCharts } from './charts.js'
 import { say } from './dom.js'
 import { showEpochs } from './epochs.js'
 import { showEvents } from './events.js'
+import { showGroups } from './groups.js'
 import { showServers } from './servers.js'
 import { follow } from './stream.js'
 import { followTables } from './tables.js'
@@ -18,10 +19,11 @@ follow(
   (look) => {
     const { from, clusterId, group } = look
     source.className = ''
-    say(source, `as ${from.id} sees it, now`)
+    say(source, `live from ${from.id}`)
     say(document.querySelector('#place'), `group ${group} of cluster ${clusterId ?? 'unknown'}`)
     const writesPerSecond = showCharts(look)
     showVerdict(look, writesPerSecond)
+    showGroups(look)
     showServers(look)
     showEvents(look)
     showEpochs(look)

@@ -17,7 +17,7 @@ export class Past {
   async load(span, query) {
     this.span = span
     const separator = query === '' ? '?' : '&'
-    const response = await fetch(`/page/past${query}${separator}span=${span.ms}`)
+    const response = await fetch(`page/past${query}${separator}span=${span.ms}`)
     if (!response.ok) throw new Error((await response.text()).trim())
     const found = Object.entries(await response.json())
     this.#columns = found[0]?.[1].columns ?? []

@@ -6,7 +6,7 @@ import { deedsFor } from './deeds.js'
 const table = document.querySelector('#servers')
 const CELLS = [
   ['role', 'td', undefined],
-  ['behind', 'td', 'behind', 'number'],
+  ['behind', 'td', 'lag', 'number'],
   ['lease', 'td', 'lease', 'number'],
   ['disk', 'td', 'disk free', 'number'],
   ['says', 'td', undefined, 'says'],
@@ -49,14 +49,14 @@ function cellsOf({ kind, id, zone, status, silence }, { members }, lag) {
   if (silence !== null)
     return { role: `${roleOf(kind, members.includes(id))}${place}`, behind: '', lease: '', disk: '', says: silence }
   const { role, lease, freeDiskBytes, note, uptimeMs, version } = status
-  const words = { leader: 'leads the config servers', configsvc: 'config server' }[role] ?? role
+  const words = { leader: 'config leader', configsvc: 'config server' }[role] ?? role
   return {
     role: `${words}${place}`,
     // As the primary counts it.
     behind: kind === 'config' || lag?.[id] === undefined ? '' : count(lag[id]),
     lease: kind === 'config' || role === 'spare' ? '' : lease === 'none' ? 'none' : duration(lease),
     disk: freeDiskBytes === undefined ? '' : bytes(freeDiskBytes),
-    says: note === '' ? `runs for ${duration(uptimeMs)}, version ${version}` : note,
+    says: note === '' ? `up for ${duration(uptimeMs)}, version ${version}` : note,
   }
 }
 

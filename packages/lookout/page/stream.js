@@ -8,7 +8,7 @@ export function follow(query, onLook, onLost) {
   let last
   let heardAt = performance.now()
   let asking = false
-  const source = new EventSource(`/page/look${query}`)
+  const source = new EventSource(`page/look${query}`)
   source.addEventListener('message', ({ data }) => {
     heardAt = performance.now()
     last = JSON.parse(data)
@@ -19,7 +19,8 @@ export function follow(query, onLook, onLost) {
     const who = last?.from.id ?? 'The server of this page'
     onLost(`${who} does not answer. Looking for another server …`)
     asking = true
-    const other = await firstThatLives(last)
+    // Below a proxy's path, the proxy chooses the server, and the servers' own addresses may be unreachable.
+    const other = location.pathname === '/' ? await firstThatLives(last) : undefined
     asking = false
     if (performance.now() - heardAt < GONE_MS) return
     if (other !== undefined) location.replace(`${location.protocol}//${other}/${location.search}${location.hash}`)

@@ -5,7 +5,7 @@ import { count, duration } from './text.js'
 const EVERY_MS = 3_000
 
 const LOCKS = {
-  path: '/page/locks',
+  path: 'page/locks',
   box: document.querySelector('#locks'),
   none: 'No lock is held or waited for.',
   heads: ['Lock', 'Held', 'Waiting'],
@@ -13,23 +13,23 @@ const LOCKS = {
   cells: ({ name, waiters, ...lock }) => [name, holderOf(lock), count(waiters)],
 }
 const SESSIONS = {
-  path: '/page/sessions',
+  path: 'page/sessions',
   box: document.querySelector('#sessions'),
   none: 'No session is open.',
-  heads: ['Session', 'Ends unless heard within', 'Keys'],
+  heads: ['Session', 'TTL', 'Keys'],
   key: ({ id }) => id,
   cells: ({ id, name, ttlMs, keys }) => [name === '' ? `number ${id}` : name, duration(ttlMs), count(keys)],
 }
 
 function holderOf({ token, state, says }) {
-  if (state === 'free') return 'by nobody: its last holder did not give it back'
-  if (state === 'passed on') return 'on its way to the next'
+  if (state === 'free') return 'free: its last holder did not release it'
+  if (state === 'passed on') return 'being passed to the next waiter'
   return `by token ${token}${says === '' ? '' : `: ${says}`}`
 }
 
 export function followTables(query) {
   const input = make('input', { type: 'search', id: 'prefix', autocomplete: 'off', spellcheck: 'false' })
-  LOCKS.box.before(make('p', {}, make('label', { for: 'prefix' }, 'Names that begin with '), input))
+  LOCKS.box.before(make('p', {}, make('label', { for: 'prefix' }, 'Filter by prefix '), input))
   const look = async () => {
     if (document.hidden) return
     const locks = new URLSearchParams(query)

@@ -1,5 +1,6 @@
 // The answer before all details: is it well, who leads, what happened last.
 import { list, make, say } from './dom.js'
+import { longestRecentPause } from './pause.js'
 import { count, duration, figure, moment, names } from './text.js'
 
 const box = document.querySelector('#verdict')
@@ -32,23 +33,28 @@ function verdictOf({ members, servers, problems }) {
   if (primary === undefined) return { kind: 'warn', words: 'The group has not formed yet' }
   const seen = servers.find(({ id, kind }) => kind === 'replica' && id === primary)
   if (seen === undefined || seen.silence !== null)
-    return { kind: 'bad', words: `The primary ${primary} does not answer: writes wait` }
-  if (seen.status.role !== 'primary') return { kind: 'warn', words: `${primary} is about to lead: writes wait` }
-  if (problems.length > 0) return { kind: 'warn', words: `${primary} leads, and something needs you` }
-  return { kind: 'good', words: `All is well: ${primary} leads` }
+    return { kind: 'bad', words: `The primary ${primary} does not answer: writes are paused` }
+  if (seen.status.role !== 'primary')
+    return { kind: 'warn', words: `${primary} is becoming the primary: writes are paused` }
+  if (problems.length > 0) return { kind: 'warn', words: `${primary} is the primary, and the cluster needs attention` }
+  return { kind: 'good', words: `Healthy: ${primary} is the primary` }
 }
 
 function factsOf({ atMs, epoch, epochs, members, leader, servers }, writesPerSecond) {
-  const { atMs: begun, writePauseMs } = epochs[0] ?? { atMs: null, writePauseMs: null }
+  const begun = epochs[0]?.atMs ?? null
+  const pause = longestRecentPause(epochs)
   const since = begun === null ? '' : ` since ${moment(begun, atMs)}, for ${duration(atMs - begun)}`
   return [
     ['Primary', members[0] ?? 'none'],
     ['Other members', members.length < 2 ? 'none' : names(members.slice(1))],
     ['Epoch', epoch === null ? 'unknown' : `${epoch}${since}`],
-    ['Last write pause', writePauseMs === null ? 'unknown' : duration(writePauseMs)],
-    ['Writes', writesPerSecond === undefined ? '…' : `${figure(writesPerSecond)} a second`],
+    [
+      'Last write pause',
+      pause === undefined ? 'unknown' : `${duration(pause.writePauseMs)} (${pause.cause}, epoch ${pause.epoch})`,
+    ],
+    ['Writes', writesPerSecond === undefined ? '…' : `${figure(writesPerSecond)}/s`],
     ['Watchers', watchersOf(servers)],
-    ['Leader of the config servers', leader ?? 'none'],
+    ['Config leader', leader ?? 'none'],
   ]
 }
 
@@ -57,5 +63,5 @@ function watchersOf(servers) {
   const all = told.reduce((sum, { standing }) => sum + standing.watchers, 0)
   const slow = told.filter(({ standing }) => standing.slowWatchers > 0)
   if (slow.length === 0) return count(all)
-  return `${count(all)}, slow ones at ${names(slow.map(({ id, standing }) => `${id} (${count(standing.slowWatchers)})`))}`
+  return `${count(all)}, with slow watchers on ${names(slow.map(({ id, standing }) => `${id} (${count(standing.slowWatchers)})`))}`
 }

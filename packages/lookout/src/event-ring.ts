@@ -1,39 +1,45 @@
-// The newest events of one process, for those who ask what happened.
+// Keeps the most recent events of a server for `/events` and the dashboard.
 import { randomId, wallMs } from '@coppice/runtime'
 import { plainFields, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { Happened } from './event-words.js'
 
 const NEWEST = 1_000
 
-/** Something that happened at a server. */
+/** An event, with its sequence number and time. */
 export interface HappenedEvent extends Happened {
-  /** Counts the events of this process, from 1 on. */
+  /** The sequence number within this process, starting at 1. */
   readonly number: number
   /** By the server's clock, ms since 1970. */
   readonly atMs: number
 }
 
 export class EventRing {
-  /** Names this process: the next one counts from 1 again. */
+  /** Identifies this process, because sequence numbers start again after a restart. */
   readonly run = randomId()
   readonly #events: HappenedEvent[] = []
   readonly #waiting = new Set<() => void>()
+  readonly #defaults: LogFields
   #last = 0
 
-  /** Those after `number` that are kept, oldest first. `run`: whose number it is, if that is known. */
+  /** `group`: the group of all events that name none; undefined on a config server, which serves all groups. */
+  constructor(group?: string) {
+    this.#defaults = group === undefined ? {} : { group }
+  }
+
+  /** The retained events after `number`, oldest first. `run` identifies the process that issued the number. */
   after(number: number, run = this.run): readonly HappenedEvent[] {
-    // A greater number is of a process before this one.
+    // A number beyond the last one comes from an earlier process.
     if (run !== this.run || number > this.#last) return [...this.#events]
     return this.#events.slice(Math.max(0, this.#events.length - (this.#last - number)))
   }
 
-  /** Calls `run` at every event, until what it answers is called. */
+  /** Calls `run` at every event. Returns a function that unsubscribes. */
   onEvent(run: () => void): () => void {
     this.#waiting.add(run)
     return () => this.#waiting.delete(run)
   }
 
-  /** A logger whose events are kept here, too. */
+  /** Wraps a logger, so that its events are kept here as well. */
   hearing(logger: Logger): Logger {
     return {
       ...logger,
@@ -53,7 +59,12 @@ export class EventRing {
   }
 
   #add(name: HappenedEvent['name'], fields: LogFields): void {
-    this.#events.push({ number: ++this.#last, atMs: wallMs(), name, fields: plainFields(fields) })
+    this.#events.push({
+      number: ++this.#last,
+      atMs: wallMs(),
+      name,
+      fields: plainFields({ ...this.#defaults, ...fields }),
+    })
     if (this.#events.length > NEWEST) this.#events.shift()
     for (const run of [...this.#waiting]) run()
   }

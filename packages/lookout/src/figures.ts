@@ -38,6 +38,20 @@ export interface ProcessFigures {
   readonly heapBytes: number
 }
 
+/** The state of a replica's scheduled backups. Times are in ms since 1970. */
+export interface BackupStatus {
+  readonly everyMs: Millis
+  /** When the schedule started. */
+  readonly sinceMs: Millis
+  readonly lastSuccessAtMs?: Millis | undefined
+  readonly lastFailureAtMs?: Millis | undefined
+  readonly lastError?: string | undefined
+  /** Whether the most recent attempt failed. */
+  readonly failing: boolean
+  /** The number of failed attempts since the process started. */
+  readonly failures: number
+}
+
 /** A server in figures. */
 export interface Figures extends OwnFigures {
   readonly id: NodeId
@@ -57,6 +71,8 @@ export interface Figures extends OwnFigures {
   readonly certificate?: Certificate
   /** When the newest backup was taken that this server knows of, ms since 1970. */
   readonly backupAtMs?: Millis
+  /** Present when backups are scheduled. */
+  readonly backups?: BackupStatus
 }
 
 export function figuresOf(server: ServerToLookAt, epochs: EpochFigures, backupAtMs: Millis | undefined): Figures {
@@ -64,6 +80,7 @@ export function figuresOf(server: ServerToLookAt, epochs: EpochFigures, backupAt
   const { rss, heapUsed } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
   const certificate = server.certificate()
+  const backups = server.keeper?.backups?.()
   return {
     id,
     role,
@@ -81,5 +98,6 @@ export function figuresOf(server: ServerToLookAt, epochs: EpochFigures, backupAt
     ...(role === 'config' ? { epochs } : {}),
     ...(certificate === undefined ? {} : { certificate }),
     ...(backupAtMs === undefined ? {} : { backupAtMs }),
+    ...(backups === undefined ? {} : { backups }),
   }
 }

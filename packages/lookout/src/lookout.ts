@@ -1,7 +1,12 @@
-// The way into one server over HTTP: it finds the route, asks who may go there, and keeps what is
-// shown there.
+// The HTTP interface of one server: it routes requests, authorises them, and keeps the events, history and
+// audit log that it serves.
+import type { Configuration, Liveness } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import type { Logger, OnRequest } from '@coppice/runtime/server'
+import type { ClientObserver, Logger, ObservedClient, OnRequest } from '@coppice/runtime/server'
+import { actorOf, fingerprintOf } from './audit/audit-entry.js'
+import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
+import { Auditor } from './audit/auditor.js'
+import { ClientRegistry } from './audit/client-registry.js'
 import { glimpseRoute, type Memory } from './cluster/glimpse.js'
 import { EpochCounts } from './epoch-counts.js'
 import { EventRing } from './event-ring.js'
@@ -11,63 +16,66 @@ import { Sampler } from './history/sampler.js'
 import { fileRoute } from './page/files.js'
 import { pageRoutes } from './page/routes.js'
 import { sendText, type Call, type Route } from './route.js'
+import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
 import { eventsRoute } from './routes/events.js'
 import { figuresRoute } from './routes/figures.js'
 import { liveRoute, readyRoute } from './routes/health.js'
 import { historyRoute } from './routes/history.js'
+import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
-import type { ServerToLookAt } from './server-to-look-at.js'
+import { itself, type ServerToLookAt } from './server-to-look-at.js'
 import { refusalOf, shownBy } from './who-asks.js'
 
-/** Whose lookout it is. */
+/** The server whose HTTP interface this is. */
 export type LookoutOptions = ServerToLookAt
 
-/** What one server shows of itself over HTTP. */
+/** The HTTP interface of one server, or of one group in a process that hosts several. */
 export class Lookout {
-  /** For the wire of the server. */
+  /** Handles an HTTP request that arrives at the server's port. */
   readonly requests: OnRequest
+  readonly #server: LookoutOptions
+  /** The interface of the first group of this process, which owns the audit log and the client registry. */
+  readonly #first: Lookout
+  readonly #additionalGroups = new Set<Lookout>()
+  readonly #audit: AuditLog
+  readonly #clients: ClientRegistry
   readonly #memory: Memory
   readonly #epochs = new EpochCounts()
+  /** The server's logger, without the copy for `/events`: audit entries are not for every reader. */
+  #logger: Logger | undefined
   #backupAtMs: number | undefined
 
-  constructor(server: LookoutOptions) {
-    const figures = (): Figures => figuresOf(server, this.#epochs.figures, this.#newestBackupAtMs(server))
-    const memory = { events: new EventRing(), epochs: new EpochTimes(server.group), sampler: new Sampler(server) }
-    this.#memory = memory
-    const routes = new Map<string, Route>([
-      ['/livez', liveRoute],
-      ['/readyz', readyRoute(server)],
-      ['/status', statusRoute(server)],
-      ['/figures', figuresRoute(figures)],
-      ['/metrics', metricsRoute(figures)],
-      ['/events', eventsRoute(server, memory.events)],
-      ['/backup', backupRoute(server, () => (this.#backupAtMs = wallMs()))],
-      ['/history', historyRoute(memory.sampler)],
-      ['/glimpse', glimpseRoute(server, memory)],
-      ['/process', processRoute(server)],
-      ...pageRoutes(server, memory),
-      ...(server.routes ?? []),
-    ])
+  /** `first`: the interface of the process's first group, when this one belongs to an additional group. */
+  constructor(server: LookoutOptions, first?: Lookout) {
+    this.#server = server
+    this.#first = first ?? this
+    if (first === undefined) {
+      this.#audit = new AuditLog(server.id, server.dataDir, () => this.#logger)
+      this.#clients = new ClientRegistry(server.dataDir, (message) => this.#logger?.warn(message))
+    } else {
+      this.#audit = first.#audit
+      this.#clients = first.#clients
+      first.#additionalGroups.add(this)
+    }
+    const events = new EventRing(server.role === 'replica' ? server.group : undefined)
+    this.#memory = { events, epochs: new EpochTimes(server.group), sampler: new Sampler(server) }
+    const routes = this.#routes()
     this.requests = (request, response, asker) => {
       const url = urlOf(request.url)
       const route = url === undefined ? undefined : (routes.get(url.pathname) ?? fileAt(url))
       if (url === undefined || route === undefined) return false
       const who = shownBy(request, asker, groupOf(server, url))
-      void answer(route, { request, response, url, who }, server, asker.byOwnName)
+      void this.#answer(route, { request, response, url, who }, asker.byOwnName)
       return true
     }
   }
 
-  #newestBackupAtMs({ keeper }: ServerToLookAt): number | undefined {
-    const found = [this.#backupAtMs, keeper?.backupAtMs?.()].filter((atMs) => atMs !== undefined)
-    return found.length === 0 ? undefined : Math.max(...found)
-  }
-
-  /** The server's logger; what it logs is shown, too. */
+  /** Wraps the server's logger, so that its events are served over HTTP as well. */
   hearing(logger: Logger): Logger {
+    this.#logger = logger
     const heard = this.#memory.epochs.hearing(this.#memory.events.hearing(logger))
     return {
       ...heard,
@@ -78,15 +86,135 @@ export class Lookout {
     }
   }
 
-  /** The host calls it several times a second: what is shown of the past is noted then. */
+  /** Samples the history. The host calls this several times a second. */
   beat(): void {
     this.#memory.sampler.beat()
   }
+
+  /** The config leader's view of all servers; undefined when this server cannot reach a leader. */
+  liveness(): Promise<Liveness | undefined> {
+    return livenessOf(this.#server)
+  }
+
+  /** The configuration of the server's group, as far as the server knows it. */
+  async configuration(): Promise<Configuration | undefined> {
+    const server = this.#server
+    const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
+    return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+  }
+
+  /** Audits one client connection of the server's wire. */
+  readonly observe = (client: ObservedClient): ClientObserver =>
+    new Auditor(client, (entry) => this.#record(entry), this.#clients)
+
+  /** Removes an additional group from the metrics of its process, or saves what the process remembers of its clients. */
+  close(): void {
+    if (this.#first === this) this.#clients.save()
+    else this.#first.#additionalGroups.delete(this)
+  }
+
+  #routes(): ReadonlyMap<string, Route> {
+    const server = this.#server
+    const memory = this.#memory
+    const stats = figuresRoute(() => this.#figures())
+    const summary = glimpseRoute(server, memory)
+    const additional = (): Lookout[] => [...this.#additionalGroups]
+    return new Map<string, Route>([
+      ['/livez', liveRoute],
+      ['/readyz', readyRoute(server, () => [server, ...additional().map((each) => each.#server)])],
+      ['/status', statusRoute(server)],
+      ['/stats', stats],
+      ['/summary', summary],
+      [
+        '/metrics',
+        metricsRoute(
+          () => this.#figures(),
+          () => additional().map((each) => each.#figures()),
+        ),
+      ],
+      ['/events', eventsRoute(server, memory.events)],
+      ['/backup', backupRoute(server, () => (this.#backupAtMs = wallMs()))],
+      ['/history', historyRoute(memory.sampler)],
+      ['/process', processRoute(server)],
+      ['/liveness', livenessRoute(server)],
+      ['/audit', auditRoute(server, this.#audit)],
+      ['/clients', clientsRoute(this.#clients)],
+      ['/tokens', tokensRoute(server)],
+      // Deprecated names. Servers still use them among themselves, because released servers know no others.
+      ['/figures', stats],
+      ['/glimpse', summary],
+      ...pageRoutes(server, memory),
+      ...(server.routes ?? []),
+    ])
+  }
+
+  #figures(): Figures {
+    // One backup schedule covers all groups of the process.
+    const scheduled = this.#first.#server.keeper?.backups?.()?.lastSuccessAtMs
+    const known = [this.#backupAtMs, this.#server.keeper?.backupAtMs?.(), scheduled].filter(
+      (atMs) => atMs !== undefined,
+    )
+    return figuresOf(this.#server, this.#epochs.figures, known.length === 0 ? undefined : Math.max(...known))
+  }
+
+  #record(entry: NewAuditEntry): void {
+    const { fingerprint } = entry.actor
+    const tokens = fingerprint === undefined ? [] : [...(this.#server.tokens?.all() ?? [])]
+    const name = tokens.find(({ hashes }) => hashes.some((hash) => fingerprintOf(hash) === fingerprint))?.id
+    this.#audit.record(name === undefined ? entry : { ...entry, actor: { ...entry.actor, name } })
+  }
+
+  async #answer(route: Route, call: Call, byOwnName: boolean): Promise<void> {
+    const { request, response, who, url } = call
+    const server = this.#server
+    const { method = 'GET' } = route
+    const actor = actorOf(who, `${request.socket.remoteAddress}:${request.socket.remotePort}`)
+    const details: Record<string, unknown> = { path: url.pathname }
+    let isComplete = true
+    try {
+      if (request.method !== method) return sendText(response, `this path accepts only ${method}`, 405)
+      if (route.for === 'readers') {
+        if (!byOwnName && server.door() !== 'closed') return sendText(response, unknownHost(request.headers.host), 403)
+        const refusal = await refusalOf(who, server)
+        if (refusal?.status === 401)
+          response.setHeader('www-authenticate', 'Basic realm="Coppice: the password is a token"')
+        if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
+        if (actor.kind === 'token' && server.door() === 'closed')
+          this.#clients.visit({ group: who.group, actor, trusts: null })
+      }
+      const other = groupElsewhere(server, url)
+      // The process is alive, whichever group is asked for.
+      if (other !== undefined && route !== liveRoute)
+        return sendText(response, `${server.id} does not host group ${other}`, 404)
+      await route.answer({ ...call, auditDetails: details })
+    } catch (error) {
+      isComplete = false
+      if (response.headersSent) response.destroy()
+      else sendText(response, (error as Error).message, 500)
+    } finally {
+      const { statusCode } = response
+      const isDenied = statusCode === 401 || statusCode === 403
+      // A 405 or 503 is sent before the caller is authorised, and nothing was done.
+      if (isDenied || (route.audit !== undefined && statusCode !== 405 && statusCode !== 503)) {
+        const outcome = isDenied ? 'denied' : isComplete && statusCode < 400 ? 'ok' : 'failed'
+        this.#record({
+          group: who.group.slice(0, MAX_NAME_CHARS),
+          actor,
+          action: route.audit ?? 'request',
+          outcome,
+          details,
+        })
+      }
+    }
+  }
 }
+
+/** The name of a group comes from the caller's URL. */
+const MAX_NAME_CHARS = 64
 
 function urlOf(path = ''): URL | undefined {
   const url = `http://server${path}`
-  // A request for `*` is for no path.
+  // A request for `*` has no path.
   return path.startsWith('/') && URL.canParse(url) ? new URL(url) : undefined
 }
 
@@ -94,40 +222,17 @@ function fileAt({ pathname }: URL): Route | undefined {
   return pathname.startsWith('/page/') ? fileRoute : undefined
 }
 
-/** A config server knows all groups; a replica has one. */
+/** A config server knows all groups; a replica's interface belongs to one. */
 function groupOf({ role, group }: ServerToLookAt, url: URL): string {
   return (role === 'config' ? url.searchParams.get('group') : null) ?? group
 }
 
-/** The group that is asked for, when it is not here. */
+/** The requested group, if this server does not host it. */
 function groupElsewhere({ role, group }: ServerToLookAt, { searchParams }: URL): string | undefined {
   const asked = searchParams.get('group') ?? group
   return role === 'config' || asked === group ? undefined : asked
 }
 
-async function answer(route: Route, call: Call, server: ServerToLookAt, byOwnName: boolean): Promise<void> {
-  const { request, response, who } = call
-  const { method = 'GET' } = route
-  try {
-    if (request.method !== method) return sendText(response, `only ${method} is answered here`, 405)
-    if (route.for === 'readers') {
-      if (!byOwnName && server.door() !== 'closed') return sendText(response, strangeName(request.headers.host), 403)
-      const refusal = await refusalOf(who, server)
-      if (refusal?.status === 401)
-        response.setHeader('www-authenticate', 'Basic realm="Coppice: the password is a token"')
-      if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
-    }
-    const other = groupElsewhere(server, call.url)
-    // The process lives, whichever group is asked for.
-    if (other !== undefined && route !== liveRoute)
-      return sendText(response, `${server.id} does not host group ${other}`, 404)
-    await route.answer(call)
-  } catch (error) {
-    if (response.headersSent) response.destroy()
-    else sendText(response, (error as Error).message, 500)
-  }
-}
-
-function strangeName(host = ''): string {
-  return `this server does not know the name ${host}: ask by its address, or start it with --allow-origin http://${host}`
+function unknownHost(host = ''): string {
+  return `this server does not know the host name ${host}: use its address, or start it with --allow-origin http://${host}`
 }

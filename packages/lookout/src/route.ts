@@ -1,4 +1,4 @@
-// A path on a server's port, and what is answered there.
+// An HTTP route on a server's port.
 import type { Shown } from '@coppice/runtime/server'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
@@ -6,21 +6,24 @@ import type { IncomingMessage, ServerResponse } from './node-types.js'
 export interface Call {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** What was asked for; only path and query are the caller's own. */
+  /** Only the path and the query come from the caller. */
   readonly url: URL
   readonly who: Shown
+  /** The route may add fields to this object, which becomes the `details` of the request's audit entry. */
+  readonly auditDetails?: Record<string, unknown>
 }
 
-/** What is answered at one path. */
+/** The handler of one path. */
 export interface Route {
   /**
-   * `anybody` is heard without a token, `readers` must be allowed to ask for the server's status. Pages
-   * and what they show are for readers.
+   * `anybody` needs no token. `readers` must be allowed to request the server's status.
    */
   readonly for: 'anybody' | 'readers'
   /** Default: GET. */
   readonly method?: 'GET' | 'POST'
-  /** What it throws is answered with status 500 and its words. */
+  /** The action under which every request is recorded in the audit log. By default, only refusals are recorded. */
+  readonly audit?: string
+  /** An error that it throws is sent with status 500. */
   answer(call: Call): void | Promise<void>
 }
 

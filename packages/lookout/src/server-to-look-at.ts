@@ -11,7 +11,7 @@ import type {
 } from '@coppice/protocol'
 import type { Connect } from '@coppice/runtime'
 import type { PeerLink, ServerRole, Shown } from '@coppice/runtime/server'
-import type { Certificate, OwnFigures } from './figures.js'
+import type { BackupStatus, Certificate, OwnFigures } from './figures.js'
 import type { ReplicaVitals } from './findings/looked.js'
 import type { StartedBy } from './findings/seen.js'
 import type { Route } from './route.js'
@@ -38,6 +38,8 @@ export interface Keeper {
   readonly carryOut?: ((deed: Deed) => Promise<string>) | undefined
   /** When the newest backup was taken that it keeps of this server; ms since 1970. */
   readonly backupAtMs?: (() => Millis | undefined) | undefined
+  /** The state of the server's scheduled backups; undefined when none are scheduled. */
+  readonly backups?: (() => BackupStatus | undefined) | undefined
 }
 
 /** A server as its host shows it. */
@@ -46,6 +48,15 @@ export interface ServerToLookAt {
   readonly id: NodeId
   readonly group: GroupName
   readonly keeper?: Keeper | undefined
+  /** The directory for the audit log; without it, audit entries go only to the logger. */
+  readonly dataDir?: string | undefined
+  /** The tokens of a replica's group. */
+  readonly tokens?: {
+    /** Each token's name and the hashes of its secrets, in the order of creation. */
+    all(): Iterable<{ readonly id: string; readonly hashes: readonly string[] }>
+    /** Why this caller may not list them; undefined when it may. */
+    refusalOf(who: Shown): Promise<HttpRefusal | undefined>
+  }
   /** Name of its cluster; '' until it knows it. */
   clusterId(): ClusterId
   /** Whom it admits. */

@@ -1,20 +1,20 @@
-// Who asks over HTTP, and whether they may (PROTOCOL 10): a server by its certificate, a person or a
-// program by a token.
+// Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, a person or an application by a
+// token.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
 import type { Asker, Shown } from '@coppice/runtime/server'
 import type { ServerToLookAt } from './server-to-look-at.js'
 import type { IncomingMessage } from './node-types.js'
 
-/** Why somebody is refused, with the status of HTTP. */
+/** The HTTP status and the message of a refusal. */
 export interface HttpRefusal {
   readonly status: 401 | 403 | 503
   readonly words: string
 }
 
-/** Names the token of whom a server asks for: then it sees what they may see, and no more. */
+/** Carries the token of the caller for whom a server forwards a request. The request has only that token's rights. */
 const FOR = 'coppice-for'
 
-/** What a request has shown. The token is the bearer's, or the password that a browser asks for. */
+/** The credentials of a request. The token is a bearer token, or the password of basic authentication. */
 export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, group: GroupName): Shown {
   const other = headers[FOR]
   if (typeof other === 'string') return { peer: undefined, secure, group, token: other }
@@ -22,7 +22,7 @@ export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, g
   return { peer, secure, group, token: tokenIn(kind.toLowerCase(), secret) }
 }
 
-/** With these headers a server asks another one for somebody. */
+/** The headers with which a server forwards a caller's request to another server. */
 export function askingFor({ peer, token }: Shown): Record<string, string> {
   return peer !== undefined && peer.role !== 'client' ? {} : { [FOR]: token }
 }
@@ -34,18 +34,18 @@ function tokenIn(kind: string, secret: string): string {
   return pair.slice(pair.indexOf(':') + 1)
 }
 
-/** Whether a server of the cluster asks, or an operator on its machine. */
+/** Whether the caller is a server of the cluster, or an operator on its host. */
 export function isServer({ peer }: Shown): boolean {
   return peer !== undefined && peer.role !== 'client'
 }
 
-/** Why it may not look at this server; undefined: it may, as whoever may ask for `coppice status`. */
+/** Why the caller may not read this server's status; undefined when it may. */
 export async function refusalOf(who: Shown, server: ServerToLookAt): Promise<HttpRefusal | undefined> {
   if (server.door() !== 'closed') return undefined
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })
   if (answer.kind === 'denied') return { status: 403, words: answer.message }
-  // Nobody can tell now whether the token is good.
-  if (answer.kind === 'statusAnswer' && answer.status.id === '') return { status: 503, words: answer.status.note }
+  // No member can verify the token now. A config server names itself in such a status, but omits its version.
+  if (answer.kind === 'statusAnswer' && answer.status.version === '') return { status: 503, words: answer.status.note }
   return undefined
 }

@@ -1,8 +1,11 @@
-// What is said of a cluster in plain words, wherever it is said: by the command and on the page. Pure, and
-// loaded without a server's code.
+// The descriptions of events and problems that the command and the dashboard share. This entry point is
+// pure and loads no server code.
+export type { Actor, AuditEntry } from './audit/audit-entry.js'
+export type { KnownClient, KnownClients } from './audit/client-registry.js'
+export type { TokenFingerprints } from './routes/audit.js'
 export { wordsOfEvent, type Happened } from './event-words.js'
-export { findingsOf, problemsOf } from './findings/index.js'
+export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
 export { wordsOfFinding, type Finding } from './findings/finding.js'
+export { minReplicasOf } from './findings/group-health.js'
 export type { Diagnosis, Looked, LookedAt, Vitals, ReplicaVitals } from './findings/looked.js'
-export { minReplicasOf } from './findings/members.js'
 export type { Seen, StartedBy } from './findings/seen.js'

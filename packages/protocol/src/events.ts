@@ -8,6 +8,7 @@ export const EVENT_NAMES = [
   'stopping',
   'linkRefused',
   'loopStalled',
+  'audit',
   // config server
   'formed',
   'leaderElected',

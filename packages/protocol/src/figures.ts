@@ -72,6 +72,29 @@ export interface GroupFigures {
   readonly hasPrimary: 0 | 1
 }
 
+/** The servers that the config leader hears from, and those that it has given up on. A new leader may list a server in neither. */
+export interface ServerLiveness {
+  readonly up: readonly NodeId[]
+  readonly down: readonly NodeId[]
+}
+
+/** The config leader's view of one group's servers. */
+export interface GroupLiveness extends ServerLiveness {
+  /** The members of the current epoch, primary first. */
+  readonly members: readonly NodeId[]
+  /** The number of members that the group should have. */
+  readonly wanted: number
+  /** The spares that could become members now: they are up and have enough disk space and memory. */
+  readonly eligible: readonly NodeId[]
+}
+
+/** The config leader's view of the whole cluster. */
+export interface Liveness {
+  readonly leader: NodeId
+  readonly configServers: ServerLiveness
+  readonly groups: Readonly<Record<GroupName, GroupLiveness>>
+}
+
 /** What a config server counts, and how it stands. */
 export interface ConfigFigures {
   readonly isLeader: 0 | 1
@@ -85,6 +108,8 @@ export interface ConfigFigures {
   readonly endedGroups: readonly GroupName[]
   /** Why no server may join a second group now; absent: it may. Only the leader knows it. */
   readonly noSecondGroup?: string
+  /** Present only on the leader. */
+  readonly liveness?: Liveness
 }
 
 /** What became of epochs while this server led the config service. */

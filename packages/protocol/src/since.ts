@@ -76,6 +76,8 @@ const NEWS: Readonly<Record<number, News>> = {
     refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
     // An older config leader keeps its regular heartbeat.
     report: without('idle'),
+    // Without the field, the request would ask for something else.
+    admin: (message) => (message.unregister === undefined ? message : undefined),
   },
 }
 

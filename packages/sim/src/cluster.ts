@@ -176,6 +176,12 @@ export class Cluster {
     this.#requestChange([to.id], true)
   }
 
+  /** An operator asks for lost replicas to be removed; `then` receives the result, if there is one. */
+  requestUnregistration(lost: readonly NodeId[], then: (result: AdminResult) => void): void {
+    const adminId = `admin-${++this.#admins}`
+    this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to: [], unregister: [...lost] }, 10, then)
+  }
+
   #requestChange(to: NodeId[], handover?: true): void {
     const adminId = `admin-${++this.#admins}`
     this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to, ...(handover && { handover }) }, 10)

@@ -58,6 +58,12 @@ export class Machine {
     return within('end of a machine', this.#ended)
   }
 
+  /** As a power failure stops it: its servers exit without leaving their groups. */
+  async crash(): Promise<void> {
+    this.#child?.kill('SIGKILL')
+    await within('end of a machine', this.#ended)
+  }
+
   async remove(): Promise<void> {
     await this.stop()
     rmSync(this.dataDir, { recursive: true, force: true })

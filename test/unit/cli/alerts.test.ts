@@ -2,7 +2,7 @@
 import { DEFAULT_PARAMS, Durations, type ConfigState, type Params } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { dashboard } from '../../../packages/cli/src/alerts/dashboard.js'
-import { alertRules } from '../../../packages/cli/src/alerts/rules.js'
+import { alertRules, deprecatedRules } from '../../../packages/cli/src/alerts/rules.js'
 import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
 import type { Figures } from '../../../packages/lookout/src/figures.js'
 import { metricsOf } from '../../../packages/lookout/src/metrics/server-metrics.js'
@@ -32,7 +32,14 @@ const CONFIG: Figures = {
   process,
   id: 'c1',
   role: 'config',
-  config: { isLeader: 1, hasLeader: 1, fsyncs: none, groups: { main: group }, endedGroups: [] },
+  config: {
+    isLeader: 1,
+    hasLeader: 1,
+    fsyncs: none,
+    groups: { main: group },
+    endedGroups: [],
+    liveness: { leader: 'c1', configServers: { up: ['c1'], down: [] }, groups: {} },
+  },
   epochs: {
     changes: { bootstrap: 1, failover: 0, restore: 0, operator: 0, leave: 0, affinity: 0 },
     writePauses: none,
@@ -45,6 +52,7 @@ const REPLICA: Figures = {
   id: 'r1',
   role: 'replica',
   backupAtMs: 0,
+  backups: { everyMs: 1, sinceMs: 0, failing: false, failures: 0 },
   replica: {
     isMember: 1,
     isPrimary: 1,
@@ -76,7 +84,6 @@ const REPLICA: Figures = {
 
 test('rules_waitAsLongAsThisClusterNeeds', () => {
   const patience = (state: ConfigState): string => alertRules(state)[0]!.for
-  expect(alertRules(stateWith())).toHaveLength(9)
   expect(patience(stateWith())).toBe('30s')
   expect(patience(stateWith({ failMs: 20_000 }))).toBe('60s')
   expect(patience(stateWith({}, 40_000))).toBe('120s')
@@ -93,11 +100,27 @@ test('rulesAndDashboard_askForMetricsThatServersHave', () => {
 
 test('yaml_quotesWhatIsText', () => {
   const text = rulesYaml(alertRules(stateWith()))
-  expect(text).toContain('      - alert: CoppiceNoPrimary\n        expr: "(max(coppice_has_primary{cluster=\\"abc\\"')
+  expect(text).toContain(
+    '      - alert: CoppiceNoPrimary\n        expr: "max by (cluster, group) (coppice_has_primary)',
+  )
+  expect(text).toContain('{state=\\"silent\\"}')
+})
+
+test('rules_nameNoClusterOrGroup_soTheySurviveARestore', () => {
+  expect(rulesYaml(alertRules(stateWith()))).not.toMatch(/abc|main/)
+})
+
+test('releasedAlertNames_stillExist', () => {
+  const rules = alertRules(stateWith())
+  const released =
+    'NoPrimary NoConfigLeader MemberMissing ManyFailovers MemberLags FillsUp NoSpace CertificateEnds BackupOld'
+  expect([...rules, ...deprecatedRules(rules)].map(({ alert }) => alert)).toEqual(
+    expect.arrayContaining(released.split(' ').map((name) => `Coppice${name}`)),
+  )
 })
 
 test('fillsUp_isNotToldOfTheFirstHoursOfAProcess', () => {
   // It takes its memory at once, which a line through these hours would carry on for days.
-  const { expr } = alertRules(stateWith()).find(({ alert }) => alert === 'CoppiceFillsUp')!
-  expect(expr).toContain('[6h], 259200)) < 1 and on (server) time() - process_start_time_seconds{')
+  const { expr } = alertRules(stateWith()).find(({ alert }) => alert === 'CoppiceFillingUp')!
+  expect(expr).toContain('[6h], 259200)) < 1 and on (cluster, server) time() - process_start_time_seconds')
 })

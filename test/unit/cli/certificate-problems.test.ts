@@ -11,7 +11,7 @@ test('certificateThatEndsSoon_isNamed', () => {
     { id: 'r2', cas: [], endsMs: 8 * DAY_MS },
   ]
   expect(endingSoon(seen, 0)).toEqual([
-    expect.objectContaining({ cause: 'the certificate of r1 ends on 1970-01-07 and has not been renewed' }),
+    expect.objectContaining({ cause: 'the certificate of r1 expires on 1970-01-07 and has not been renewed' }),
   ])
 })
 
@@ -19,8 +19,8 @@ test('replacementOfTheCa_tellsHowFarItIs', () => {
   expect(replacementOf(of({ c1: ['a'], r1: ['a'] }))).toEqual([])
   expect(replacementOf(of({ c1: ['a', 'b'], r1: ['a'] }))).toEqual([
     expect.objectContaining({
-      cause: 'the CA is being replaced: 1 of 2 servers still have the old one alone (r1)',
-      next: 'Go on: coppice certs rotate-ca',
+      cause: 'the CA is being replaced: 1 of 2 servers still have only the old one (r1)',
+      next: 'Continue on the host of a config server: coppice certs rotate-ca --data DIR',
     }),
   ])
   expect(replacementOf(of({ c1: ['a', 'b'], r1: ['a', 'b'] }))[0]!.cause).toContain('all servers have the new one')

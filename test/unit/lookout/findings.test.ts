@@ -96,7 +96,7 @@ const unreached = (id: string) => {
 
 test.each([
   ['members', 'r2', 'kill -CONT 7', cluster({ r2: dead('paused', 'its process 7 was stopped', 'kill -CONT 7') })],
-  ['members', 'r2', '--to r1', cluster({ r2: dead('ended', 'x'), r3: dead('ended', 'y') })],
+  ['members', 'r2', 'coppice host remove r2 r3', cluster({ r2: dead('ended', 'x'), r3: dead('ended', 'y') })],
   ['spares', 'r4', 'coppice server replica --id r4', cluster({ r4: dead('ended', 'nothing listens there') })],
   ['config-servers', 'c2', 'coppice server configsvc --id c2', cluster({ c2: dead('ended', 'nothing listens') })],
   ['disk', 'r3', 'Free some space', cluster({ r3: { status: { freeDiskBytes: 1_000 } } })],
@@ -197,6 +197,6 @@ test('clockOfWhoeverLooks_isNamed_notThoseOfTheServers', () => {
   const ids = ['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4']
   const changes = Object.fromEntries(ids.map((id) => [id, { more: { clockAheadMs: 90_000 } }]))
   expect(findingsOf(cluster(changes), 'server')).toMatchObject([
-    { name: 'clock', cause: expect.stringContaining('this machine') },
+    { name: 'clock', cause: expect.stringContaining('this host') },
   ])
 })

@@ -1,7 +1,7 @@
 // What `coppice status` says when servers are missing.
 import { problemsOf, type Seen } from '@coppice/lookout/words'
 import { DEFAULT_PARAMS, STORE_NOT_KNOWN } from '@coppice/protocol'
-import type { ConfigState } from '@coppice/protocol'
+import type { ConfigState, Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
 const server = (id: string) => ({ id, storeId: `store-${id}`, address: `${id}:1` })
@@ -42,31 +42,32 @@ test('allAnswer_nothingIsSaid', () => {
 })
 
 test('twoOfThreeReplicasDead', () => {
-  expect(problemsOf(state(), without('r2', 'r3'), 'server')).toEqual([
-    'the group main is stopped: 1 of 3 members answers (r1), 2 are needed. Missing: r2, r3. ' +
-      'Every member has all that was acknowledged, so nothing of it is lost. ' +
-      'Start at least 1 of them again: coppice server replica --id ID …, with the data directory it had. ' +
-      'If they are gone for good, go on with what is there: coppice reconfigure --to r1, then coppice replica add r4.',
+  expect(problemsOf(state(), without('r2', 'r3', 'r4'), 'server', { options: '--config c:1' })).toEqual([
+    'group main is stopped: 1 of 3 members is up (r1), and 2 are needed. Missing: r2, r3. ' +
+      'Every member holds all acknowledged writes. ' +
+      'Start at least 1 of them again: coppice server replica --id ID …, with its previous data directory. ' +
+      'If they are lost for good, remove them: "coppice host remove r2 r3 --config c:1".',
   ])
+  expect(problemsOf(state(), without('r2', 'r3'), 'server')[0]).toContain('resumes automatically when r4 has copied')
 })
 
 test('allReplicasDead_noCommandThatCannotWork', () => {
-  const [said] = problemsOf(state(), without('r1', 'r2', 'r3', 'r4'), 'dev')
-  expect(said).toContain('none of 3 members answer, 2 are needed')
-  expect(said).toContain('Start at least 2 of them again: coppice chaos resume ID.')
-  expect(said).not.toContain('reconfigure')
+  const [said] = problemsOf(state(), without('r1', 'r2', 'r3', 'r4'), 'server')
+  expect(said).toContain('none of 3 members are up, and 2 are needed')
+  expect(said).not.toMatch(/reconfigure|host remove/)
 })
 
 test('oneOfThreeReplicasDead_isReplacedByItself', () => {
   expect(problemsOf(state(), without('r2'), 'dev')).toEqual([
-    'r2 does not answer. The group main goes on without, by itself; r4 can take its place. Start it again: coppice chaos resume r2.',
+    'r2 does not answer. Group main fails over automatically to r1 and r3, and r4 can become a member. Start it again: "coppice chaos resume r2".',
   ])
 })
 
 test('oneOfThreeConfigServersDead', () => {
   expect(problemsOf(state(), without('c1'), 'server')).toEqual([
-    'c1 does not answer. 2 of 3 config servers answer (c2, c3), which is enough, but none more may fail. ' +
-      'Start it again: coppice server configsvc --id c1 …, with the data directory it had.',
+    'c1 does not answer. 2 of 3 config servers are up (c2, c3), which is a quorum, but one more failure stops the config service. ' +
+      'Start it again: coppice server configsvc --id c1 …, with its previous data directory. ' +
+      'If it is lost for good, remove it: "coppice host remove c1".',
   ])
 })
 
@@ -74,39 +75,87 @@ test('twoOfThreeConfigServersDead', () => {
   const said = problemsOf(state(), without('c1', 'c3'), 'server')
   expect(said).toHaveLength(1)
   expect(said[0]).toContain(
-    'the config service is stopped: 1 of 3 config servers answers (c2), 2 are needed. Missing: c1, c3.',
+    'the config service is stopped: 1 of 3 config servers is up (c2), and a quorum is 2. Missing: c1, c3.',
   )
-  expect(said[0]).toContain('as long as r1, r2 and r3 all stay up')
+  expect(said[0]).toContain('Group main can serve only as long as no member fails')
+})
+
+test.each([[['r2']], [['r2', 'r3']]])('noQuorum_and%jDead_saysStopped_andAdvisesOnlyWhatWorks', (dead) => {
+  const said = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
+  expect(said).toContain('group main is stopped')
+  expect(said).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
+  expect(said).not.toMatch(/can serve|automatically|reconfigure|host remove/)
 })
 
 test('fewerMembersThanWanted_andNoSpareThatAnswers', () => {
   const two = state({ members: ['r1', 'r2'], servers: ['r1', 'r2', 'r3'].map(server) })
-  expect(problemsOf(two, without('r3', 'r4'), 'server')).toEqual([
-    'the group main has 2 of 3 members, and r3 does not answer. When one more fails, writes may stop. ' +
-      'Start it again: coppice server replica --id r3 …, with the data directory it had. Or start one more replica.',
+  expect(problemsOf(two, without('r3', 'r4'), 'dev')).toEqual([
+    'r3 does not answer. Group main has 2 of 3 members and stops accepting writes if one more fails. Start it again: "coppice chaos resume r3".',
+  ])
+})
+
+test('fewerMembersThanWanted_isReported_evenWithASpare', () => {
+  expect(problemsOf(state({ members: ['r1', 'r2'] }), without('r3'), 'dev')).toEqual([
+    expect.stringMatching(/^group main has 2 of 3 members\. .* until r4 has copied the state/),
   ])
 })
 
 test('noLeader_saysThatAnElectionIsUnderWay', () => {
   const leaderless = without().map((each) => ({ ...each, role: 'configsvc' }))
   expect(problemsOf(state(), leaderless, 'server')).toEqual([
-    'no config server leads: an election is under way. Look again in a few seconds.',
+    'the config service has no leader: an election is in progress. Check again in a few seconds.',
   ])
 })
 
 test('serverOfAMachine_isStartedThere', () => {
-  expect(problemsOf(state(), without('c1'), 'run')[0]).toContain('coppice run, on the machine of c1')
+  expect(problemsOf(state(), without('c1'), 'run')[0]).toContain('coppice run, on the host of c1')
 })
 
 test('spareDead_theGroupIsWhole_butNobodyCanStepIn', () => {
   expect(problemsOf(state(), without('r4'), 'dev')).toEqual([
-    'r4, a spare, does not answer. The group is whole, but nobody can take the place of a member that fails. ' +
-      'Start it again: coppice chaos resume r4.',
+    'r4 does not answer. Group main has all of its 3 members, but no spare can replace one that fails. Start it again: "coppice chaos resume r4".',
   ])
 })
 
-test('noConfigServerAnswers_saysWhatStillWorks', () => {
-  expect(problemsOf(undefined, without('c1', 'c2', 'c3'), 'server')[0]).toContain('clients that know it go on')
+test('noConfigServerAnswers_claimsNothingAboutTheCluster', () => {
+  expect(problemsOf(undefined, without('c1', 'c2', 'c3'), 'server')[0]).toContain(
+    'Either this host is cut off from them, or they are down',
+  )
+})
+
+/** The config leader's view, in which these replicas are down. `orders` has r3 as its primary and no spare. */
+function leaderView(...down: string[]): { liveness: Liveness } {
+  const group = (members: string[], spares: string[]) => {
+    const up = [...members, ...spares].filter((id) => !down.includes(id))
+    return { members, wanted: 3, up, down, eligible: spares.filter((id) => up.includes(id)) }
+  }
+  const groups = { main: group(['r1', 'r2', 'r3'], ['r4']), orders: group(['r3', 'r2', 'r1'], []) }
+  return { liveness: { leader: 'c1', configServers: { up: ['c1', 'c2', 'c3'], down: [] }, groups } }
+}
+
+test('deadReplica_isReportedOnce_withItsEffectOnEachGroup', () => {
+  expect(problemsOf(state(), without('r2'), 'dev', leaderView('r2'))).toEqual([
+    expect.stringMatching(
+      /^r2 does not answer\. Group main .* r4 can become a member\. Group orders .* no spare is available\./,
+    ),
+  ])
+})
+
+test('spareThatIsCutOffOrFull_isNotOfferedAsTheReplacement', () => {
+  const full = without('r2').map((each) => (each.id === 'r4' ? { ...each, freeDiskBytes: 1 } : each))
+  for (const said of [
+    problemsOf(state(), full, 'dev'),
+    problemsOf(state(), without('r2'), 'dev', leaderView('r2', 'r4')),
+  ])
+    expect(said[0]).toContain('Group main fails over automatically to r1 and r3, and no spare is available')
+})
+
+test('onlyThisClientIsCutOff_noFailoverIsPromised', () => {
+  expect(problemsOf(state(), without('c1', 'c2', 'r3'), 'server', leaderView())).toEqual([
+    'this host cannot reach c1, c2 and r3, although the config leader hears from them. ' +
+      'No failover will happen, and clients on this host cannot write to group orders. ' +
+      'Check the network and firewalls between this host and c1, c2 and r3.',
+  ])
 })
 
 /** They answer, but their data directories were lost. */
@@ -123,24 +172,26 @@ test('configServerWithoutItsData_isNamed_andCountsAsFailed', () => {
   expect(problemsOf(state(), emptied(without(), 'c3'), 'server')).toEqual([lost])
   expect(problemsOf(state(), emptied(without('c2'), 'c3'), 'server')).toEqual([
     expect.stringMatching(
-      /^the config service is stopped: 1 of 3 config servers answers with its data \(c1\), 2 are needed\. Missing: c2, c3\..* --id c2 /,
+      /^the config service is stopped: 1 of 3 config servers is up with its data \(c1\), and a quorum is 2\. Missing: c2, c3\..* --id c2 /,
     ),
-    lost,
+    expect.stringMatching(/^c3 is a config server, but (?!.*configsvc replace)/),
   ])
 })
 
 test('memberWithoutItsData_isNamed_andCountsAsFailed', () => {
-  const lost = expect.stringMatching(/^r3 is a member, but its data directory is empty.* reconfigure --to r1,r2,/)
+  const lost = expect.stringMatching(
+    /^r3 is a member of group main, but its data directory is empty.* reconfigure --to r1,r2"/,
+  )
   expect(problemsOf(state(), emptied(without(), 'r3'), 'server')).toEqual([lost])
   expect(problemsOf(state(), emptied(without('r2'), 'r3'), 'server')).toEqual([
-    expect.stringMatching(/^the group main is stopped: 1 of 3 members answers with its data \(r1\).* --to r1,/),
-    lost,
+    expect.stringMatching(/^group main is stopped: 1 of 3 members is up with its data \(r1\)/),
+    expect.stringMatching(/^r3 is a member .* reconfigure --to r1"/),
   ])
 })
 
 test('allMembersWithoutTheirData_nobodySaysThatNothingIsLost', () => {
   const said = problemsOf(state(), emptied(without(), 'r1', 'r2', 'r3'), 'server').join('\n')
-  expect(said).toContain('none of 3 members answer with their data')
+  expect(said).toContain('none of 3 members are up with their data')
   expect(said).toContain('coppice restore')
-  expect(said).not.toMatch(/nothing of it is lost|reconfigure/)
+  expect(said).not.toMatch(/holds all acknowledged|reconfigure/)
 })

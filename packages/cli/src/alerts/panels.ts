@@ -1,4 +1,4 @@
-// What the dashboard shows, from "is it well" down to what the servers hold.
+// The panels of the Grafana dashboard.
 /** Series of the group that is chosen, and of its cluster. */
 export const OF = '{cluster="$cluster",group="$group"}'
 const CLUSTER = '{cluster="$cluster"}'
@@ -18,64 +18,64 @@ export interface Panel {
 
 export const ROWS: readonly { readonly title: string; readonly panels: readonly Panel[] }[] = [
   {
-    title: 'Is it well',
+    title: 'Health',
     panels: [
       now('Primary', 'none', `max by (server) (coppice_primary${OF}) == 1`, '{{server}}'),
       now('Epoch', 'none', `max(coppice_epoch${OF})`, 'epoch'),
-      now('Members that serve', 'none', `max(coppice_members{cluster="$cluster",group="$group",state="serving"})`, ''),
-      now('Free disk, least', 'bytes', `min(coppice_free_disk_bytes${OF})`, ''),
-      now('Certificate ends in', 's', `min(coppice_certificate_left_seconds${CLUSTER})`, ''),
-      now('Newest backup', 's', `min(coppice_backup_age_seconds${OF})`, ''),
+      now('Serving members', 'none', `max(coppice_members{cluster="$cluster",group="$group",state="serving"})`, ''),
+      now('Minimum free disk', 'bytes', `min(coppice_free_disk_bytes${OF})`, ''),
+      now('Certificate expires in', 's', `min(coppice_certificate_left_seconds${CLUSTER})`, ''),
+      now('Backup age', 's', `min(coppice_backup_age_seconds${OF})`, ''),
     ],
   },
   {
-    title: 'Calls',
+    title: 'Requests',
     panels: [
       lines('Operations', 'ops', [
         [`sum by (operation) (rate(coppice_operations_total${OF}[$__rate_interval])) > 0`, '{{operation}}'],
       ]),
-      lines('Refused calls', 'ops', [
+      lines('Rejected requests', 'ops', [
         [
           `sum by (call, outcome) (rate(coppice_calls_total{cluster="$cluster",group="$group",outcome!="ok"}[$__rate_interval])) > 0`,
           '{{call}}: {{outcome}}',
         ],
       ]),
-      lines('Writes take', 's', quantiles('coppice_write_seconds', OF)),
-      lines('Reads take', 's', quantiles('coppice_read_seconds', OF)),
+      lines('Write latency', 's', quantiles('coppice_write_seconds', OF)),
+      lines('Read latency', 's', quantiles('coppice_read_seconds', OF)),
     ],
   },
   {
     title: 'Members',
     panels: [
-      lines('Entries that a member lacks', 'short', [
+      lines('Replication lag (entries)', 'short', [
         [`max by (member) (coppice_member_lag_entries${OF})`, '{{member}}'],
       ]),
-      lines('Durable writes take, p99', 's', byServer('coppice_fsync_seconds')),
-      lines('Event loop is late, p99', 's', byServer('coppice_event_loop_delay_seconds')),
-      lines('Changes of epoch in an hour', 'short', [
+      lines('Fsync latency, p99', 's', byServer('coppice_fsync_seconds')),
+      lines('Event loop delay, p99', 's', byServer('coppice_event_loop_delay_seconds')),
+      lines('Epoch changes per hour', 'short', [
         [`sum by (cause) (increase(coppice_epoch_changes_total${CLUSTER}[1h]))`, '{{cause}}'],
       ]),
-      lines('Writes stood still, longest', 's', [
+      lines('Longest write pause', 's', [
         [
           `histogram_quantile(1, sum by (le) (increase(coppice_write_pause_seconds_bucket${CLUSTER}[1h])))`,
-          'in an hour',
+          'last hour',
         ],
       ]),
       lines('Leases', 's', [[`coppice_lease_seconds${OF}`, '{{server}}']]),
     ],
   },
   {
-    title: 'What they hold',
+    title: 'Contents',
     panels: [
-      lines('Keys, locks, sessions', 'short', [[`max by (what) (coppice_holds${OF})`, '{{what}}']]),
+      lines('Keys, locks, sessions', 'short', [[`max by (kind) (coppice_objects${OF})`, '{{kind}}']]),
       lines('Watches', 'short', [
         [`sum(coppice_watchers${OF})`, 'all'],
         [`sum(coppice_slow_watchers${OF})`, 'slow'],
       ]),
       lines('Memory', 'bytes', [[`process_resident_memory_bytes${CLUSTER}`, '{{server}}']]),
-      lines('Log and state on disk', 'bytes', [
+      lines('Log and snapshot size', 'bytes', [
         [`coppice_log_bytes${OF}`, '{{server}} log'],
-        [`coppice_state_bytes${OF}`, '{{server}} state'],
+        [`coppice_state_bytes${OF}`, '{{server}} snapshot'],
       ]),
     ],
   },

@@ -1,12 +1,12 @@
 // Rules as the file that Prometheus reads.
 import type { AlertRule } from './rules.js'
 
-/** The file as an object: JSON of it is read, too. */
+/** The file as an object. Prometheus also reads it as JSON. */
 export function rulesFile(rules: readonly AlertRule[]): object {
   return { groups: [{ name: 'coppice', rules }] }
 }
 
-/** YAML, in which every text is quoted as in JSON. */
+/** The file as YAML, with strings quoted as in JSON. */
 export function rulesYaml(rules: readonly AlertRule[]): string {
   const lines = ['groups:', '  - name: coppice', '    rules:']
   for (const { alert, expr, for: forTime, labels, annotations } of rules) {
@@ -16,6 +16,7 @@ export function rulesYaml(rules: readonly AlertRule[]): string {
       `        for: ${forTime}`,
       '        labels:',
       `          severity: ${labels.severity}`,
+      ...(labels.deprecated === undefined ? [] : ['          deprecated: "true"']),
       '        annotations:',
       `          summary: ${JSON.stringify(annotations.summary)}`,
       `          description: ${JSON.stringify(annotations.description)}`,

@@ -1,140 +1,196 @@
-// The rules by which Prometheus tells that somebody must look at a cluster. What is too long is
-// computed from the timing of this cluster, and from what its changes of epoch have cost.
+// The Prometheus alert rules for a cluster. Their thresholds follow the cluster's timing parameters and the
+// duration of its past epoch changes. They name no cluster, group or server, so they keep working for new
+// groups and hosts, and after a restore.
 import type { ConfigState } from '@coppice/protocol'
 
 export interface AlertRule {
   readonly alert: string
   readonly expr: string
-  /** For so long it must be true. */
+  /** How long the condition must hold. */
   readonly for: string
-  readonly labels: { readonly severity: 'critical' | 'warning' }
+  readonly labels: { readonly severity: 'critical' | 'warning'; readonly deprecated?: 'true' }
   readonly annotations: { readonly summary: string; readonly description: string }
 }
 
-/** What is shorter may lie between two looks of Prometheus, s. */
-const LEAST_S = 30
-/** A server that is restarted is back by then, s. */
+/** A shorter condition may fall between two scrapes. */
+const MIN_S = 30
+/** A server that is restarted returns within this time. */
 const RESTART_S = 300
-/** Failovers in an hour that are no accident any more. */
+/** This many failovers in an hour are no longer a coincidence. */
 const MANY_FAILOVERS = 3
-/** What is full within so many days is told of, and what has little more than it needs. */
+/** Disk and memory usage is extrapolated this far, from the last HOURS_BACK hours. */
 const DAYS_AHEAD = 3
-/** So far back it is looked how fast that goes, and not at the first hour of a process, which takes memory at once. */
 const HOURS_BACK = 6
+/** A process allocates most of its memory in its first hour, which must not enter the extrapolation. */
 const SETTLED_S = (HOURS_BACK + 1) * 3_600
-const LITTLE_ROOM = 1.2
-/** Certificates are renewed when a third of their time is left. */
+const MIN_HEADROOM = 1.2
+/** Certificates are renewed when a third of their lifetime is left. */
 const CERTIFICATE_PART = 1 / 4
-/** Daily backups, and two hours for each. */
+/** Daily backups, and two hours to take each. */
 const BACKUP_HOURS = 26
+/** Former names of alerts, which existing routes and silences may match. */
+const DEPRECATED_NAMES: Readonly<Record<string, string>> = {
+  CoppiceFillingUp: 'CoppiceFillsUp',
+  CoppiceCertificateExpiring: 'CoppiceCertificateEnds',
+}
 
-export function alertRules(state: ConfigState): AlertRule[] {
-  const { clusterId, group, params, history } = state
+const BY_GROUP = 'by (cluster, group)'
+const GROUP = 'Group {{ $labels.group }}'
+
+interface Timing {
+  readonly failS: number
+  /** A failover is over within this time. */
+  readonly failoverS: number
+  /** A member that restarts, or its replacement, has caught up within this time. */
+  readonly returnS: number
+}
+
+export function alertRules({ params, history }: Pick<ConfigState, 'params' | 'history'>): AlertRule[] {
   const failS = params.failMs / 1_000
   const worstPauseS = Math.max(0, ...history.map(({ writePauseMs }) => (writePauseMs ?? 0) / 1_000))
-  // A failover must have had its chance.
-  const patienceS = Math.ceil(Math.max(LEAST_S, 3 * failS, 3 * worstPauseS))
   const longestCatchUpS = Math.max(0, ...history.flatMap(({ catchUp }) => catchUp.map(({ ms }) => ms / 1_000)))
-  const returnS = Math.ceil(Math.max(RESTART_S, 3 * longestCatchUpS))
-  const slowS = failS / 4
-  const cluster = `cluster=${JSON.stringify(clusterId)}`
-  const ours = `${cluster},group=${JSON.stringify(group)}`
+  const timing = {
+    failS,
+    failoverS: Math.ceil(Math.max(MIN_S, 3 * failS, 3 * worstPauseS)),
+    returnS: Math.ceil(Math.max(RESTART_S, 3 * longestCatchUpS)),
+  }
+  return [...availabilityRules(timing), ...redundancyRules(timing), ...resourceRules(timing), ...backupRules()]
+}
+
+/** Copies of the renamed rules under their former names. */
+export function deprecatedRules(rules: readonly AlertRule[]): AlertRule[] {
+  return rules.flatMap((each) => {
+    const alert = DEPRECATED_NAMES[each.alert]
+    return alert === undefined ? [] : [{ ...each, alert, labels: { ...each.labels, deprecated: 'true' as const } }]
+  })
+}
+
+function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
   return [
-    {
-      alert: 'CoppiceNoPrimary',
-      // A primary that waits in vain for its members leads nobody. All servers may be silent.
-      expr: `(max(coppice_has_primary{${ours}}) or vector(0)) < 1 or max(coppice_uncommitted_seconds{${ours}}) > ${failS * 3}`,
-      for: `${patienceS}s`,
-      labels: { severity: 'critical' },
-      annotations: {
-        summary: `Nobody can write to group ${group}`,
-        description: 'No member leads, or the primary waits in vain for another member. Look at: coppice status',
-      },
-    },
-    {
-      alert: 'CoppiceNoConfigLeader',
-      expr: `(max(coppice_config_leader{${cluster}}) or vector(0)) < 1`,
-      for: `${patienceS}s`,
-      labels: { severity: 'critical' },
-      annotations: {
-        summary: 'Nobody leads the config service',
-        description:
-          'A majority of the config servers is down or cut off. Calls go on, but a replica that fails now is not replaced. Look at: coppice status',
-      },
-    },
-    {
-      alert: 'CoppiceMemberMissing',
-      expr: `max(coppice_members{${ours},state="serving"}) < max(coppice_members_wanted{${ours}})`,
-      for: `${returnS}s`,
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: `Group ${group} has {{ $value }} members that serve, and wants more`,
-        description: 'No spare takes the place of a member that is down. Start it again, or add a server: coppice join',
-      },
-    },
-    {
-      alert: 'CoppiceManyFailovers',
-      // What grows is estimated between two looks.
-      expr: `sum(increase(coppice_epoch_changes_total{${cluster},cause="failover"}[1h])) > ${MANY_FAILOVERS - 0.5}`,
-      for: '0s',
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: 'Members fail again and again',
-        description: 'Each failover stops writes for a moment. What failed and why stands in: coppice epochs',
-      },
-    },
-    {
-      alert: 'CoppiceMemberLags',
-      // Entries that it lacks, by entries written in a second: the seconds that it is behind.
-      expr: `max by (member) (min_over_time(coppice_member_lag_entries{${ours}}[2m])) > on () group_left () max(rate(coppice_next_index{${ours}}[2m])) * ${slowS}`,
-      for: `${Math.max(120, patienceS)}s`,
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: '{{ $labels.member }} holds up all writes',
-        description: `It has them on its disk more than ${slowS} s after the primary. Its disk or its network is slow: compare coppice_fsync_seconds of the members`,
-      },
-    },
-    {
-      alert: 'CoppiceFillsUp',
-      // Below 1 nothing new is taken.
-      expr: `min by (server, of) (predict_linear(coppice_room{${ours}}[${HOURS_BACK}h], ${DAYS_AHEAD * 86_400})) < 1 and on (server) time() - process_start_time_seconds{${ours}} > ${SETTLED_S} or min by (server, of) (coppice_room{${ours}}) < ${LITTLE_ROOM}`,
-      for: '1h',
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: 'The {{ $labels.of }} of {{ $labels.server }} is full within days',
-        description: 'Then the group refuses what needs room. Delete data, or give the server more',
-      },
-    },
-    {
-      alert: 'CoppiceNoSpace',
-      expr: `max(coppice_no_space{${ours}} * coppice_primary{${ours}}) == 1`,
-      for: '0s',
-      labels: { severity: 'critical' },
-      annotations: {
-        summary: 'The group refuses what needs room',
-        description:
-          'Disks or memory of its members are full: coppice status names them. It ends by itself when there is room',
-      },
-    },
-    {
-      alert: 'CoppiceCertificateEnds',
-      expr: `min(coppice_certificate_left_seconds{${cluster}} / coppice_certificate_valid_seconds{${cluster}}) < ${CERTIFICATE_PART}`,
-      for: '1h',
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: 'A certificate ends soon and was not renewed',
-        description: 'Without it a server is not believed any more. Look at: coppice certs',
-      },
-    },
-    {
-      alert: 'CoppiceBackupOld',
-      expr: `min(coppice_backup_age_seconds{${ours}}) > ${BACKUP_HOURS * 3_600}`,
-      for: '10m',
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: 'The newest backup is {{ $value | humanizeDuration }} old',
-        description: 'Nobody has taken a whole backup since. Look whether "coppice backup --every" still runs',
-      },
-    },
+    rule('CoppiceNoPrimary', 'critical', `${failoverS}s`, {
+      expr: [
+        `max ${BY_GROUP} (coppice_has_primary) < 1`,
+        // A primary that waits in vain for its members commits nothing.
+        `max ${BY_GROUP} (coppice_uncommitted_seconds) > ${failS * 3}`,
+        // An idle group has no write that could wait.
+        `max ${BY_GROUP} (coppice_members{state="silent"}) > 0`,
+        'absent(coppice_has_primary)',
+      ].join(' or '),
+      summary: '{{ with $labels.group }}Group {{ . }}{{ else }}The cluster{{ end }} accepts no writes',
+      description: 'There is no primary, or the primary waits for a member that is down. Run: coppice doctor',
+    }),
+    rule('CoppiceNoConfigLeader', 'critical', `${failoverS}s`, {
+      expr: 'max by (cluster) (coppice_config_leader) < 1 or absent(coppice_config_leader)',
+      summary: 'The config service has no leader',
+      description:
+        'A quorum of the config servers is down or unreachable, so a replica that fails is not replaced. Run: coppice doctor',
+    }),
+    rule('CoppiceManyFailovers', 'warning', '0s', {
+      // The failure of one host causes a failover in each group. `increase` extrapolates between scrapes.
+      expr: `sum by (cluster) (increase(coppice_epoch_changes_total{cause="failover"}[1h])) / count by (cluster) (count ${BY_GROUP} (coppice_epoch)) > ${MANY_FAILOVERS - 0.5}`,
+      summary: 'Members fail repeatedly',
+      description: 'Each failover pauses writes for a moment. To see what failed and why, run: coppice epochs',
+    }),
   ]
+}
+
+function redundancyRules({ returnS }: Timing): AlertRule[] {
+  const wait = `${returnS}s`
+  return [
+    rule('CoppiceMemberMissing', 'warning', wait, {
+      expr: `max ${BY_GROUP} (coppice_members{state="serving"}) < max ${BY_GROUP} (coppice_members_wanted)`,
+      summary: `${GROUP} has only {{ $value }} serving members`,
+      description: 'No spare has replaced a member that is down. Start it again, or add a host with: coppice join',
+    }),
+    rule('CoppiceSingleCopy', 'warning', wait, {
+      expr: `max ${BY_GROUP} (coppice_members{state="serving"}) == 1`,
+      summary: `${GROUP} has a single copy of its data`,
+      description: 'One more disk failure loses the data. Run: coppice doctor',
+    }),
+    rule('CoppiceReplicaDown', 'warning', wait, {
+      expr: 'min by (cluster, replica) (coppice_replica_up) == 0',
+      summary: 'Replica {{ $labels.replica }} is down',
+      description: 'Start it again. If its host is lost, run: coppice host remove {{ $labels.replica }}',
+    }),
+    rule('CoppiceConfigServerDown', 'warning', wait, {
+      expr: 'min by (cluster, config_server) (coppice_config_server_up) == 0',
+      summary: 'Config server {{ $labels.config_server }} is down',
+      description: 'Start it again. If its host is lost, run: coppice host remove {{ $labels.config_server }}',
+    }),
+    rule('CoppiceTooFewConfigServers', 'warning', wait, {
+      expr: 'count by (cluster) (count by (cluster, config_server) (coppice_config_server_up)) < 3',
+      summary: 'The cluster has only {{ $value }} config servers',
+      description: 'A single failure stops the config service. Add a host with: coppice join',
+    }),
+    rule('CoppiceScrapeFailing', 'warning', wait, {
+      // The second operand selects the targets that were Coppice servers, whatever their job is called.
+      expr: 'up == 0 and on (job, instance) last_over_time(coppice_heap_bytes[1d])',
+      summary: 'Prometheus cannot scrape {{ $labels.instance }}',
+      description: 'The server is down, or it refuses the token or cannot verify it. Run: coppice doctor',
+    }),
+  ]
+}
+
+function resourceRules({ failS, failoverS }: Timing): AlertRule[] {
+  const slowS = failS / 4
+  const headroom = 'coppice_space_headroom_ratio'
+  const byResource = 'by (cluster, server, resource)'
+  return [
+    rule('CoppiceMemberLags', 'warning', `${Math.max(120, failoverS)}s`, {
+      // The missing entries, divided by the entries written per second, are the lag in seconds.
+      expr: `max by (cluster, group, member) (min_over_time(coppice_member_lag_entries[2m])) > on (cluster, group) group_left () max ${BY_GROUP} (rate(coppice_next_index[2m])) * ${slowS}`,
+      summary: '{{ $labels.member }} delays all writes of group {{ $labels.group }}',
+      description: `It stores writes more than ${slowS} s after the primary, so its disk or network is slow. Compare coppice_fsync_seconds across the members`,
+    }),
+    rule('CoppiceFillingUp', 'warning', '1h', {
+      // Below a ratio of 1, writes that need space are rejected.
+      expr: `min ${byResource} (predict_linear(${headroom}[${HOURS_BACK}h], ${DAYS_AHEAD * 86_400})) < 1 and on (cluster, server) time() - process_start_time_seconds > ${SETTLED_S} or min ${byResource} (${headroom}) < ${MIN_HEADROOM}`,
+      summary: 'The {{ $labels.resource }} of {{ $labels.server }} will be full within days',
+      description: 'The group will then reject writes that need space. Delete data, or give the server more space',
+    }),
+    rule('CoppiceNoSpace', 'critical', '0s', {
+      expr: `max ${BY_GROUP} (coppice_no_space * coppice_primary) == 1`,
+      summary: `${GROUP} rejects writes that need space`,
+      description:
+        'The disks or the memory of its members are full; coppice status names them. Writes resume as soon as there is space',
+    }),
+    rule('CoppiceCertificateExpiring', 'warning', '1h', {
+      expr: `min by (cluster, server) (coppice_certificate_left_seconds / coppice_certificate_valid_seconds) < ${CERTIFICATE_PART}`,
+      summary: 'The certificate of {{ $labels.server }} expires soon and was not renewed',
+      description: 'Clients and other servers refuse an expired certificate. Run: coppice certs ls',
+    }),
+  ]
+}
+
+function backupRules(): AlertRule[] {
+  const age = `min ${BY_GROUP} (coppice_backup_age_seconds)`
+  const overdue = `${age} > on (cluster) group_left () 2 * max by (cluster) (coppice_backup_interval_seconds) + 600`
+  // Without a schedule on the replicas, their backups are expected daily.
+  const old = `${age} > ${BACKUP_HOURS * 3_600} unless on (cluster) coppice_backup_interval_seconds`
+  return [
+    rule('CoppiceBackupFailing', 'warning', '0s', {
+      expr: 'max by (cluster, server) (coppice_backup_failing) == 1',
+      summary: 'The last scheduled backup of {{ $labels.server }} failed',
+      description: 'To see the error, run: coppice doctor',
+    }),
+    rule('CoppiceBackupOld', 'warning', '10m', {
+      expr: `${overdue} or ${old}`,
+      summary: 'The newest backup of group {{ $labels.group }} is {{ $value | humanizeDuration }} old',
+      description: 'Check that the scheduled backups, or "coppice backup --every", are still running',
+    }),
+    rule('CoppiceBackupMissing', 'warning', `${BACKUP_HOURS}h`, {
+      expr: `count ${BY_GROUP} (coppice_epoch) unless count ${BY_GROUP} (coppice_backup_age_seconds)`,
+      summary: `${GROUP} has no backup`,
+      description: `No replica knows of a backup in the last ${BACKUP_HOURS} hours. Schedule backups with --backup-to`,
+    }),
+  ]
+}
+
+function rule(
+  alert: string,
+  severity: AlertRule['labels']['severity'],
+  duration: string,
+  { expr, ...annotations }: Pick<AlertRule, 'expr'> & AlertRule['annotations'],
+): AlertRule {
+  return { alert, expr, for: duration, labels: { severity }, annotations }
 }

@@ -58,19 +58,20 @@ async function ofProcess(here: ServerHere, address: string): Promise<Diagnosis |
       return {
         name: 'paused',
         words: `its process ${pid} was stopped by a signal (SIGSTOP)`,
-        next: `Let it go on: kill -CONT ${pid}`,
+        next: `Resume it: "kill -CONT ${pid}"`,
+        command: `kill -CONT ${pid}`,
       }
     case 't':
       return {
         name: 'paused',
         words: `a debugger holds its process ${pid}`,
-        next: 'Let it go on there, or end the debugger',
+        next: 'Resume it in the debugger, or detach the debugger',
       }
     case 'D':
       return {
         name: 'disk-hangs',
-        words: `its process ${pid} waits for a disk that does not answer`,
-        next: `Look at the disk of ${dir}: dmesg | tail`,
+        words: `its process ${pid} is blocked on a disk that does not respond`,
+        next: `Check the disk of ${dir}: dmesg | tail`,
       }
     default:
   }
@@ -78,11 +79,11 @@ async function ofProcess(here: ServerHere, address: string): Promise<Diagnosis |
   await pause(WATCH_MS)
   const used = (cpuMsOf(pid) ?? 0) - (before ?? 0)
   if (before === undefined || used < WATCH_MS * BUSY_PART) return undefined
-  const words = `its process ${pid} computes without a pause, so its event loop is blocked`
+  const words = `its process ${pid} uses a full CPU, and its event loop is blocked`
   return {
     name: 'blocked',
     words,
-    next: `If it does not come back by itself, end it and start it again: kill -9 ${pid}`,
+    next: `If it does not recover, kill it and start it again: kill -9 ${pid}`,
   }
 }
 
@@ -92,36 +93,36 @@ function ofDead(
   address: string,
 ): Diagnosis {
   if (!hasData) {
-    const next = `Bring ${dir} back, or mount its disk, and start ${id} again`
+    const next = `Restore ${dir} or mount its disk, and start ${id} again`
     return { name: 'no-directory', words: `its data directory ${dir} is gone`, next }
   }
   const again = isKept
-    ? 'it is started again by itself'
+    ? 'it is restarted automatically'
     : `start it again${startWith === undefined ? '' : `: ${startWith}`}`
   if (freeBytes < FREE_DISK_WATERMARK_BYTES) {
-    const words = `its process has ended, and only ${Math.floor(freeBytes / MiB)} MiB are left on the disk of ${dir}`
+    const words = `its process has exited, and only ${Math.floor(freeBytes / MiB)} MiB are left on the disk of ${dir}`
     return { name: 'disk', words, next: `Free some space there, then ${again}` }
   }
   if (lastWords !== undefined) {
     const next = `${whatToMend(lastWords, address)}, ${again}`
-    return { name: 'ended', words: `it ended by itself: ${lastWords.words}`, next }
+    return { name: 'ended', words: `it exited with an error: ${lastWords.words}`, next }
   }
   if (isKept) return { name: 'ended', words: 'its process has died', next: `Wait a moment: ${again}` }
-  return { name: 'ended', words: 'its process does not run', ...(startWith === undefined ? {} : { startWith }) }
+  return { name: 'ended', words: 'its process is not running', ...(startWith === undefined ? {} : { startWith }) }
 }
 
 /** In words that go on with what comes after it. */
 function whatToMend({ code }: LastWords, address: string): string {
   if (code === 'STORE_UNUSABLE') return 'Once that is done'
-  if (code !== 'PORT_TAKEN') return 'When that is mended'
-  return `See who has the port: ss -ltnp "sport = :${parseHostPort(address)?.port}". Once it is free`
+  if (code !== 'PORT_TAKEN') return 'When that is fixed'
+  return `Find the process that uses the port: ss -ltnp "sport = :${parseHostPort(address)?.port}". Once it is free`
 }
 
 /** It was heard, and does not serve whoever asks. */
 function ofRefusal(silence: string): Diagnosis {
   const next = silence.includes('open files')
-    ? 'Restart it with more: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit'
-    : 'Look at what its log says'
+    ? 'Restart it with a higher limit: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit'
+    : 'Check its log'
   return { name: 'refuses', words: silence.replace(/^no answer: \S+: /, ''), next }
 }
 
@@ -132,20 +133,20 @@ async function ofPort(address: string, silence: string, pid: number | undefined)
       return {
         name: 'stands-still',
         words:
-          'its port takes connections, but nobody speaks there: the process stands still (SIGSTOP, a blocked event loop, a disk that hangs), or it is no Coppice server',
-        next: '"coppice doctor --data DIR" tells which, on its machine; "ps" shows a stopped process as T, and kill -CONT PID lets it go on',
+          'its port accepts connections but does not respond: the process is stalled (SIGSTOP, a blocked event loop, a hung disk), or it is not a Coppice server',
+        next: 'Run coppice doctor --data DIR on its host to find out which. ps shows a stopped process in state T, and kill -CONT PID resumes it',
       }
     case 'ECONNREFUSED':
       if (pid !== undefined) {
-        const words = `its process ${pid} runs and does not listen at ${address}: it still reads its data, or has another address`
-        return { name: 'starting', words, next: 'Look again in a moment, or at what it logs' }
+        const words = `its process ${pid} is running but does not listen at ${address}: it is still loading its data, or has another address`
+        return { name: 'starting', words, next: 'Check again in a moment, or read its log' }
       }
       return { name: 'ended', words: `nothing listens at ${address}` }
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
       return {
         name: 'address',
-        words: `the name in ${address} is not known here`,
+        words: `the name in ${address} does not resolve on this host`,
         next: 'Correct the name (--advertise where the server is started, --config here), or the DNS',
       }
     case 'silent':
@@ -154,8 +155,8 @@ async function ofPort(address: string, silence: string, pid: number | undefined)
     case 'ETIMEDOUT':
       return {
         name: 'unreachable',
-        words: `nobody answers at ${address}: its machine is off, or a network or firewall keeps it away`,
-        next: `Look at the machine, and at the way to it: nc -vz ${address.replace(/:(\d+)$/, ' $1')}`,
+        words: `there is no response from ${address}: its host is down, or the network or a firewall blocks it`,
+        next: `Check the host and the route to it: nc -vz ${address.replace(/:(\d+)$/, ' $1')}`,
       }
     default:
       return { name: 'silent', words: silence }

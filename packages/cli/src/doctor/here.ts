@@ -7,6 +7,7 @@ import { lastWordsIn, type LastWords } from '@coppice/server/internal/base'
 import { readMachine, serverDirs } from '@coppice/server/internal/host'
 import { isRunning, startTimeOf } from '@coppice/server/internal/process'
 import { z } from 'zod'
+import { shellWord } from '../base/command-line.js'
 import { devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
@@ -54,7 +55,9 @@ function ofDev(data: string, dev: ClusterFile): Promise<ServerHere>[] {
       id,
       pid: isRunning(server) ? server.pid : undefined,
       isKept: runs && !isHeld,
-      startWith: runs ? `coppice chaos resume ${id}` : `coppice dev --data ${data}`,
+      startWith: runs
+        ? `coppice chaos resume ${id} --data ${shellWord(data)}`
+        : `coppice dev --data ${shellWord(data)}`,
     })
   })
 }
@@ -64,7 +67,7 @@ function ofMachine(data: string): Promise<ServerHere>[] {
   const isKept = machine !== undefined && ownerOf(data)?.pid !== undefined
   const start = UNIT_FILES.some((file) => existsSync(file))
     ? 'sudo systemctl start coppice'
-    : `coppice run --data ${data}`
+    : `coppice run --data ${shellWord(data)}`
   const dirs = machine === undefined ? [data] : serverDirs(data, machine)
   return dirs.flatMap((dir) => {
     const owner = ownerOf(dir)

@@ -1,7 +1,7 @@
 // Asks the servers of a cluster, each once and in all ways it knows.
 import type { AdminClient } from '@coppice/clerk'
 import type { Looked, Vitals } from '@coppice/lookout/words'
-import { CoppiceError, type ConfigState, type ProcessStatus } from '@coppice/protocol'
+import { CoppiceError, type ConfigState, type GroupHere, type ProcessStatus } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpWay } from '../base/ask-http.js'
 import { wayTo } from '../base/context.js'
@@ -17,7 +17,7 @@ const OK = 200
 /** What one server said. */
 export type Said =
   | { readonly silent: Silent }
-  | (Pick<Looked, 'vitals' | 'events' | 'clockAheadMs' | 'tookMs'> & { readonly status: ProcessStatus })
+  | (Pick<Looked, 'vitals' | 'groups' | 'events' | 'clockAheadMs' | 'tookMs'> & { readonly status: ProcessStatus })
 
 /** What a config server said of the group. */
 export interface SaidOfGroup {
@@ -27,14 +27,14 @@ export interface SaidOfGroup {
 }
 
 export class Interview {
-  readonly #clientOf: (address: string) => AdminClient
-  readonly #way: HttpWay
+  readonly #clientOf: (address: string, group?: string) => AdminClient
+  readonly way: HttpWay
   readonly #patienceMs: number
   readonly #said = new Map<string, Promise<Said>>()
 
-  private constructor(clientOf: (address: string) => AdminClient, way: HttpWay, patienceMs: number) {
+  private constructor(clientOf: (address: string, group?: string) => AdminClient, way: HttpWay, patienceMs: number) {
     this.#clientOf = clientOf
-    this.#way = way
+    this.way = way
     this.#patienceMs = patienceMs
   }
 
@@ -44,7 +44,11 @@ export class Interview {
     // Where it takes this process long to begin, others are as busy.
     const timeout = Math.round(Math.max(PATIENCE_MS, performance.now()))
     // A client of its own for each: one client speaks with the servers of one cluster only.
-    return new Interview((address) => connectAdmin([address], { ...options, timeout }, dial), way, timeout)
+    return new Interview(
+      (address, group = settings.group) => connectAdmin([address], { ...options, group, timeout }, dial),
+      way,
+      timeout,
+    )
   }
 
   /** Asks a server, unless it was asked already. */
@@ -54,9 +58,16 @@ export class Interview {
     return said
   }
 
-  async groupAt(address: string): Promise<SaidOfGroup> {
+  /** The status of a replica in another group; undefined when it does not respond for that group. */
+  statusIn(group: string, address: string): Promise<ProcessStatus | undefined> {
+    return this.#clientOf(address, group)
+      .status(address, 'replica')
+      .catch(() => undefined)
+  }
+
+  async groupAt(address: string, group?: string): Promise<SaidOfGroup> {
     try {
-      return { state: (await this.#clientOf(address).getGroup()).state }
+      return { state: (await this.#clientOf(address, group).getGroup()).state }
     } catch (error) {
       return exitCodeOf(error) === EXIT.auth ? { refusal: messageOf(error) } : {}
     }
@@ -64,16 +75,19 @@ export class Interview {
 
   async #ask(server: KnownServer): Promise<Said> {
     const { address, kind } = server
-    const events = new ServerEvents(server, this.#way)
+    const events = new ServerEvents(server, this.way)
     const happened = events.next().catch(() => undefined)
-    const vitals = this.#vitalsOf(address)
+    const vitals = this.#json<Vitals>(address, '/process', this.way)
+    // The first group of a process knows which others it hosts.
+    const groups =
+      kind === 'replica' ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined
     const from = performance.now()
     try {
       const status = await this.#clientOf(address).status(address, kind)
       const tookMs = performance.now() - from
       const seen = await happened
       const told = seen === undefined ? {} : { clockAheadMs: events.aheadMs, events: seen.map(withAge) }
-      return { status, tookMs, vitals: await vitals, ...told }
+      return { status, tookMs, vitals: await vitals, groups: await groups, ...told }
     } catch (error) {
       const isRefusal = error instanceof CoppiceError && !['UNAVAILABLE', 'TIMEOUT'].includes(error.code)
       return { silent: { address, silence: messageOf(error), isRefusal } }
@@ -81,9 +95,9 @@ export class Interview {
   }
 
   /** undefined: its program is older, or it does not answer. */
-  async #vitalsOf(address: string): Promise<Vitals | undefined> {
-    const answer = await askHttp(address, '/process', this.#way, { withinMs: this.#patienceMs }).catch(() => undefined)
-    return answer?.status === OK ? (JSON.parse(answer.body) as Vitals) : undefined
+  async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
+    const answer = await askHttp(address, path, way, { withinMs: this.#patienceMs }).catch(() => undefined)
+    return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined
   }
 }
 

@@ -1,4 +1,4 @@
-// Looks at a cluster from near by: at what its servers say, and at the processes on this machine.
+// Inspects a cluster: the responses of its servers in all groups, and the processes on this host.
 import type { Looked, LookedAt } from '@coppice/lookout/words'
 import type { ConfigState } from '@coppice/protocol'
 import { configAddresses } from '../base/context.js'
@@ -6,6 +6,8 @@ import type { Settings } from '../base/settings.js'
 import { diagnose, diagnoseGiven, ofOtherCluster } from './diagnose.js'
 import { serversHere, type ServerHere } from './here.js'
 import { Interview, type Said } from './interview.js'
+import { disagrees, settledLiveness, type Probed } from './liveness.js'
+import { lookAtOtherGroups } from './other-groups.js'
 import { knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
 
 /** All that could be seen, and what could not. */
@@ -16,6 +18,20 @@ export interface View extends LookedAt {
 }
 
 export async function lookAround(settings: Settings): Promise<View> {
+  const view = await lookOnce(settings)
+  const { state, liveness, servers } = view
+  if (state === undefined || liveness === undefined) return view
+  // A failover during the inspection, or one slow response, would make the findings contradict each other.
+  const states = [state, ...(view.otherGroups ?? []).map((each) => each.state)]
+  const isOutdated = states.some(({ group, members }) => liveness.groups[group]?.members.join() !== members.join())
+  return isOutdated || disagrees(liveness, servers.map(probed), state.group) ? lookOnce(settings) : view
+}
+
+function probed({ id, address, status }: Looked): Probed {
+  return { id, address, role: status?.role ?? 'unreachable' }
+}
+
+async function lookOnce(settings: Settings): Promise<View> {
   const [interview, here] = await Promise.all([Interview.begin(settings), serversHere(settings)])
   // Each is asked as soon as it is heard of: the silent ones are waited for only once.
   const ask = (state?: ConfigState): void => {
@@ -38,7 +54,15 @@ export async function lookAround(settings: Settings): Promise<View> {
   const some = all.filter(({ server, said }) => state === undefined || server.id !== UNKNOWN || 'status' in said)
   const servers = await Promise.all(some.map(({ server, said }) => lookedAt(server, said, here, state)))
   const refusal = state === undefined ? groups.find((said) => said.refusal !== undefined)?.refusal : undefined
-  return { state, servers, refusal, unseen: unseen(servers), here }
+  if (state === undefined) return { state, servers, refusal, unseen: unseen(servers), here }
+  const ofCluster = servers.filter(({ id }) =>
+    [...state.configServers, ...state.servers].some((each) => each.id === id),
+  )
+  const liveness = await settledLiveness(ofCluster.map(probed), interview.way, state.group)
+  const { otherGroups, skipped } = await lookAtOtherGroups(interview, state.group, ofCluster, liveness)
+  const partly =
+    skipped.length === 0 ? [] : [`these groups were checked only for failed replicas: ${skipped.join(', ')}`]
+  return { state, servers, otherGroups, liveness, unseen: [...unseen(servers), ...partly], here }
 }
 
 /** The newest that is known of the cluster that most of them are of. */
@@ -71,6 +95,6 @@ function unseen(servers: readonly Looked[]): string[] {
   if (old.length === 0) return []
   const ids = old.map(({ id }) => id).join(', ')
   return [
-    `${ids} ${old.length === 1 ? 'runs' : 'run'} an older program: clocks, memory and connections there are not known`,
+    `${ids} ${old.length === 1 ? 'runs' : 'run'} an older version, so clocks, memory and connections were not checked there`,
   ]
 }

@@ -33,9 +33,9 @@ export function endingSoon(seen: readonly Seen[], nowMs: number): Finding[] {
     .filter(({ endsMs }) => endsMs < nowMs + SOON_MS)
     .map(({ id, endsMs }) => ({
       name: NAME,
-      cause: `the certificate of ${id} ends on ${new Date(endsMs).toISOString().slice(0, 10)} and has not been renewed`,
-      effect: 'After that nobody speaks with it',
-      next: `The log of ${id} says why. If it was started with --cert and --key, put new files there: it reads them at once`,
+      cause: `the certificate of ${id} expires on ${new Date(endsMs).toISOString().slice(0, 10)} and has not been renewed`,
+      effect: 'After that, clients and other servers refuse it',
+      next: `The log of ${id} says why. If it was started with --cert and --key, replace those files: it reloads them immediately`,
     }))
 }
 
@@ -50,14 +50,17 @@ export function replacementOf(seen: readonly Seen[]): Finding[] {
   const tell = (cause: string, next: string): Finding[] => [{ name: NAME, cause, effect: '', next, isAdvice: true }]
   if (before.length > 0)
     return tell(
-      `the CA is being replaced: ${done(before)} still have the old one alone (${namesOf(before)})`,
-      'Go on: coppice certs rotate-ca',
+      `the CA is being replaced: ${done(before)} still have only the old one (${namesOf(before)})`,
+      'Continue on the host of a config server: coppice certs rotate-ca --data DIR',
     )
   if (after.length > 0)
-    return tell(`the old CA is being dropped: ${done(after)} are done`, 'Go on: coppice certs rotate-ca --drop-old')
+    return tell(
+      `the old CA is being dropped: ${done(after)} are done`,
+      'Continue on the host of a config server: coppice certs rotate-ca --drop-old --data DIR',
+    )
   return tell(
     'the CA is being replaced: all servers have the new one',
-    'When all programs have its address: coppice certs rotate-ca --drop-old',
+    'When "coppice certs" lists no client of the old CA, run on the host of a config server: coppice certs rotate-ca --drop-old --data DIR',
   )
 }
 

@@ -5,6 +5,7 @@ import type { JoinLine } from '@coppice/authority'
 import { parseClusterUrl } from '@coppice/clerk'
 import type { AdminClient } from '@coppice/clerk'
 import type { Credentials } from '@coppice/runtime'
+import { DEFAULT_GROUP } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { joinSecret, type JoinUses } from '@coppice/server/internal/security'
 import { note } from '../base/output.js'
@@ -16,8 +17,9 @@ const VARIABLE = 'COPPICE_JOIN'
 export function urlOf(
   configServers: readonly string[],
   { rootFingerprints }: Pick<Credentials, 'rootFingerprints'>,
+  group = DEFAULT_GROUP,
 ): string {
-  return `coppice://${configServers.join()}?ca=${rootFingerprints.join()}`
+  return `coppice://${configServers.join()}${group === DEFAULT_GROUP ? '' : `/${group}`}?ca=${rootFingerprints.join()}`
 }
 
 /** A new line, with a secret of its own. */

@@ -7,6 +7,7 @@ import type {
   ConfigState,
   ConnectionId,
   GroupName,
+  Liveness,
   Millis,
   NodeId,
   ReplicaToConfig,
@@ -136,13 +137,31 @@ export class Leadership {
   }
 
   /** How all groups stand, and the names of those that have ended. */
-  get figures(): Pick<ConfigFigures, 'groups' | 'endedGroups' | 'noSecondGroup'> {
+  get figures(): Pick<ConfigFigures, 'groups' | 'endedGroups' | 'noSecondGroup' | 'liveness'> {
     const controllers = [...this.#controllerByGroup]
-    const noSecondGroup = refusalOfSecondGroup(this.#electorate, this.#rounds)
+    const noSecondGroup = refusalOfSecondGroup(this.#electorate, this.#rounds, this.#proposerByGroup)
     return {
       groups: Object.fromEntries(controllers.flatMap(([name, c]) => (c.hasEnded ? [] : [[name, c.figures]]))),
       endedGroups: controllers.flatMap(([name, c]) => (c.hasEnded ? [name] : [])),
       ...(noSecondGroup === undefined ? {} : { noSecondGroup }),
+      liveness: this.#liveness,
+    }
+  }
+
+  get #liveness(): Liveness {
+    const { now, options } = this.#host
+    const since = now - options.election.stepDownMs
+    const voters = this.#electorate.servers
+    const up = voters.filter(({ id, storeId }) => id === options.id || this.#rounds.heardAt(storeId) >= since)
+    // A new leader has not given the others time to answer yet.
+    const down = this.electedAt > since ? [] : voters.filter((voter) => !up.includes(voter))
+    const groups = [...this.#controllerByGroup].flatMap(([name, c]) =>
+      c.hasEnded ? [] : [[name, c.liveness] as const],
+    )
+    return {
+      leader: options.id,
+      configServers: { up: up.map(({ id }) => id), down: down.map(({ id }) => id) },
+      groups: Object.fromEntries(groups),
     }
   }
 
@@ -255,7 +274,7 @@ export class Leadership {
       return this.#host.answerReport(from.id, message, reason)
     }
     if (controller?.knows(server) !== true && this.#isInOtherThan(server.id, message.group)) {
-      const refusal = refusalOfSecondGroup(this.#electorate, this.#rounds)
+      const refusal = refusalOfSecondGroup(this.#electorate, this.#rounds, this.#proposerByGroup)
       if (refusal !== undefined) return this.#host.answerReport(from.id, message, refusal)
     }
     if (controller !== undefined) return controller.onMessage(from, message)

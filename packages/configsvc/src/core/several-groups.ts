@@ -6,13 +6,18 @@ import type { Proposer } from './register/proposer.js'
 import type { ConfirmRounds } from './register/rounds.js'
 
 /** Why no server may join a second group now; undefined: it may. */
-export function refusalOfSecondGroup({ servers }: Electorate, rounds: ConfirmRounds): string | undefined {
+export function refusalOfSecondGroup(
+  { servers }: Electorate,
+  rounds: ConfirmRounds,
+  proposers: ReadonlyMap<GroupName, Proposer>,
+): string | undefined {
   const unheard = servers.filter(({ storeId }) => rounds.versionOf(storeId) === undefined)
   const old = servers.filter(({ storeId }) => (rounds.versionOf(storeId) ?? GROUPS_PROTOCOL) < GROUPS_PROTOCOL)
   const namesOf = (some: typeof servers): string => some.map(({ id }) => id).join(', ')
   if (old.length > 0)
     return `a server can be in one group only while config servers run an older version: upgrade ${namesOf(old)}`
-  if (unheard.length > 0)
+  // All config servers were heard when the first server joined a second group, so a lost one need not block new hosts.
+  if (unheard.length > 0 && !hasSharedServer(proposers))
     return `a server joins a second group once all config servers are heard: start ${namesOf(unheard)}, or replace it`
   return undefined
 }
@@ -24,7 +29,12 @@ export function refusalOfConfigServer(
   proposers: ReadonlyMap<GroupName, Proposer>,
 ): string | undefined {
   if ((rounds.versionOf(store) ?? GROUPS_PROTOCOL) >= GROUPS_PROTOCOL) return undefined
-  const ids = [...proposers.values()].flatMap(({ chosen }) => chosen?.servers ?? []).map(({ id }) => id)
-  if (new Set(ids).size === ids.length) return undefined
+  if (!hasSharedServer(proposers)) return undefined
   return 'runs an older version, which knows one group a server: upgrade it first'
+}
+
+/** Whether some server is registered in several groups. */
+function hasSharedServer(proposers: ReadonlyMap<GroupName, Proposer>): boolean {
+  const ids = [...proposers.values()].flatMap(({ chosen }) => chosen?.servers ?? []).map(({ id }) => id)
+  return new Set(ids).size < ids.length
 }

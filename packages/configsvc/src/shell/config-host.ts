@@ -69,6 +69,7 @@ class ConfigHost implements LivingServer {
   readonly #startedAt = systemClock.now()
   readonly #options: HostConfigServerOptions
   readonly #wire: ServerWire<'config'>
+  readonly #lookout: Lookout
   #core: ConfigNode | undefined
   #driver: NodeDriver<ConfigInput, ConfigEffect> | undefined
   #check: ClusterCheck | undefined
@@ -82,6 +83,7 @@ class ConfigHost implements LivingServer {
       id,
       group: DEFAULT_GROUP,
       keeper,
+      dataDir: options.dataDir,
       door: () => this.#wire.door,
       clusterId: () => this.#clusterId,
       figures: () => this.#figures(),
@@ -92,6 +94,7 @@ class ConfigHost implements LivingServer {
       configServers: () => peers.filter((peer) => peer.id !== id).map(({ address }) => address),
       connect: transport.connect,
     })
+    this.#lookout = lookout
     const logger = lookout.hearing(options.logger)
     this.#options = { ...options, logger }
     this.store = store
@@ -112,6 +115,7 @@ class ConfigHost implements LivingServer {
           this.#driver?.input({ kind: 'client', connection, version, message }),
         onCaller: (connection, caller) => this.#aboutClient({ kind: 'caller', connection, caller }),
         onClientGone: (connection) => this.#aboutClient({ kind: 'clientGone', connection }),
+        observe: lookout.observe,
         onServerGone: (server) => this.#driver?.input({ kind: 'serverGone', server }),
       },
       logger,
@@ -174,6 +178,7 @@ class ConfigHost implements LivingServer {
     this.#check?.stop()
     this.#driver?.stop()
     await this.#wire.close()
+    this.#lookout.close()
   }
 
   /** Known from the disk before the core is made; later the core may learn it. */

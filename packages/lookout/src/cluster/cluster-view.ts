@@ -1,6 +1,14 @@
 // The whole cluster as one server sees it, for as long as somebody looks: it asks all others once a
 // second.
-import type { ConfigState, Configuration, EpochSummary, GroupName, NodeId, ProcessStatus } from '@coppice/protocol'
+import type {
+  ConfigState,
+  Configuration,
+  EpochSummary,
+  GroupLiveness,
+  GroupName,
+  NodeId,
+  ProcessStatus,
+} from '@coppice/protocol'
 import { clearInterval, setInterval, setTimeout, wallMs, type Timer } from '@coppice/runtime'
 import { problemsOf } from '../findings/index.js'
 import { seenOf } from '../findings/seen.js'
@@ -45,6 +53,8 @@ export interface ClusterLook {
   readonly leader: NodeId | null
   /** What is wrong and what to do, in plain words. */
   readonly problems: readonly string[]
+  /** All groups of the cluster by name; empty while no config leader responds. */
+  readonly groups: readonly (GroupLiveness & { readonly group: GroupName })[]
   readonly servers: readonly SeenServer[]
   /** Newest first. */
   readonly epochs: readonly SeenEpoch[]
@@ -199,6 +209,10 @@ export class ClusterView {
     }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
     const { by = 'server' } = this.#server.keeper ?? {}
+    const liveness = [...this.#known.values()].find(
+      ({ last, silence }) => silence === undefined && last?.liveness !== undefined,
+    )?.last?.liveness
+    const groups = Object.entries(liveness?.groups ?? {}).map(([group, each]) => ({ group, ...each }))
     const history = [...(state?.history ?? [])].sort((x, y) => y.epoch - x.epoch)
     return {
       atMs: wallMs(),
@@ -208,7 +222,8 @@ export class ClusterView {
       members: known?.members ?? [],
       leader: servers.find(({ status, silence }) => silence === null && status?.role === 'leader')?.id ?? null,
       // What a config server that answers knows of the group comes a moment later.
-      problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by),
+      problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by, { liveness }),
+      groups: groups.sort((x, y) => (x.group < y.group ? -1 : 1)),
       servers,
       epochs: history.map((each) => ({ ...each, atMs: this.#begun.get(each.epoch) ?? null })),
     }

@@ -1,6 +1,6 @@
 // What one server tells another that shows the cluster: all at once, so that a look costs one request
 // a server.
-import type { ConfigState, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
+import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
 import type { Shown } from '@coppice/runtime/server'
 import type { EventRing } from '../event-ring.js'
 import { wordsOfEvent } from '../event-words.js'
@@ -19,6 +19,8 @@ export interface Glimpse {
   /** What it knows of the group, and who leads the config servers; only config servers know. */
   readonly leader?: NodeId | ''
   readonly state?: ConfigState | null
+  /** The config leader's view of all groups; present only on the leader. */
+  readonly liveness?: Liveness | undefined
   /** The newest row of its history. */
   readonly row?: readonly number[] | undefined
   /** Of a replica: how it stands, and what it holds. */
@@ -56,12 +58,13 @@ export async function glimpseOf(
     server.ask(who, { kind: 'status', requestId: 1 }),
     server.askGroup?.(who, who.group),
   ])
-  if (answer.kind !== 'statusAnswer') throw new Error('the server does not say how it is')
-  const { replica } = server.figures()
+  if (answer.kind !== 'statusAnswer') throw new Error('the server did not return its status')
+  const { replica, config } = server.figures()
   const news = heard === undefined ? events.after(0).slice(-NEWEST_EVENTS) : events.after(heard.number, heard.run)
   return {
     status: answer.status,
     ...(known?.kind === 'groupAnswer' ? { leader: known.leader, state: known.state } : {}),
+    liveness: config?.liveness,
     row: sampler.history.last,
     standing: replica === undefined ? undefined : standingOf(replica),
     run: events.run,

@@ -70,12 +70,12 @@ export function askGlimpse(address: string, group: GroupName, connect: Connect) 
     const { status, body } = await askHttp(address, path, connect, { withinMs: PATIENCE_MS })
     if (status === 200) return JSON.parse(body) as Glimpse
     // Released servers have no such page.
-    throw new Error(status === 426 ? 'runs, but its version tells nothing here' : body.trim())
+    throw new Error(status === 426 ? 'is running, but its version is too old for the dashboard' : body.trim())
   }
 }
 
 function wordsOf({ name, message, code }: NodeJS.ErrnoException): string {
-  if (code === 'ECONNREFUSED') return 'is not running: nobody listens at its address'
+  if (code === 'ECONNREFUSED') return 'is not running: nothing listens at its address'
   if (name === 'TimeoutError' || name === 'AbortError') return 'does not answer'
   return message
 }

@@ -1,14 +1,14 @@
-// A machine whose clock is wrong, judged by the clocks of the others.
+// Finds hosts whose clock differs from the median of all clocks.
 import { listOf, type Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
 
-/** Machines that keep their time by NTP are within some milliseconds of each other. */
+/** Hosts that use NTP are within a few milliseconds of each other. */
 const APART_MS = 1_000
 
 export function clockFindings({ servers }: LookedAt): Finding[] {
   const known = servers.flatMap(({ id, clockAheadMs }) => (clockAheadMs === undefined ? [] : [{ id, clockAheadMs }]))
   if (known.length === 0) return []
-  // Whoever looks has a clock, too, and it counts as one of them.
+  // The observer's own clock counts as one of the samples.
   const sorted = [0, ...known.map(({ clockAheadMs }) => clockAheadMs)].sort((a, b) => a - b)
   const middle = sorted[Math.floor(sorted.length / 2)]!
   const wrong = known.filter(({ clockAheadMs }) => Math.abs(clockAheadMs - middle) > APART_MS)
@@ -18,18 +18,18 @@ export function clockFindings({ servers }: LookedAt): Finding[] {
       : [
           {
             name: 'clock',
-            cause: `the clock of this machine is ${apart(-middle)} those of the servers`,
-            effect: 'Certificates and tokens may look as if they had ended, or not begun',
-            next: 'Set it here, and keep it right: timedatectl set-ntp true',
+            cause: `the clock of this host is ${apart(-middle)} those of the servers`,
+            effect: 'Certificates and tokens may appear expired or not yet valid',
+            next: 'Enable time synchronisation on this host: timedatectl set-ntp true',
           },
         ]
-  const words = wrong.map(({ id, clockAheadMs }) => `that of ${id} is ${apart(clockAheadMs - middle)} the others`)
+  const words = wrong.map(({ id, clockAheadMs }) => `the clock of ${id} is ${apart(clockAheadMs - middle)} the others`)
   return [
     {
       name: 'clock',
-      cause: `clocks are wrong: ${listOf(words)}`,
-      effect: 'Leases do not rest on it, but certificates, the end of tokens and the times of logs do',
-      next: `On the ${wrong.length === 1 ? 'machine' : 'machines'} of ${listOf(wrong.map(({ id }) => id))}: timedatectl set-ntp true`,
+      cause: listOf(words),
+      effect: 'Leases do not depend on the wall clock, but certificates, token expiry and log timestamps do',
+      next: `Enable time synchronisation on the ${wrong.length === 1 ? 'host' : 'hosts'} of ${listOf(wrong.map(({ id }) => id))}: timedatectl set-ntp true`,
     },
   ]
 }

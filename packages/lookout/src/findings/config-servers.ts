@@ -1,107 +1,151 @@
-// Config servers that are missing, and what the others can still do.
+// Finds failed config servers, and says what the cluster can still do without them.
 import { findCondition, type ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
-import { emptyConfigServers } from './lost-data.js'
-import { byRemedy, countOf, countWords, missingWords, reasonsOf, remedyOf, type Seen, type StartedBy } from './seen.js'
+import { acceptsWrites, type GroupHealth } from './group-health.js'
+import {
+  bringBack,
+  byRemedy,
+  commandOf,
+  manually,
+  removeHosts,
+  run,
+  together,
+  type Context,
+  type Remedy,
+} from './remedies.js'
+import { countWords, missingWords, reasonsOf, silenceWords, type Count, type Seen } from './seen.js'
 
 const NAME = 'config-servers'
-const WITHOUT_THEM =
-  'clients that know it go on, and writes are taken as long as all its members are up. But no failed member is replaced, ' +
-  'and a client that starts now does not find the group'
+const WITHOUT_CONFIG_SERVICE =
+  'Without the config service, a group serves its connected clients only while all of its members are up, and no failed member is replaced'
 const ELECTION: Finding = {
   name: NAME,
-  cause: 'no config server leads: an election is under way',
+  cause: 'the config service has no leader: an election is in progress',
   effect: '',
-  next: 'Look again in a few seconds',
+  next: 'Check again in a few seconds',
 }
 
+export function quorumOf({ ids }: Count): number {
+  return Math.floor(ids.length / 2) + 1
+}
+
+/** `hasLeader`: some config server is known to lead, even if the observer cannot reach it. */
 export function configServerFindings(
-  { configServers, members }: ConfigState,
+  count: Count,
+  hasLeader: boolean,
+  groups: readonly GroupHealth[],
   seen: readonly Seen[],
-  by: StartedBy,
+  context: Context,
 ): Finding[] {
-  const ids = configServers.map(({ id }) => id)
-  const count = countOf(ids, seen, emptyConfigServers(seen))
   const { up, gone } = count
-  const needed = Math.floor(ids.length / 2) + 1
-  if (up.length < needed) {
+  const needed = quorumOf(count)
+  if (!context.hasQuorum) {
+    const serving = groups.filter(acceptsWrites).map(({ group }) => group)
+    const still =
+      serving.length === 0
+        ? ''
+        : `. ${serving.length === 1 ? 'Group' : 'Groups'} ${listOf(serving)} can serve only as long as no member fails`
     return [
       {
         name: NAME,
-        cause: `the config service is stopped: ${countWords(count, 'config server')}, ${needed} are needed. ${missingWords(count, seen)}`,
-        effect:
-          'Until that is mended no failed member is replaced, no change of members is possible, and no lease is renewed: writes go on, and ' +
-          `reads that ask all members, as long as ${listOf(members)} all stay up`,
-        next: remedyOf(gone, needed - up.length, 'configsvc', by, seen),
+        cause: `the config service is stopped: ${countWords(count, 'config server')}, and a quorum is ${needed}. ${missingWords(count, seen)}`,
+        effect: `No failed member is replaced, no membership change is possible, and no lease is renewed${still}`,
+        ...together(bringBack(gone, needed - up.length, 'configsvc', context, seen), recovery(context, groups)),
       },
     ]
   }
-  if (gone.length > 0) {
-    const spare = up.length - needed
-    const left = spare === 0 ? 'none more may fail' : `${spare} more may fail`
-    return byRemedy(gone, seen).map((some) => ({
-      name: NAME,
-      cause: `${listOf(some)} ${some.length === 1 ? 'does' : 'do'} not answer${reasonsOf(some, seen)}`,
-      effect: `${countWords(count, 'config server')}, which is enough, but ${left}`,
-      next: remedyOf(some, some.length, 'configsvc', by, seen),
-    }))
-  }
-  if (seen.some(({ role }) => role === 'leader')) return []
-  return [ELECTION]
+  if (gone.length === 0) return hasLeader ? [] : [ELECTION]
+  const margin = up.length - needed
+  const left = margin === 0 ? 'one more failure stops the config service' : `${margin} more may fail`
+  return byRemedy(gone, seen).map((some) => ({
+    name: NAME,
+    cause: silenceWords(some, seen),
+    effect: `${countWords(count, 'config server')}, which is a quorum, but ${left}`,
+    ...together(bringBack(some, some.length, 'configsvc', context, seen), removeHosts(some, context, seen)),
+  }))
 }
 
-/** One that has no vote any more, and still runs. */
+/** The way out when a quorum of the config servers will never return. */
+function recovery({ by }: Context, groups: readonly GroupHealth[]): Remedy | undefined {
+  if (by === 'dev') return undefined
+  const survivors = groups[0]?.members.up ?? []
+  const host = survivors.length === 0 ? 'one surviving host' : `the host of ${survivors[0]}`
+  const command = by === 'run' ? 'coppice recover --data DIR' : 'coppice recover CONFIG_DIR REPLICA_DIR'
+  return manually(
+    `If they are lost for good, and not merely cut off from here, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
+      'If no host survives, start a new cluster from a backup file: coppice init --listen HOST --restore FILE',
+  )
+}
+
+/** A config service that is configured with too few servers to survive a failure. */
+export function configRedundancyFindings({ ids, up }: Count, context: Context): Finding[] {
+  if (ids.length > 2 || up.length < ids.length || context.by === 'dev') return []
+  const remedy =
+    context.by === 'run'
+      ? run('Bring the cluster to three hosts with "coppice join", using the line from', commandOf(context, 'invite'))
+      : manually('Start another config server with --join, and add it: coppice configsvc add ID=HOST:PORT')
+  return [
+    {
+      name: 'redundancy',
+      cause: `the cluster has only ${ids.length === 1 ? 'one config server' : 'two config servers'} (${ids.join(', ')})`,
+      effect: 'A single failure stops the config service, and with it all failovers',
+      ...remedy,
+      isAdvice: true,
+    },
+  ]
+}
+
+/** Config servers that were removed and are still running. */
 export function removedConfigServers({ formerConfigServers }: ConfigState, seen: readonly Seen[]): Finding[] {
   return seen
     .filter(({ id, kind, role }) => kind === 'config' && role !== 'unreachable' && formerConfigServers.includes(id))
     .map(({ id }) => ({
       name: 'removed',
-      cause: `${id} was removed from the config servers, and still runs`,
-      effect: 'It has no vote, and nobody needs it',
-      next: `Stop ${id} for good, and take its address out of --config, COPPICE_URL and coppice.json`,
+      cause: `${id} was removed from the config servers and is still running`,
+      effect: 'It has no vote and is not needed',
+      next: `Stop ${id} permanently, and remove its address from --config, COPPICE_URL and coppice.json`,
       isAdvice: true,
     }))
 }
 
-/** Nobody tells how the group is. */
-export function unknownGroup(all: readonly Seen[], by: StartedBy): Finding[] {
+/** Explains why no config server returned the group's register. */
+export function unknownGroup(all: readonly Seen[], context: Context): Finding[] {
   const seen = all.filter(({ kind }) => kind === 'config')
   const silent = seen.filter(({ role }) => role === 'unreachable').map(({ id }) => id)
-  const next = remedyOf(silent, silent.length, 'configsvc', by, seen)
+  const restart = bringBack(silent, silent.length, 'configsvc', context, seen)
+  const missing = `Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`
+  const found = (cause: string, effect: string, remedy: Remedy): Finding[] => [{ name: NAME, cause, effect, ...remedy }]
   if (seen.some(({ role }) => role === 'leader'))
-    return [
-      {
-        name: NAME,
-        cause: 'the config servers do not know this group',
-        effect: 'It begins once as many replicas have registered as it shall have members',
-        next: 'Start the replicas, or correct the name in --group',
-      },
-    ]
+    return found(
+      'the config servers do not know this group',
+      'A group is formed when as many replicas have registered as it should have members',
+      manually('Start the replicas, or correct the name in --group'),
+    )
+  if (seen.some(({ isWithheld }) => isWithheld === true))
+    return found(
+      'the token cannot be verified, because no member of the group is serving',
+      'The group accepts no requests, and its servers reveal nothing more to this client',
+      manually('Run this on a host of the cluster, where no token is needed: coppice doctor --data DIR'),
+    )
   if (silent.length === 0) return [ELECTION]
-  if (seen.some((each) => findCondition(each, 'no-leader') !== undefined))
-    return [
-      {
-        name: NAME,
-        cause: `no config server leads, for that needs a majority of them. Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`,
-        effect: `That does not stop the group: ${WITHOUT_THEM}`,
-        next: `${next}. If they run at other addresses now, start all with --peers ID=HOST:PORT,…`,
-      },
-    ]
+  if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
+    const moved = manually('If they run at other addresses now, start all of them with --peers ID=HOST:PORT,…')
+    const remedy = together(restart, moved, recovery(context, []))
+    return found(
+      `the config service has no leader, because it lacks a quorum. ${missing}`,
+      WITHOUT_CONFIG_SERVICE,
+      remedy,
+    )
+  }
   if (silent.length < seen.length)
-    return [
-      {
-        name: NAME,
-        cause: `no config server leads, and a new cluster needs all of them once. Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`,
-        effect: 'Until then there is no group',
-        next,
-      },
-    ]
-  return [
-    {
-      name: NAME,
-      cause: `no config server answers, so it is not known how the group is${reasonsOf(silent, seen)}`,
-      effect: `That does not stop it: ${WITHOUT_THEM}`,
-      next,
-    },
-  ]
+    return found(
+      `the config service has no leader, because forming a new cluster needs all config servers. ${missing}`,
+      'No group exists until then',
+      restart,
+    )
+  return found(
+    `no config server answers, so the state of the cluster is unknown${reasonsOf(silent, seen)}`,
+    `Either this host is cut off from them, or they are down. ${WITHOUT_CONFIG_SERVICE}`,
+    restart,
+  )
 }

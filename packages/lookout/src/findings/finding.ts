@@ -1,25 +1,53 @@
-// One thing that is wrong with a cluster: the cause, what comes of it, and what to do.
+// One problem of a cluster: its cause, its effect, and what to do about it.
 
-/** What is wrong, in plain words. */
+/** A problem of a cluster, described for an operator. */
 export interface Finding {
-  /** Names this kind of trouble to programs. */
+  /** A stable identifier for this kind of problem. */
   readonly name: string
   readonly cause: string
-  /** What that means for those who use the cluster; '' when the cause says it. */
+  /** The effect on the cluster's users; '' when the cause already states it. */
   readonly effect: string
-  /** What to do, with the command; '' when it passes by itself. */
+  /** What to do next; '' when the problem resolves itself. */
   readonly next: string
-  /** Nothing is broken, but it could be better. */
+  /** The commands in `next` that can be run exactly as printed, from the place where the cluster was inspected. */
+  readonly commands?: readonly string[]
+  /** The groups that are affected; absent when the problem is not specific to groups. */
+  readonly groups?: readonly string[]
+  /** True when nothing is broken but something could be improved. */
   readonly isAdvice?: true
 }
 
-/** All of it in one line. */
+/** Formats a finding as one line of text. */
 export function wordsOfFinding({ cause, effect, next }: Pick<Finding, 'cause' | 'effect' | 'next'>): string {
   const [only = '', ...more] = [cause, effect, next].filter((part) => part !== '')
   return more.length === 0 ? only : `${[only, ...more].join('. ')}.`
 }
 
-/** Names as in a sentence. */
+/** Joins names as in a sentence: "a, b and c". */
 export function listOf(ids: readonly string[]): string {
   return ids.length < 2 ? ids.join('') : `${ids.slice(0, -1).join(', ')} and ${ids.at(-1)}`
+}
+
+/** A merged finding spells out its effect on at most this many groups. */
+const MAX_EFFECTS = 5
+
+/** Merges findings that share their cause and remedy, so that one failed server is reported once for all groups. */
+export function mergedAcrossGroups(findings: readonly Finding[]): Finding[] {
+  const alike = new Map<string, Finding[]>()
+  for (const finding of findings) {
+    const key = `${finding.cause}\n${finding.next}`
+    alike.set(key, [...(alike.get(key) ?? []), finding])
+  }
+  return [...alike.values()].map((all) => {
+    const serious = all.filter(({ isAdvice }) => isAdvice !== true)
+    const ordered = [...serious, ...all.filter(({ isAdvice }) => isAdvice === true)]
+    const effects = [...new Set(ordered.map(({ effect }) => effect))]
+    const more = effects.length > MAX_EFFECTS ? [`${effects.length - MAX_EFFECTS} more groups are affected`] : []
+    const groups = all.flatMap((each) => each.groups ?? [])
+    return {
+      ...(serious.find(({ name }) => name === 'members') ?? ordered[0]!),
+      effect: [...effects.slice(0, MAX_EFFECTS), ...more].join('. '),
+      ...(groups.length === 0 ? {} : { groups }),
+    }
+  })
 }

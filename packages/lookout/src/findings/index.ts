@@ -1,60 +1,137 @@
-// All that can be found wrong with a cluster, from what somebody has seen of it. Pure.
-import type { ConfigState } from '@coppice/protocol'
+// Derives all findings from what was observed of a cluster. Pure.
+import type { ConfigState, Liveness } from '@coppice/protocol'
+import { backupFindings } from './backups.js'
 import { clockFindings } from './clocks.js'
-import { configServerFindings, removedConfigServers, unknownGroup } from './config-servers.js'
-import { wordsOfFinding, type Finding } from './finding.js'
+import {
+  configRedundancyFindings,
+  configServerFindings,
+  quorumOf,
+  removedConfigServers,
+  unknownGroup,
+} from './config-servers.js'
+import { cutOffFindings } from './cut-off.js'
+import { mergedAcrossGroups, wordsOfFinding, type Finding } from './finding.js'
+import { acceptsWrites, healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.js'
+import { hostedGroupFindings } from './hosted-groups.js'
 import { linkFindings } from './links.js'
 import { loadFindings } from './load.js'
-import type { LookedAt } from './looked.js'
-import { forgottenCluster, lostDataFindings } from './lost-data.js'
-import { memberFindings, silentReplicas } from './members.js'
+import type { Looked, LookedAt } from './looked.js'
+import { emptyConfigServerFindings, emptyConfigServers, emptyMemberFindings, forgottenCluster } from './lost-data.js'
+import { memberFindings, silentReplicas, singleCopyFindings } from './members.js'
 import { nameFindings } from './names.js'
 import { noteFindings } from './notes.js'
-import { seenOf, type Seen, type StartedBy } from './seen.js'
+import type { Context } from './remedies.js'
 import { roomFindings } from './room.js'
+import { countOf, reconciled, seenOf, type Count, type Seen, type StartedBy } from './seen.js'
 import { slowDisks } from './slow-disks.js'
 import { notAdmitted } from './token.js'
 import { versionFindings } from './versions.js'
 import { writerFindings } from './writers.js'
 
-/** What is wrong and what to do, in plain words; empty when all is well. */
-export function problemsOf(state: ConfigState | undefined, seen: readonly Seen[], by: StartedBy): string[] {
-  return statusFindings(state, seen, by)
+/** The condition of a cluster, from which the findings are derived. */
+interface Assessment {
+  readonly state: ConfigState | undefined
+  readonly seen: readonly Seen[]
+  readonly liveness: Liveness | undefined
+  readonly configServers: Count
+  readonly groups: readonly GroupHealth[]
+  readonly context: Context
+}
+
+/** Findings that already cover what the config leader says in its note. */
+const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'lost-data'])
+
+/**
+ * The problems that the servers' status reveals, one line each; empty when the cluster is healthy. `state` is
+ * undefined when no config server returned the group. With `more.liveness`, the result covers all groups.
+ */
+export function problemsOf(
+  state: ConfigState | undefined,
+  seen: readonly Seen[],
+  by: StartedBy,
+  more: Pick<LookedAt, 'liveness' | 'options'> = {},
+): string[] {
+  return statusFindings(assess(state, seen, [], by, more))
     .filter(({ isAdvice }) => isAdvice !== true)
     .map(wordsOfFinding)
 }
 
-/** What the answers to "coppice status" show. `state` undefined: no config server tells of the group. */
-function statusFindings(state: ConfigState | undefined, seen: readonly Seen[], by: StartedBy): Finding[] {
-  const ofServers =
-    state === undefined
-      ? [...unknownGroup(seen, by), ...silentReplicas(seen, by)]
-      : [
-          ...configServerFindings(state, seen, by),
-          ...memberFindings(state, seen, by),
-          ...lostDataFindings(state, seen),
-          ...removedConfigServers(state, seen),
-        ]
-  return [...ofServers, ...roomFindings(seen)]
-}
-
-/** That, and what only a closer look shows. What stops the cluster comes first. */
+/** All findings of a full inspection. Problems that stop the cluster come first. */
 export function findingsOf(looked: LookedAt, by: StartedBy): Finding[] {
-  const { state, servers, refusal } = looked
-  if (refusal !== undefined) return [notAdmitted(refusal)]
-  const seen = servers.map((server) => seenOf(server, server.status, server.diagnosis))
-  const closer = [
+  if (looked.refusal !== undefined) return [notAdmitted(looked.refusal)]
+  const assessment = assessLooked(looked, by)
+  const { groups, configServers, context } = assessment
+  const perGroup = [looked, ...(looked.otherGroups ?? [])].map((each) => ({
+    each,
+    eligible: groups.find(({ group }) => group === each.state?.group)?.eligible ?? [],
+  }))
+  const found = [
+    ...statusFindings(assessment),
     ...nameFindings(looked),
     ...forgottenCluster(looked),
     ...linkFindings(looked),
-    ...slowDisks(looked),
+    ...hostedGroupFindings(looked, context),
+    ...backupFindings(looked),
+    ...slowDisks(looked, perGroup[0]!.eligible, context),
     ...loadFindings(looked),
     ...clockFindings(looked),
     ...versionFindings(looked),
+    ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
+    ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, context)),
   ]
-  const found = [...statusFindings(state, seen, by), ...closer]
-  const isTold = found.some(({ name }) => TOLD_BY_LEADER.has(name))
-  return [...found, ...noteFindings(looked, isTold), ...writerFindings(looked)]
+  const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
+  return [
+    ...found,
+    ...perGroup.flatMap(({ each, eligible }) => noteFindings(each, isCovered, eligible, context)),
+    ...perGroup.flatMap(({ each }) => writerFindings(each, context)),
+  ]
 }
 
-const TOLD_BY_LEADER = new Set(['members', 'disk', 'slow-disk', 'lost-data'])
+/**
+ * Says whether the cluster can serve the observer: the config service has a quorum, and every group has all members of
+ * its epoch and a primary that the observer can reach.
+ * @internal
+ */
+export function availabilityOf(looked: LookedAt): { readonly hasQuorum: boolean; readonly stopped: readonly string[] } {
+  const { groups, seen, context } = assessLooked(looked, 'server')
+  const isReachable = (id: string | undefined): boolean =>
+    !seen.some((each) => each.id === id && each.role === 'unreachable')
+  const stopped = groups.filter((health) => !acceptsWrites(health) || !isReachable(health.members.ids[0]))
+  return { hasQuorum: context.hasQuorum, stopped: stopped.map(({ group }) => group) }
+}
+
+function assessLooked(looked: LookedAt, by: StartedBy): Assessment {
+  const seenIn = (servers: readonly Looked[]): Seen[] =>
+    servers.map((each) => seenOf(each, each.status, each.diagnosis))
+  const others = (looked.otherGroups ?? []).map(({ state, servers }) => ({ state, seen: seenIn(servers) }))
+  return assess(looked.state, seenIn(looked.servers), others, by, looked)
+}
+
+function assess(
+  state: ConfigState | undefined,
+  seen: readonly Seen[],
+  others: readonly SeenGroup[],
+  by: StartedBy,
+  { liveness, options = '' }: Pick<LookedAt, 'liveness' | 'options'>,
+): Assessment {
+  const ids = state?.configServers.map(({ id }) => id) ?? []
+  const configServers = countOf(ids, reconciled(seen, liveness?.configServers), emptyConfigServers(seen))
+  const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
+  const hasQuorum = configServers.up.length >= quorumOf(configServers)
+  return { state, seen, liveness, configServers, groups, context: { by, options, hasQuorum } }
+}
+
+function statusFindings({ state, seen, liveness, configServers, groups, context }: Assessment): Finding[] {
+  if (state === undefined)
+    return [...unknownGroup(seen, context), ...silentReplicas(seen, context), ...roomFindings(seen)]
+  const hasLeader = liveness !== undefined || seen.some(({ role }) => role === 'leader')
+  return [
+    ...configServerFindings(configServers, hasLeader, groups, reconciled(seen, liveness?.configServers), context),
+    ...mergedAcrossGroups(groups.flatMap((health) => memberFindings(health, context))),
+    ...emptyConfigServerFindings(configServers.empty, context),
+    ...groups.flatMap((health) => emptyMemberFindings(health, context)),
+    ...cutOffFindings(seen, liveness),
+    ...removedConfigServers(state, seen),
+    ...roomFindings(seen),
+  ]
+}

@@ -1,13 +1,13 @@
-// Processes that have too little: time of the processor, memory, open files, or room for watches.
+// Finds processes that are short of CPU time, heap, file descriptors or watch slots.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
-/** Stalls shorter than this hurt nobody: members are given up after a second. */
+/** Shorter stalls are harmless, because a member is considered failed only after a second. */
 const STALL_MS = 500
-/** No program needs so many by one connection: one watch tells of a whole prefix. */
+/** This many watches on one connection suggest a leak, because a single watch can cover a whole prefix. */
 const MANY_WATCHES = MAX_WATCHES_PER_CONNECTION / 10
 
 export function loadFindings({ servers }: LookedAt): Finding[] {
@@ -25,14 +25,14 @@ function stalls({ id, events = [] }: Looked): Finding[] {
   return [
     {
       name: 'stall',
-      cause: `${id} stood still for ${Math.round(longest)} ms within the last minute: its event loop was blocked, or it got no processor`,
-      effect: 'Who stands still for a second is taken for dead and replaced',
-      next: `On its machine look for who takes the processor (top), or for code that computes without a pause in a program that runs the server itself (node --cpu-prof)`,
+      cause: `${id} stalled for ${Math.round(longest)} ms within the last minute: its event loop was blocked, or it got no CPU time`,
+      effect: 'A member that stalls for a second is considered failed and is replaced',
+      next: `Check what uses the CPU on its host (top). If the server is embedded in your program, look for code that blocks the event loop (node --cpu-prof)`,
     },
   ]
 }
 
-/** What the machine allows is looked at elsewhere; Node gives JavaScript only a part of it. */
+/** Checks the JavaScript heap limit. The memory of the host is checked in room.ts. */
 function heap({ id, vitals }: Looked): Finding[] {
   if (vitals === undefined) return []
   const { usedBytes, limitBytes } = vitals.heap
@@ -41,9 +41,9 @@ function heap({ id, vitals }: Looked): Finding[] {
   return [
     {
       name: 'memory',
-      cause: `the memory of ${id} is nearly full: ${used} of the ${limit} MiB that Node gives JavaScript are used`,
-      effect: 'Without any the server ends',
-      next: `Delete keys that nobody needs, or restart it with more: NODE_OPTIONS=--max-old-space-size=${2 * limit}`,
+      cause: `the JavaScript heap of ${id} is nearly full: ${used} of ${limit} MiB are used`,
+      effect: 'The server exits when the heap is exhausted',
+      next: `Delete unused keys, or restart it with a larger heap: NODE_OPTIONS=--max-old-space-size=${2 * limit}`,
     },
   ]
 }
@@ -55,9 +55,9 @@ function openFiles({ id, vitals }: Looked): Finding[] {
   return [
     {
       name: 'files',
-      cause: `${id} has ${count} connections, and its ${files} open files allow ${most}`,
-      effect: 'Clients that come now are refused',
-      next: 'Restart it with more: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit',
+      cause: `${id} has ${count} connections, and its limit of ${files} open files allows ${most}`,
+      effect: 'New clients are refused at the limit',
+      next: 'Restart it with a higher limit: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit',
     },
   ]
 }
@@ -68,9 +68,9 @@ function watches({ id, vitals }: Looked): Finding[] {
   return [
     {
       name: 'watches',
-      cause: `one client has ${mostOfOne} of the ${count} watches at ${id}: it seems to begin watches and not to end them`,
-      effect: `From ${MAX_WATCHES_PER_CONNECTION} on it gets no more, and every change is looked up for each of them`,
-      next: 'In that program end each watch that is needed no more (leave its loop, or abort its signal), or watch a prefix instead of many keys',
+      cause: `one client has ${mostOfOne} of the ${count} watches at ${id}, so it probably leaks watches`,
+      effect: `Its new watches are refused at ${MAX_WATCHES_PER_CONNECTION}, and every write is matched against all of them`,
+      next: 'In that application, end each watch that is no longer needed (leave its loop, or abort its signal), or watch a prefix instead of many keys',
     },
   ]
 }

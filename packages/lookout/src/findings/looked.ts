@@ -1,67 +1,80 @@
-// What was seen of a server from near by. Whatever is not known is left out, and nothing is found by it.
-import type { ConfigState, NodeId, ProcessStatus } from '@coppice/protocol'
+// The result of inspecting a cluster. Anything unknown is left out and produces no finding.
+import type { ConfigState, GroupHere, Liveness, NodeId, ProcessStatus } from '@coppice/protocol'
 import type { PeerLink } from '@coppice/runtime/server'
 import type { Happened } from '../event-words.js'
+import type { BackupStatus } from '../figures.js'
 
-/** What happened within this time is taken to go on. */
+/** A problem that occurred within this time is assumed to persist. */
 export const LATELY_MS = 60_000
 
-/** What a process tells of itself at /process. */
+/** The response of `/process`. */
 export interface Vitals {
-  /** '' until it knows it. */
+  /** '' until the server knows its cluster. */
   readonly clusterId: string
-  /** The part of its memory that JavaScript uses: it has a limit of its own. */
+  /** The JavaScript heap, which has a limit of its own. */
   readonly heap: { readonly usedBytes: number; readonly limitBytes: number }
-  /** Open connections, how many there may be, and the open files that this comes from. */
+  /** The number of open connections, their limit, and the open-file limit from which that is derived. */
   readonly connections: { readonly count: number; readonly most: number; readonly files: number }
   readonly links: readonly PeerLink[]
-  /** Of a replica. */
+  /** Present on replicas. */
   readonly replica?: ReplicaVitals
+  /** Present when backups are scheduled. `nowMs` is the server's time, to which the other times relate. */
+  readonly backups?: BackupStatus & { readonly nowMs: number }
 }
 
-/** What a replica has counted. */
+/** The part of `/process` that only replicas report. */
 export interface ReplicaVitals {
-  /** How long a small durable write takes, ms; left out while it is not known. */
+  /** The latency of a small durable write in ms; absent until it has been measured. */
   readonly diskMs?: number
-  /** How many watches there are, and how many of them one connection has. */
+  /** The number of watches, and the largest number on a single connection. */
   readonly watches: { readonly count: number; readonly mostOfOne: number }
-  /** Writes by the zone they came from, since this replica leads. */
+  /** Writes by the zone of their client, since this replica became the primary. */
   readonly writes: readonly { readonly zone: string; readonly operations: number }[]
 }
 
-/** Why a server does not answer, and what helps. */
+/** The reason why a server does not respond, and the remedy. */
 export interface Diagnosis {
   readonly name: string
   readonly words: string
-  /** What helps; undefined: to start it again. */
+  /** The remedy; undefined when the server only needs to be started again. */
   readonly next?: string
-  /** The command that does so, where it is known. */
+  /** The command in `next`, if it can be run as printed. */
+  readonly command?: string
+  /** The command that starts the server, if it is known. */
   readonly startWith?: string
 }
 
-/** One server of a cluster, as somebody has looked at it. */
+/** The result of inspecting one server. */
 export interface Looked {
   readonly id: NodeId
   readonly kind: 'config' | 'replica'
   readonly address: string
   readonly zone: string | null
-  /** undefined: it does not answer. */
+  /** Undefined when the server does not respond. */
   readonly status?: ProcessStatus | undefined
-  /** How long that answer took. */
+  /** The response time of the status request. */
   readonly tookMs?: number | undefined
   readonly diagnosis?: Diagnosis | undefined
   readonly vitals?: Vitals | undefined
-  /** How far its clock is ahead of that of whoever looks, ms. */
+  /** The groups that a replica hosts, beginning with the one that it was started for. */
+  readonly groups?: readonly GroupHere[] | undefined
+  /** How far the server's clock is ahead of the observer's, in ms. */
   readonly clockAheadMs?: number | undefined
-  /** What happened there in the last minutes. */
+  /** The server's recent events. */
   readonly events?: readonly (Happened & { readonly agoMs: number })[] | undefined
 }
 
-/** All that was seen of a cluster. */
+/** The result of inspecting a cluster. */
 export interface LookedAt {
-  /** undefined: no config server tells of the group. */
+  /** Undefined when no config server returned the group's register. */
   readonly state: ConfigState | undefined
-  /** Why the cluster does not let in whoever looks. */
+  /** The reason why the cluster refused the observer. */
   readonly refusal?: string | undefined
   readonly servers: readonly Looked[]
+  /** The other groups that the observer may inspect, each with its replicas. */
+  readonly otherGroups?: readonly { readonly state: ConfigState; readonly servers: readonly Looked[] }[] | undefined
+  /** The config leader's view; undefined when there is no leader or it could not be asked. */
+  readonly liveness?: Liveness | undefined
+  /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
+  readonly options?: string | undefined
 }

@@ -1,46 +1,54 @@
-// Servers that answer, but not with the data they had. An empty store never stands in for a lost one
-// (PROTOCOL P7), so they count for as little as those that do not answer.
-import { findCondition, type ConfigState, type NodeId } from '@coppice/protocol'
+// Finds servers that respond but no longer have their data. An empty data directory never stands in for
+// a lost one (PROTOCOL P7), so these servers count as failed.
+import { findCondition, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
+import type { GroupHealth } from './group-health.js'
 import { LATELY_MS, type LookedAt } from './looked.js'
+import { commandOf, manually, run, together, type Context } from './remedies.js'
 import type { Seen } from './seen.js'
 
 const NAME = 'lost-data'
-const IF_STILL_THERE = 'Start it with the directory it had, if that is still there'
+const RESTART = manually('If its previous directory still exists, start it with that directory')
 
 export function emptyConfigServers(seen: readonly Seen[]): NodeId[] {
   return seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
 }
 
-export function emptyMembers({ members }: ConfigState, seen: readonly Seen[]): NodeId[] {
-  return members.filter((member) =>
-    seen.some(({ id, role, epoch }) => id === member && role === 'spare' && epoch === 0),
-  )
+export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }: Context): Finding[] {
+  return ids.map((id) => ({
+    name: NAME,
+    cause: `${id} is a config server, but its data directory was lost, deleted or not mounted`,
+    effect: 'It has no vote and counts as failed',
+    ...together(
+      RESTART,
+      hasQuorum ? manually(`Otherwise replace it: coppice configsvc replace ${id} --with NEW=HOST:PORT`) : undefined,
+    ),
+  }))
 }
 
-export function lostDataFindings(state: ConfigState, seen: readonly Seen[]): Finding[] {
-  const empty = emptyMembers(state, seen)
-  const others = state.members.filter((id) => !empty.includes(id))
-  return [
-    ...emptyConfigServers(seen).map((id) => ({
+export function emptyMemberFindings({ group, members }: GroupHealth, context: Context): Finding[] {
+  const { up, gone, empty } = members
+  return empty.map((id) => {
+    const rejoin = [`reconfigure --to ${up.join(',')}`, `replica add ${id}`].map((args) =>
+      commandOf(context, args, group),
+    )
+    const otherwise =
+      up.length === 0 && gone.length === 0
+        ? manually('If no member has its data any more, restore a backup file: coppice restore FILE DIR')
+        : up.length > 0 && context.hasQuorum
+          ? run('Otherwise let it join as a new member', ...rejoin)
+          : undefined
+    return {
       name: NAME,
-      cause: `${id} is a config server, but its register is not the one it had: its data directory was lost, deleted or not mounted`,
-      effect: 'It has no vote, and counts as failed',
-      next: `${IF_STILL_THERE}. If not, let a new one take its place: coppice configsvc replace ${id} --with NEW=HOST:PORT`,
-    })),
-    ...empty.map((id) => ({
-      name: NAME,
-      cause: `${id} is a member, but its data directory is empty: it was lost, deleted or not mounted`,
-      effect: 'It counts as failed until it is brought in anew',
-      next:
-        others.length === 0
-          ? `${IF_STILL_THERE}. If no member has its data any more, a backup is what is left: coppice restore`
-          : `${IF_STILL_THERE}. If not, go on without it: coppice reconfigure --to ${others.join(',')}, then coppice replica add ${id}`,
-    })),
-  ]
+      cause: `${id} is a member of group ${group}, but its data directory is empty: it was lost, deleted or not mounted`,
+      effect: 'It counts as failed until it joins as a new member',
+      groups: [group],
+      ...together(RESTART, otherwise),
+    }
+  })
 }
 
-/** Config servers that have all lost their data cannot know it. They form a new cluster, at which the old replicas knock. */
+/** Config servers that have all lost their data cannot detect it. They form a new cluster, which refuses the old replicas. */
 export function forgottenCluster({ state, servers }: LookedAt): Finding[] {
   if (state === undefined || state.epoch > 0) return []
   const refused = servers
@@ -52,11 +60,11 @@ export function forgottenCluster({ state, servers }: LookedAt): Finding[] {
   return [
     {
       name: NAME,
-      cause: `the config servers have begun a new cluster, and refuse those who belong to another one (${String(refused.fields['reason'])})`,
-      effect: 'Such replicas keep their data, but do not register here',
+      cause: `the config servers have formed a new cluster and refuse servers of another one (${String(refused.fields['reason'])})`,
+      effect: 'Those replicas keep their data, but cannot register here',
       next:
-        'If the data directories of the config servers were lost or not mounted, start them with those they had. ' +
-        'If the new cluster is meant, start the replicas with empty directories',
+        'If the data directories of the config servers were lost or not mounted, start them with their previous directories. ' +
+        'If you intended a new cluster, start the replicas with empty directories',
     },
   ]
 }

@@ -1,108 +1,118 @@
-// Members and spares that are missing, and whether the group goes on without them.
-import type { ConfigState } from '@coppice/protocol'
+// Finds failed members and spares of a group, and says whether the group keeps serving without them.
 import { listOf, type Finding } from './finding.js'
-import { emptyMembers } from './lost-data.js'
-import {
-  byRemedy,
-  countOf,
-  countWords,
-  missingWords,
-  reasonsOf,
-  remedyOf,
-  type Count,
-  type Seen,
-  type StartedBy,
-} from './seen.js'
+import type { GroupHealth } from './group-health.js'
+import { bringBack, byRemedy, commandOf, manually, removeHosts, run, together, type Context } from './remedies.js'
+import { countOf, countWords, missingWords, silenceWords, type Seen } from './seen.js'
 
 const NAME = 'members'
 
-/** Fewest members an automatic change may leave, of a group that should have `wanted`. */
-export function minReplicasOf({ params }: Pick<ConfigState, 'params'>, wanted: number): number {
-  return params.minReplicas ?? Math.floor(wanted / 2) + 1
+export function memberFindings(health: GroupHealth, context: Context): Finding[] {
+  return findingsOfGroup(health, context).map((finding) => ({ ...finding, groups: [health.group] }))
 }
 
-export function memberFindings(state: ConfigState, seen: readonly Seen[], by: StartedBy): Finding[] {
-  const { group, members, wanted, servers } = state
-  if (members.length === 0) return []
-  const count = countOf(members, seen, emptyMembers(state, seen))
-  const others = servers.map(({ id }) => id).filter((id) => !members.includes(id))
-  const spares = countOf(others, seen)
-  const needed = Math.min(minReplicasOf(state, wanted), members.length)
-  if (count.up.length < needed) return [stopped(group, count, needed, spares.up, seen, by)]
-  const { gone } = count
-  if (gone.length > 0) {
-    const next =
-      spares.up.length === 0 ? ', and there is no spare to take its place' : `; ${listOf(spares.up)} can take its place`
-    return byRemedy(gone, seen).map((ids) => ({
-      name: NAME,
-      cause: `${listOf(ids)} ${ids.length === 1 ? 'does' : 'do'} not answer${reasonsOf(ids, seen)}`,
-      effect: `The group ${group} goes on without, by itself${next}`,
-      next: remedyOf(ids, ids.length, 'replica', by, seen),
-    }))
-  }
-  if (members.length < wanted && spares.up.length === 0) {
-    const has = `the group ${group} has ${members.length} of ${wanted} members`
-    const effect = 'When one more fails, writes may stop'
-    if (others.length === 0)
-      return [{ name: NAME, cause: `${has} and no spare`, effect, next: 'Start one more replica' }]
-    return byRemedy(others, seen).map((ids) => ({
-      name: NAME,
-      cause: `${has}, and ${listOf(ids)} ${ids.length === 1 ? 'does' : 'do'} not answer${reasonsOf(ids, seen)}`,
+function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
+  const { group, members, spares, wanted, minReplicas, eligible, seen } = health
+  const size = members.ids.length
+  if (size === 0) return []
+  // Without the config service, no member can be left out.
+  const needed = context.hasQuorum ? Math.min(minReplicas, size) : size
+  if (members.up.length < needed) return [stopped(health, needed, context)]
+  const failed = (ids: readonly string[], name: string, effect: string): Finding[] =>
+    byRemedy(ids, seen).map((some) => ({
+      name,
+      cause: silenceWords(some, seen),
       effect,
-      next: `${remedyOf(ids, 1, 'replica', by, seen)}. Or start one more replica`,
+      ...together(bringBack(some, some.length, 'replica', context, seen), removeHosts(some, context, seen)),
     }))
+  if (members.gone.length > 0) {
+    const then = eligible.length === 0 ? 'no spare is available' : `${listOf(eligible)} can become a member`
+    return failed(members.gone, NAME, `Group ${group} fails over automatically to ${listOf(members.up)}, and ${then}`)
   }
-  return byRemedy(spares.gone, seen).map((ids) => deadSpares(ids, spares.up, seen, by))
+  if (size < wanted) {
+    const has = `has ${size} of ${wanted} members`
+    const risk =
+      size === 1
+        ? 'holds the only copy of its data'
+        : size <= minReplicas
+          ? 'stops accepting writes if one more fails'
+          : 'tolerates fewer failures'
+    if (eligible.length > 0 && context.hasQuorum) {
+      const effect = `It ${risk} until ${listOf(eligible)} has copied the state`
+      return [{ name: NAME, cause: `group ${group} ${has}`, effect, next: 'Wait: the spare is added automatically' }]
+    }
+    if (spares.gone.length > 0) return failed(spares.gone, NAME, `Group ${group} ${has} and ${risk}`)
+    const why = spares.up.length === 0 ? 'no spare' : `cannot add ${listOf(spares.up)} now`
+    return [{ name: NAME, cause: `group ${group} ${has} and ${why}`, effect: `It ${risk}`, ...addReplica(context) }]
+  }
+  if (members.empty.length > 0) return []
+  const has = `Group ${group} has all of its ${size === 1 ? 'members' : `${size} members`}`
+  if (eligible.length === 0) return failed(spares.gone, 'spares', `${has}, but no spare can replace one that fails`)
+  const effect = `${has}, and ${listOf(eligible)} can replace one that fails`
+  return failed(spares.gone, 'spares', effect).map((finding) => ({ ...finding, isAdvice: true }))
 }
 
-/** Of a group that nobody tells of. */
-export function silentReplicas(seen: readonly Seen[], by: StartedBy): Finding[] {
+function addReplica(context: Context): ReturnType<typeof run> {
+  if (context.by !== 'run' || !context.hasQuorum) return manually('Start one more replica')
+  return run('Add a host with "coppice join", using the line from', commandOf(context, 'invite'))
+}
+
+/** A group that is configured to keep a single copy of its data. */
+export function singleCopyFindings(health: GroupHealth, context: Context): Finding[] {
+  const { group, members, wanted, eligible } = health
+  if (wanted > 1 || members.up.length !== 1 || members.ids.length !== 1) return []
+  // Two members would stop whenever either one fails.
+  const remedy =
+    eligible.length >= 2 && context.hasQuorum
+      ? run('Add members', commandOf(context, `replica add ${eligible.slice(0, 2).join(' ')}`, group))
+      : addReplica(context)
+  return [
+    {
+      name: 'redundancy',
+      cause: `${members.up[0]} holds the only copy of the data`,
+      effect: `Group ${group} has one member, so it loses its data if that disk fails`,
+      groups: [group],
+      ...remedy,
+      ...(context.by === 'dev' ? { isAdvice: true } : {}),
+    },
+  ]
+}
+
+/** Failed replicas of a group whose register cannot be read. */
+export function silentReplicas(seen: readonly Seen[], context: Context): Finding[] {
   const replicas = seen.filter(({ kind }) => kind === 'replica')
   const ids = replicas.map(({ id }) => id)
-  const { gone } = countOf(ids, replicas)
-  return byRemedy(gone, replicas).map((ids) => ({
+  return byRemedy(countOf(ids, replicas).gone, replicas).map((some) => ({
     name: NAME,
-    cause: `${listOf(ids)} ${ids.length === 1 ? 'does' : 'do'} not answer${reasonsOf(ids, replicas)}`,
-    effect: 'If a member is among them, writes wait until a config server leads again',
-    next: remedyOf(ids, ids.length, 'replica', by, replicas),
+    cause: silenceWords(some, replicas),
+    effect: 'If a member has failed, writes wait until the config service has a leader again',
+    ...bringBack(some, some.length, 'replica', context, replicas),
   }))
 }
 
-function stopped(
-  group: string,
-  count: Count,
-  needed: number,
-  spares: readonly string[],
-  seen: readonly Seen[],
-  by: StartedBy,
-): Finding {
-  const { up, gone, empty } = count
-  const start = remedyOf(gone, needed - up.length, 'replica', by, seen)
-  const add = spares.length === 0 ? '' : `, then coppice replica add ${spares.join(' ')}`
-  const without = `If they are gone for good, go on with what is there: coppice reconfigure --to ${up.join(',')}${add}`
+function stopped({ group, members, eligible, seen }: GroupHealth, needed: number, context: Context): Finding {
+  const { up, gone, empty } = members
+  const isCuredBySpares = context.hasQuorum && up.length > 0 && up.length + eligible.length >= needed
+  const kept =
+    up.length === 0 && gone.length === 0
+      ? 'No member has its data any more'
+      : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes`
+  const cure = isCuredBySpares ? `. The group resumes automatically when ${listOf(eligible)} has copied the state` : ''
+  // The remedy for a member without its data is given in a finding of its own.
+  const giveUp = up.length === 0 || empty.length > 0 ? undefined : removeHosts(gone, context, seen)
+  const without =
+    context.hasQuorum && up.length > 0 && gone.length > 0 && giveUp === undefined && !isCuredBySpares
+      ? run(
+          'To continue with the remaining members only',
+          commandOf(context, `reconfigure --to ${up.join(',')}`, group),
+        )
+      : undefined
+  const needs = context.hasQuorum
+    ? `${needed} ${needed === 1 ? 'is' : 'are'} needed`
+    : 'all are needed while the config service is stopped'
   return {
     name: NAME,
-    cause: `the group ${group} is stopped: ${countWords(count, 'member')}, ${needed} are needed. ${missingWords(count, seen)}`,
-    effect:
-      empty.length === 0
-        ? 'Every member has all that was acknowledged, so nothing of it is lost'
-        : 'Every member that still has its data has all that was acknowledged',
-    // What helps those without their data is said of each.
-    next: up.length === 0 || gone.length === 0 ? start : `${start}. ${without}`,
-  }
-}
-
-function deadSpares(gone: readonly string[], up: readonly string[], seen: readonly Seen[], by: StartedBy): Finding {
-  const are = gone.length === 1 ? 'a spare, does' : 'spares, do'
-  return {
-    name: 'spares',
-    cause: `${listOf(gone)}, ${are} not answer${reasonsOf(gone, seen)}`,
-    effect:
-      up.length === 0
-        ? 'The group is whole, but nobody can take the place of a member that fails'
-        : `The group is whole, and ${listOf(up)} can take the place of a member that fails`,
-    next: remedyOf(gone, gone.length, 'replica', by, seen),
-    // Servers that are gone for good stay registered.
-    ...(up.length === 0 ? {} : { isAdvice: true }),
+    cause: `group ${group} is stopped: ${countWords(members, 'member')}, and ${needs}. ${missingWords(members, seen)}`,
+    effect: `${kept}${cure}`,
+    ...together(bringBack(gone, needed - up.length, 'replica', context, seen), giveUp, without),
   }
 }

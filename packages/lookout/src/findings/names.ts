@@ -1,25 +1,24 @@
-// Servers that are not who they are taken for: two processes under one name, an address that leads
-// to another server.
+// Finds mistaken identities: two processes with one id, or an address that leads to another server.
 import type { Finding } from './finding.js'
 import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
 
-/** A server registers once; two under one name take turns. */
+/** A server normally registers once. Two processes with one id keep replacing each other's registration. */
 const TURNS = 3
 
 export function nameFindings(looked: LookedAt): Finding[] {
   return [...astray(looked), ...elsewhere(looked), ...twice(looked)]
 }
 
-/** Of an address that whoever looks was given; a registered one is named as the server that it misses. */
+/** Checks the addresses that the observer was given. A wrong registered address is reported as a failed server. */
 function astray({ state, servers }: LookedAt): Finding[] {
   const known = [...(state?.configServers ?? []), ...(state?.servers ?? [])].map(({ id }) => id)
   return servers
     .filter(({ id, diagnosis }) => diagnosis?.name === 'other-cluster' && !known.includes(id))
     .map(({ id, diagnosis }) => ({
       name: 'address',
-      cause: `the addresses that were given here are of two clusters: ${diagnosis!.words}`,
-      effect: 'A program with these addresses may speak with the wrong cluster, or fail with WRONG_CLUSTER',
-      next: `Take ${id} out of --config, COPPICE_URL or coppice.json, here and in programs`,
+      cause: `the given addresses belong to two clusters: ${diagnosis!.words}`,
+      effect: 'An application with these addresses may connect to the wrong cluster or fail with WRONG_CLUSTER',
+      next: `Remove ${id} from --config, COPPICE_URL or coppice.json, here and in applications`,
     }))
 }
 
@@ -31,8 +30,8 @@ function elsewhere({ servers }: LookedAt): Finding[] {
       {
         name: 'address',
         cause: `${address} is registered as the address of ${id}, but ${status.id} answers there`,
-        effect: `Nobody finds ${id}`,
-        next: `Start ${id} on an address of its own, and name that: ${option}`,
+        effect: `${id} cannot be reached`,
+        next: `Start ${id} at an address of its own, and set that address with ${option}`,
       },
     ]
   })
@@ -47,17 +46,17 @@ function twice({ servers }: LookedAt): Finding[] {
     const stranger = events.find(({ name, fields }) => name === 'strangerRefused' && fields['id'] === server.id)
     const addresses = new Set(places)
     const takesTurns = places.length >= TURNS && addresses.size > 1
-    // Without its data the registered one is refused itself.
+    // A registered server that has lost its data is itself the one that is refused.
     if (!takesTurns && (stranger === undefined || !isWell(server))) return []
     if (stranger !== undefined) addresses.add(String(stranger.fields['address'])).add(server.address)
     return [
       {
         name: 'twice',
-        cause: `two processes are called ${server.id}: at ${[...addresses].join(' and ')}`,
+        cause: `two processes use the id ${server.id}, at ${[...addresses].join(' and ')}`,
         effect: takesTurns
-          ? 'They push each other out, and neither is of use'
-          : 'The one that came later is not admitted',
-        next: `Stop the one that should not be there, or start it under a name and with a directory of its own: --id NAME --data DIR`,
+          ? 'Each keeps replacing the other, so neither can serve'
+          : 'The process that started later is refused',
+        next: `Stop the wrong process, or start it with an id and a data directory of its own: --id NAME --data DIR`,
       },
     ]
   })

@@ -1,44 +1,58 @@
-// What config servers say about themselves and the group: they know their own trouble best. Notes of
-// replicas tell how a change of members goes on.
+// Turns the notes that servers publish about themselves into findings. Other notes of replicas only
+// describe the progress of a membership change.
 import { findCondition, type ConditionCode, type StatusCondition } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
+import { commandOf, type Context } from './remedies.js'
 
-/** `isTold`: what the config leader says about the group was found from outside, too. */
-export function noteFindings({ state, servers }: LookedAt, isTold: boolean): Finding[] {
+/** `isCovered`: other findings already report what the config leader says. `eligible`: the group's usable spares. */
+export function noteFindings(
+  { state, servers }: LookedAt,
+  isCovered: boolean,
+  eligible: readonly string[],
+  context: Context,
+): Finding[] {
+  const command = (args: string): string => commandOf(context, args, state?.group)
+  const groups = state === undefined ? {} : { groups: [state.group] }
+  const inGroup = state === undefined ? '' : ` in group ${state.group}`
   return servers.flatMap(({ id, kind, status }) => {
     const { note = '', role } = status ?? {}
     const has = (code: ConditionCode): boolean => findCondition(status, code) !== undefined
     const differs = findCondition(status, 'state-differs')
-    if (differs !== undefined) return [statesDiffer(id, differs, spareIn(servers))]
+    if (differs !== undefined)
+      return [{ ...statesDiffer(`${id}${inGroup}`, differs, eligible[0] ?? 'SPARE', command), ...groups }]
     const upgrade = findCondition(status, 'upgrade-failed')
-    if (upgrade !== undefined) return [notUpgraded(upgrade)]
-    if (kind !== 'config' || note === '') return []
-    // These have findings of their own.
+    if (upgrade !== undefined) return [{ ...notUpgraded(upgrade, command), ...groups }]
+    if (kind !== 'config' || note === '' || status?.version === '') return []
+    // These notes have findings of their own.
     if (has('no-leader') || has('not-formed') || (state !== undefined && has('unknown-store'))) return []
-    if ((role === 'leader' && isTold) || state?.formerConfigServers.includes(id) === true) return []
-    return [{ name: 'note', cause: `${id} says: ${note}`, effect: '', next: '' }]
+    if ((role === 'leader' && isCovered) || state?.formerConfigServers.includes(id) === true) return []
+    return [{ name: 'note', cause: `${id} reports: ${note}`, effect: '', next: '' }]
   })
 }
 
-function spareIn(servers: LookedAt['servers']): string | undefined {
-  return servers.find(({ status }) => status?.role === 'spare')?.id
-}
+type Command = (args: string) => string
 
-const statesDiffer = (id: string, { message, server = 'ID' }: StatusCondition, spare = 'ID'): Finding => ({
+const statesDiffer = (
+  who: string,
+  { message, server = 'ID' }: StatusCondition,
+  spare: string,
+  command: Command,
+): Finding => ({
   name: 'states-differ',
-  cause: `${id} says: ${message}`,
-  effect: 'the command goes by something that is not the same everywhere, and replicas answer reads differently',
+  cause: `${who} reports: ${message}`,
+  effect: 'The command is not deterministic, so replicas return different results for the same read',
   next:
-    'run it under "coppice dev --machine" or in a test with startEmbedded: the error names the place. When the mended machine runs, ' +
-    `let a new replica learn the state in place of each that differs: coppice replica replace ${server} ${spare}`,
+    'Run the command under "coppice dev --machine" or in a test with startEmbedded, where the error names the place. When the corrected ' +
+    `state machine is deployed, replace each replica that differs: ${command(`replica replace ${server} ${spare}`)}`,
 })
 
-const notUpgraded = ({ message }: StatusCondition): Finding => ({
+const notUpgraded = ({ message }: StatusCondition, command: Command): Finding => ({
   name: 'upgrade',
   cause: message,
-  effect: 'Commands and state are those of the version before',
+  effect: 'The group keeps the commands and the state of the previous version',
   next:
-    '"coppice events" has the error. Then mend it by one more version of the machine, whose "upgrade" has the step that ' +
-    'failed anew: coppice restart',
+    `"${command('events')}" shows the error. Correct the failed step in the "upgrade" of a new version of the state machine, ` +
+    'install that version, and restart the servers with coppice restart',
+  commands: [command('events')],
 })

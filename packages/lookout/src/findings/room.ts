@@ -1,4 +1,4 @@
-// Servers without room on the disk or in the memory, and those that will have none in a few days.
+// Finds servers that are out of disk space or memory, or will be within a few days.
 import { shortageOf } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { Seen } from './seen.js'
@@ -6,8 +6,8 @@ import type { Seen } from './seen.js'
 const HOUR_MS = 3_600_000
 const SOON_MS = 7 * 24 * HOUR_MS
 const SHORT =
-  'A server without room neither leads nor joins, and when too few members have room the group takes only deletes'
-const AS_NOW = 'So it goes on if it fills up as in the last hours'
+  'A server that is low on space cannot become the primary or a member. When too few members have space, the group accepts only reads and deletes'
+const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 
 export function roomFindings(seen: readonly Seen[]): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn }) => [
@@ -18,7 +18,7 @@ export function roomFindings(seen: readonly Seen[]): Finding[] {
 
 const NEXT = {
   disk: (id: string) => `Free some space there (df -h, du -xh), or give ${id} a larger disk`,
-  memory: (id: string) => `Delete keys that nobody needs, end what else runs there, or give ${id} more memory`,
+  memory: (id: string) => `Delete unused keys, stop other programs on that host, or give ${id} more memory`,
 }
 
 function roomIn(

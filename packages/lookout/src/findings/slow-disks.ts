@@ -1,12 +1,14 @@
-// A member's disk for which all writes wait.
+// Finds a member whose slow disk delays all writes.
 import type { Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
+import { commandOf, manually, run, type Context } from './remedies.js'
 
-/** A small durable write that takes so long, ms, and so many times as long as at any other member. */
+/** A disk is slow when a small durable write takes SLOW_MS, and SLOW_FACTOR times as long as on any other member. */
 const SLOW_MS = 30
 const SLOW_FACTOR = 4
 
-export function slowDisks({ state, servers }: LookedAt): Finding[] {
+/** `eligible`: the spares that could become members now. */
+export function slowDisks({ state, servers }: LookedAt, eligible: readonly string[], context: Context): Finding[] {
   const members = state?.members ?? []
   const took = servers
     .flatMap(({ id, vitals }) => (vitals?.replica?.diskMs === undefined ? [] : [{ id, ms: vitals.replica.diskMs }]))
@@ -15,20 +17,20 @@ export function slowDisks({ state, servers }: LookedAt): Finding[] {
   const [slow, next] = took
   if (slow === undefined || next === undefined || slow.ms < SLOW_MS || slow.ms < next.ms * SLOW_FACTOR) return []
   const spare = servers.find(
-    ({ id, status, vitals }) =>
-      status?.role === 'spare' &&
-      !members.includes(id) &&
-      (vitals?.replica?.diskMs ?? Infinity) * SLOW_FACTOR <= slow.ms,
+    ({ id, vitals }) =>
+      context.hasQuorum && eligible.includes(id) && (vitals?.replica?.diskMs ?? Infinity) * SLOW_FACTOR <= slow.ms,
   )
   return [
     {
       name: 'slow-disk',
-      cause: `the disk of ${slow.id} is slow: a small write takes ${Math.round(slow.ms)} ms there, and ${next.ms.toFixed(1)} ms at most at the other members`,
+      cause: `the disk of ${slow.id} is slow: a small write takes ${Math.round(slow.ms)} ms there, and ${next.ms.toFixed(1)} ms at most on the other members`,
       effect: 'Every write waits for it',
-      next:
-        spare === undefined
-          ? `Look at what else uses that disk (iostat -x 1), or start one more replica and then: coppice replica replace ${slow.id} ID`
-          : `If it lasts, let a spare take its place: coppice replica replace ${slow.id} ${spare.id}`,
+      ...(spare === undefined
+        ? manually('Check what else uses that disk (iostat -x 1), or add a host with a faster disk')
+        : run(
+            'If this persists, replace it with a spare',
+            commandOf(context, `replica replace ${slow.id} ${spare.id}`, state?.group),
+          )),
     },
   ]
 }

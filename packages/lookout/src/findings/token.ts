@@ -1,14 +1,14 @@
-// Whoever looks is not let in.
+// The finding for an observer that the cluster refuses.
 import type { Finding } from './finding.js'
 
-/** `refusal`: in the words of the server. */
+/** `refusal`: the server's error message. */
 export function notAdmitted(refusal: string): Finding {
   return {
     name: 'token',
-    cause: `the cluster does not let this command in: ${refusal}`,
-    effect: 'No more than that can be seen from here',
+    cause: `the cluster refuses this command: ${refusal}`,
+    effect: 'Nothing else can be checked from here',
     next:
-      'Show a token that is good, in COPPICE_TOKEN or by --token-file. On a machine of the cluster "coppice token ls" tells which there are, ' +
-      '"coppice token create NAME --scope read" makes one, and with --data DIR none is needed',
+      'Provide a valid token in COPPICE_TOKEN or with --token-file. On a host of the cluster, "coppice token ls" lists the tokens, ' +
+      '"coppice token create NAME --scope metrics" creates one, and --data DIR works without a token',
   }
 }

@@ -1,10 +1,10 @@
-// Servers that were forgotten in an upgrade.
+// Finds servers that were missed in an upgrade.
 import { listOf, type Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
 
 export function versionFindings({ servers }: LookedAt): Finding[] {
   const known = servers.flatMap(({ id, status }) => (status === undefined ? [] : [{ id, status }]))
-  // Releases that said nothing spoke the versions before 4.
+  // Releases before protocol version 4 did not report their version.
   const speaks = ({ status }: (typeof known)[number]): number => status.protocol ?? 3
   const newest = Math.max(...known.map(speaks))
   const old = known.filter((server) => speaks(server) < newest)
@@ -16,9 +16,9 @@ export function versionFindings({ servers }: LookedAt): Finding[] {
   return [
     {
       name: 'version',
-      cause: `${listOf(old.map(({ id }) => id))} ${old.length === 1 ? 'runs' : 'run'} an older program${which} than the others (${ofOthers})`,
-      effect: 'What is new in the others waits until all have it',
-      next: `Install the new version there, and restart one after the other: coppice restart`,
+      cause: `${listOf(old.map(({ id }) => id))} ${old.length === 1 ? 'runs' : 'run'} an older version${which} than the others (${ofOthers})`,
+      effect: 'New features stay disabled until all servers are upgraded',
+      next: `Install the new version there, and restart the servers one at a time with coppice restart`,
     },
   ]
 }

@@ -1,38 +1,68 @@
-// The metrics of config servers: how groups stand, and what changes of epoch have cost.
-import type { ConfigFigures, EpochFigures, GroupFigures } from '@coppice/protocol'
-import { each, gauge, histogram, type Labels, type Metric } from './metric.js'
+// The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
+import type { ConfigFigures, EpochFigures, GroupFigures, Liveness, ServerLiveness } from '@coppice/protocol'
+import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 
-export function configMetrics({ isLeader, hasLeader, fsyncs, groups }: ConfigFigures): Metric[] {
-  const ofGroups = (
-    name: string,
-    help: string,
-    read: (group: GroupFigures) => readonly (readonly [Labels, number])[],
-  ): Metric => {
+type Values = readonly (readonly [Labels, number])[]
+
+export function configMetrics({ isLeader, hasLeader, fsyncs, groups, liveness }: ConfigFigures): Metric[] {
+  const ofGroups = (name: string, help: string, read: (group: GroupFigures) => Values): Metric => {
     const values = Object.entries(groups).flatMap(([group, figures]) =>
       read(figures).map(([labels, value]) => [{ group, ...labels }, value] as const),
     )
     return { type: 'gauge', name, help, values }
   }
   return [
-    gauge('coppice_config_leader', '1: this config server leads', isLeader),
-    gauge('coppice_config_has_leader', '1: this config server leads, or has heard a leader lately', hasLeader),
-    ofGroups('coppice_members', 'Servers of the group by state, as the config leader sees them', (g) => [
+    gauge('coppice_config_leader', 'Whether this config server is the leader.', isLeader),
+    gauge('coppice_config_has_leader', 'Whether this config server is the leader or in contact with it.', hasLeader),
+    ofGroups('coppice_members', "Number of the group's replicas by state, as the config leader sees them.", (g) => [
       [{ state: 'serving' }, g.serving],
       [{ state: 'silent' }, g.silent],
       [{ state: 'spare' }, g.spares],
     ]),
-    ofGroups('coppice_members_wanted', 'How many members the group should have', (g) => [[{}, g.wanted]]),
-    ofGroups('coppice_primary_known', '1: the primary tells the config leader that it leads', (g) => [
+    ofGroups('coppice_members_wanted', 'Number of members that the group should have.', (g) => [[{}, g.wanted]]),
+    ofGroups('coppice_primary_known', 'Whether the config leader hears from an active primary of the group.', (g) => [
       [{}, g.hasPrimary],
     ]),
-    histogram('coppice_fsync_seconds', 'What durable writes take', fsyncs),
+    ...(liveness === undefined ? [] : livenessMetrics(liveness)),
+    histogram('coppice_fsync_seconds', FSYNC_HELP, fsyncs),
+  ]
+}
+
+function livenessMetrics({ configServers, groups }: Liveness): Metric[] {
+  const valuesOf = ({ up, down }: ServerLiveness, label: string, more: Labels = {}): Values => [
+    ...up.map((id) => [{ ...more, [label]: id }, 1] as const),
+    ...down.map((id) => [{ ...more, [label]: id }, 0] as const),
+  ]
+  return [
+    {
+      type: 'gauge',
+      name: 'coppice_config_server_up',
+      help: 'Whether the config leader hears from this config server.',
+      values: valuesOf(configServers, 'config_server'),
+    },
+    {
+      type: 'gauge',
+      name: 'coppice_replica_up',
+      help: 'Whether the config leader hears from this member or spare of the group.',
+      values: Object.entries(groups).flatMap(([group, servers]) => valuesOf(servers, 'replica', { group })),
+    },
   ]
 }
 
 export function epochMetrics({ changes, writePauses, readPauses }: EpochFigures): Metric[] {
   return [
-    each('counter', 'coppice_epoch_changes_total', 'Epochs that this server began, by cause', 'cause', changes),
-    histogram('coppice_write_pause_seconds', 'How long a change of epoch stopped writes', writePauses),
-    histogram('coppice_read_pause_seconds', 'How long a change of epoch left nobody with a lease', readPauses),
+    each(
+      'counter',
+      'coppice_epoch_changes_total',
+      'Number of epochs that this server activated, by cause.',
+      'cause',
+      changes,
+    ),
+    histogram('coppice_write_pause_seconds', 'Time for which an epoch change paused writes.', writePauses),
+    histogram(
+      'coppice_read_pause_seconds',
+      'Time for which no member held a lease during an epoch change.',
+      readPauses,
+    ),
   ]
 }

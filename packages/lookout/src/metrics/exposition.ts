@@ -1,44 +1,50 @@
-// Metrics in the words of Prometheus. The numbers are counted elsewhere; prom-client writes them down.
+// Formats metrics for Prometheus. The values are counted elsewhere; prom-client only serialises them.
 import { DURATION_BOUNDS_MS, type CountedDurations } from '@coppice/protocol'
-import { Registry, type Metric as ToldMetric } from 'prom-client'
-import type { Labels, Metric } from './metric.js'
+import { Registry, type Metric as RegistryMetric } from 'prom-client'
+import type { LabelledMetrics, Labels, Metric } from './metric.js'
 
 export const CONTENT_TYPE: string = Registry.PROMETHEUS_CONTENT_TYPE
 
-interface Value {
+interface Sample {
   readonly metricName?: string
   readonly labels: Readonly<Record<string, string | number>>
   readonly value: number
 }
 
-/** The text of all metrics; `common` is said with each number. */
-export function expositionOf(metrics: readonly Metric[], common: Labels): Promise<string> {
+/** The text format requires all samples of a metric to be adjacent, so the parts are merged by metric name. */
+export function expositionOf(parts: readonly LabelledMetrics[]): Promise<string> {
+  const families = new Map<string, Pick<Metric, 'name' | 'help' | 'type'> & { readonly values: Sample[] }>()
+  for (const { metrics, labels } of parts) {
+    for (const metric of metrics) {
+      const { name, help, type } = metric
+      const family = families.get(name) ?? { name, help, type, values: [] }
+      families.set(name, family)
+      const samples = metric.type === 'histogram' ? bucketsOf(name, metric.durations) : plain(metric.values)
+      for (const sample of samples) family.values.push({ ...sample, labels: { ...sample.labels, ...labels } })
+    }
+  }
   const registry = new Registry()
-  registry.setDefaultLabels(common)
-  for (const metric of metrics) {
-    const { name, help, type } = metric
-    const values = metric.type === 'histogram' ? valuesOf(name, metric.durations) : plain(metric.values)
-    // One that has nothing to tell is left out.
-    if (values.length === 0) continue
-    const told = { name, help, type, aggregator: 'sum', values }
-    // A registry asks for no more than this, whoever has counted.
-    registry.registerMetric({ name, get: () => Promise.resolve(told) } as unknown as ToldMetric)
+  for (const family of families.values()) {
+    if (family.values.length === 0) continue
+    // A registry needs only `name` and `get` of a metric.
+    const get = (): Promise<object> => Promise.resolve({ ...family, aggregator: 'sum' })
+    registry.registerMetric({ name: family.name, get } as unknown as RegistryMetric)
   }
   return registry.metrics()
 }
 
-function plain(values: readonly (readonly [Labels, number])[]): readonly Value[] {
+function plain(values: readonly (readonly [Labels, number])[]): readonly Sample[] {
   return values.map(([labels, value]) => ({ labels, value }))
 }
 
-function valuesOf(name: string, { buckets, sumMs, count }: CountedDurations): readonly Value[] {
+function bucketsOf(name: string, { buckets, sumMs, count }: CountedDurations): readonly Sample[] {
   let below = 0
-  const told = buckets.map((n, i): Value => {
+  const cumulative = buckets.map((n, i): Sample => {
     below += n
     const bound = DURATION_BOUNDS_MS[i]
     const le = bound === undefined ? '+Inf' : bound / 1_000
     return { metricName: `${name}_bucket`, labels: { le }, value: below }
   })
   const sum = { metricName: `${name}_sum`, labels: {}, value: sumMs / 1_000 }
-  return [...told, sum, { metricName: `${name}_count`, labels: {}, value: count }]
+  return [...cumulative, sum, { metricName: `${name}_count`, labels: {}, value: count }]
 }

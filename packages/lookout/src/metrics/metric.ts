@@ -1,4 +1,4 @@
-// A metric before anybody writes it down: its name, what it means, and its numbers by their labels.
+// A metric before it is serialised: its name, its help text, and its values by label.
 import type { CountedDurations } from '@coppice/protocol'
 
 export type Labels = Readonly<Record<string, string>>
@@ -12,6 +12,15 @@ export type Metric =
     }
   | { readonly type: 'histogram'; readonly name: string; readonly help: string; readonly durations: CountedDurations }
 
+/** Metrics, and the labels that all of their samples carry. */
+export interface LabelledMetrics {
+  readonly metrics: readonly Metric[]
+  readonly labels: Labels
+}
+
+/** Config servers and replicas share this metric, so they must describe it alike. */
+export const FSYNC_HELP = 'Latency of durable disk writes.'
+
 export function gauge(name: string, help: string, value: number | undefined, labels: Labels = {}): Metric {
   return { type: 'gauge', name, help, values: value === undefined ? [] : [[labels, value]] }
 }
@@ -20,7 +29,7 @@ export function counter(name: string, help: string, value: number): Metric {
   return { type: 'counter', name, help, values: [[{}, value]] }
 }
 
-/** One number for each word. */
+/** A metric with one sample for each value of `label`. */
 export function each(
   type: 'gauge' | 'counter',
   name: string,

@@ -1,47 +1,72 @@
-// The metrics of replicas: their part in the group, calls, lag and disk.
+// The metrics of a replica in one group: its role, requests, replication lag and disk.
 import { roomOf, type ReplicaFigures } from '@coppice/protocol'
-import { counter, each, gauge, histogram, type Labels, type Metric } from './metric.js'
+import { counter, each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 
 export function replicaMetrics(r: ReplicaFigures): Metric[] {
   const calls = Object.entries(r.calls).flatMap(([call, byOutcome]) =>
     Object.entries(byOutcome).map(([outcome, count]): readonly [Labels, number] => [{ call, outcome }, count]),
   )
+  const headroom = headroomOf(r)
   return [
-    gauge('coppice_member', '1: it is a member of its group; 0: it stands in reserve', r.isMember),
-    gauge('coppice_primary', '1: it is the primary', r.isPrimary),
-    // A spare has nothing to do with a primary.
+    gauge('coppice_member', 'Whether this replica is a member of its group (1) or a spare (0).', r.isMember),
+    gauge('coppice_primary', 'Whether this replica is the primary.', r.isPrimary),
+    // A spare is not in contact with the primary.
     gauge(
       'coppice_has_primary',
-      '1: it is the primary, or has heard from it lately',
+      'Whether this member is the primary or in contact with it.',
       r.isMember === 1 ? r.hasPrimary : undefined,
     ),
-    gauge('coppice_epoch', 'The epoch that it has entered', r.epoch),
-    gauge('coppice_lease_seconds', 'What is left of its lease', r.leaseMs / 1_000),
-    gauge('coppice_next_index', 'Where its log ends', r.nextIndex),
-    gauge('coppice_commit_index', 'Below this all members have its log', r.commitIndex),
-    gauge('coppice_uncommitted_seconds', 'Age of the oldest write that some member lacks', r.uncommittedMs / 1_000),
-    each('gauge', 'coppice_member_lag_entries', 'Entries that a member lacks on its disk', 'member', r.lag),
-    { type: 'counter', name: 'coppice_calls_total', help: 'Calls by how they ended', values: calls },
-    each('counter', 'coppice_operations_total', 'Operations and queries taken', 'operation', r.operations),
-    counter('coppice_failed_timers_total', 'Commands of timers that have failed while it led', r.failedTimers),
-    histogram('coppice_write_seconds', 'From the arrival of a write until all members have it', r.writes),
-    histogram('coppice_read_seconds', 'From the arrival of a read until its answer leaves', r.reads),
-    histogram('coppice_fsync_seconds', 'What durable writes take', r.fsyncs),
-    gauge('coppice_log_bytes', 'Bytes of its log', r.logBytes),
-    gauge('coppice_state_bytes', 'Bytes of the newest copy of its state on disk', r.stateBytes),
-    gauge('coppice_free_disk_bytes', 'What is left on its disk beside the next snapshot', r.freeDiskBytes),
-    gauge('coppice_free_memory_bytes', 'What is left of its memory', r.memory?.freeBytes),
-    each('gauge', 'coppice_room', 'What is left, as a multiple of what new data needs', 'of', roomsOf(r)),
-    gauge('coppice_no_space', '1: its group refuses what needs room', r.refusesForRoom),
-    gauge('coppice_watchers', 'Watches that it serves', r.watchers),
-    gauge('coppice_slow_watchers', 'Those that have not taken what there is for them', r.slowWatchers),
-    gauge('coppice_clerks', 'Clients whose last calls the group remembers', r.clerks),
-    each('gauge', 'coppice_holds', 'How much the state holds', 'what', r.holds),
+    gauge('coppice_epoch', 'The current epoch of this replica.', r.epoch),
+    gauge('coppice_lease_seconds', 'Remaining time of the read lease.', r.leaseMs / 1_000),
+    gauge('coppice_next_index', 'Index of the next entry of the write-ahead log.', r.nextIndex),
+    gauge('coppice_commit_index', 'All members have the log entries below this index.', r.commitIndex),
+    gauge('coppice_uncommitted_seconds', 'Age of the oldest write that is not yet committed.', r.uncommittedMs / 1_000),
+    each(
+      'gauge',
+      'coppice_member_lag_entries',
+      'Number of log entries that a member does not have on disk.',
+      'member',
+      r.lag,
+    ),
+    { type: 'counter', name: 'coppice_calls_total', help: 'Number of requests by kind and outcome.', values: calls },
+    each(
+      'counter',
+      'coppice_operations_total',
+      'Number of accepted operations and queries.',
+      'operation',
+      r.operations,
+    ),
+    counter('coppice_failed_timers_total', 'Number of timer commands that failed on this primary.', r.failedTimers),
+    histogram('coppice_write_seconds', 'Write latency, from arrival until commit.', r.writes),
+    histogram('coppice_read_seconds', 'Read latency, from arrival until the response is sent.', r.reads),
+    histogram('coppice_fsync_seconds', FSYNC_HELP, r.fsyncs),
+    gauge('coppice_log_bytes', 'Size of the write-ahead log in bytes.', r.logBytes),
+    gauge('coppice_state_bytes', 'Size of the newest snapshot in bytes.', r.stateBytes),
+    gauge(
+      'coppice_free_disk_bytes',
+      'Free disk space in bytes, after reserving space for the next snapshot.',
+      r.freeDiskBytes,
+    ),
+    gauge('coppice_free_memory_bytes', 'Free memory in bytes.', r.memory?.freeBytes),
+    each(
+      'gauge',
+      'coppice_space_headroom_ratio',
+      'Free disk space or memory, divided by the minimum that writes require.',
+      'resource',
+      headroom,
+    ),
+    gauge('coppice_no_space', 'Whether the group rejects writes that need space.', r.refusesForRoom),
+    gauge('coppice_watchers', 'Number of open watches.', r.watchers),
+    gauge('coppice_slow_watchers', 'Number of watchers with undelivered events.', r.slowWatchers),
+    gauge('coppice_clerks', 'Number of client sessions that the group keeps for deduplication.', r.clerks),
+    each('gauge', 'coppice_objects', 'Number of stored objects, such as keys, locks and sessions.', 'kind', r.holds),
+    each('gauge', 'coppice_room', 'Deprecated: use coppice_space_headroom_ratio.', 'of', headroom),
+    each('gauge', 'coppice_holds', 'Deprecated: use coppice_objects.', 'what', r.holds),
   ]
 }
 
-/** Below 1 a server takes nothing that needs room. */
-function roomsOf({ freeDiskBytes, memory }: ReplicaFigures): Record<string, number> {
+/** Below 1, a server rejects writes that need space. */
+function headroomOf({ freeDiskBytes, memory }: ReplicaFigures): Record<string, number> {
   const disk = roomOf({ freeDiskBytes })
   return memory === undefined ? { disk } : { disk, memory: roomOf({ freeDiskBytes: Infinity, memory }) }
 }

@@ -1,34 +1,72 @@
-// The metrics that every server has.
-import type { Certificate, Figures } from '../figures.js'
+// The metrics of one server process, and the labels that they carry.
+import type { BackupStatus, Certificate, Figures } from '../figures.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
-import { counter, gauge, histogram, type Metric } from './metric.js'
+import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
 import { replicaMetrics } from './replica-metrics.js'
 
-/** All metrics of one server, from its figures. */
-export function metricsOf(figures: Figures): Metric[] {
-  const { atMs, process, loopDelays, certificate, backupAtMs, config, replica, epochs } = figures
+/** The metrics of a process: those of its first group and of the process itself, then those of each additional group. */
+export function labelledMetricsOf(first: Figures, additionalGroups: readonly Figures[]): LabelledMetrics[] {
+  // An additional group learns the cluster's id later than the first one.
+  const labelsOf = ({ id, group }: Figures): Labels => ({
+    cluster: first.cluster,
+    server: id,
+    ...(group === undefined ? {} : { group }),
+  })
   return [
-    // These two have the names that all programs have.
-    counter('process_cpu_seconds_total', 'Time of processors that the process has used', process.cpuMs / 1_000),
-    gauge('process_resident_memory_bytes', 'Memory of the process', process.memoryBytes),
-    gauge('process_start_time_seconds', 'When the process began', (atMs - process.upMs) / 1_000),
-    gauge('coppice_heap_bytes', 'The part of the memory that JavaScript uses', process.heapBytes),
-    histogram('coppice_event_loop_delay_seconds', 'How late the event loop was, looked at every 100 ms', loopDelays),
-    ...(certificate === undefined ? [] : certificateMetrics(certificate, atMs)),
+    { metrics: metricsOf(first), labels: labelsOf(first) },
+    ...additionalGroups.map((figures) => ({ metrics: groupMetrics(figures), labels: labelsOf(figures) })),
+  ]
+}
+
+/** All metrics of a server with a single group. */
+export function metricsOf(figures: Figures): Metric[] {
+  const { atMs, process, loopDelays, certificate, backups, config, epochs } = figures
+  return [
+    // These three have the standard names of Prometheus client libraries.
+    counter('process_cpu_seconds_total', 'Total user and system CPU time in seconds.', process.cpuMs / 1_000),
+    gauge('process_resident_memory_bytes', 'Resident memory size in bytes.', process.memoryBytes),
     gauge(
-      'coppice_backup_age_seconds',
-      'Age of the newest backup that was taken from this server',
-      backupAtMs === undefined ? undefined : (atMs - backupAtMs) / 1_000,
+      'process_start_time_seconds',
+      'Start time of the process in seconds since 1970.',
+      (atMs - process.upMs) / 1_000,
     ),
+    gauge('coppice_heap_bytes', 'Used size of the JavaScript heap in bytes.', process.heapBytes),
+    histogram('coppice_event_loop_delay_seconds', 'Event loop delay, sampled every 100 ms.', loopDelays),
+    ...(certificate === undefined ? [] : certificateMetrics(certificate, atMs)),
+    ...(backups === undefined ? [] : scheduleMetrics(backups)),
     ...(config === undefined ? [] : configMetrics(config)),
     ...(epochs === undefined ? [] : epochMetrics(epochs)),
+    ...groupMetrics(figures),
+  ]
+}
+
+function groupMetrics({ atMs, backupAtMs, replica }: Figures): Metric[] {
+  const age = backupAtMs === undefined ? undefined : (atMs - backupAtMs) / 1_000
+  return [
+    gauge('coppice_backup_age_seconds', 'Age of the newest backup file that was taken from this replica.', age),
     ...(replica === undefined ? [] : replicaMetrics(replica)),
+  ]
+}
+
+function scheduleMetrics({ everyMs, failing, failures }: BackupStatus): Metric[] {
+  return [
+    gauge('coppice_backup_interval_seconds', 'Configured interval between scheduled backups.', everyMs / 1_000),
+    gauge('coppice_backup_failing', 'Whether the most recent scheduled backup failed.', failing ? 1 : 0),
+    counter('coppice_backup_failures_total', 'Number of scheduled backups that have failed.', failures),
   ]
 }
 
 function certificateMetrics({ notBeforeMs, notAfterMs }: Certificate, atMs: number): Metric[] {
   return [
-    gauge('coppice_certificate_left_seconds', 'Until its certificate ends', (notAfterMs - atMs) / 1_000),
-    gauge('coppice_certificate_valid_seconds', 'How long its certificate counts', (notAfterMs - notBeforeMs) / 1_000),
+    gauge(
+      'coppice_certificate_left_seconds',
+      "Time until the server's certificate expires.",
+      (notAfterMs - atMs) / 1_000,
+    ),
+    gauge(
+      'coppice_certificate_valid_seconds',
+      "Total lifetime of the server's certificate.",
+      (notAfterMs - notBeforeMs) / 1_000,
+    ),
   ]
 }

@@ -12,12 +12,16 @@ export function deedRoute(keeper: Keeper | undefined): Route {
   return {
     for: 'readers',
     method: 'POST',
-    answer: async ({ request, response }) => {
+    audit: 'dashboard.action',
+    answer: async ({ request, response, auditDetails = {} }) => {
       const { carryOut } = keeper ?? {}
-      if (carryOut === undefined) return sendText(response, 'this is done in clusters of "coppice dev" only', 403)
-      if (!isOwnPage(request)) return sendText(response, 'only the page of this server may ask for that', 403)
+      if (carryOut === undefined)
+        return sendText(response, 'this action is available only in a cluster started by "coppice dev"', 403)
+      if (!isOwnPage(request))
+        return sendText(response, 'only the dashboard of this server may request this action', 403)
       const deed = deedIn((await readBody(request, MOST_BYTES)) ?? '')
-      if (deed === undefined) return sendText(response, `asked for nothing that is known: ${DEEDS.join(', ')}`, 400)
+      if (deed === undefined) return sendText(response, `the action must be one of ${DEEDS.join(', ')}`, 400)
+      Object.assign(auditDetails, deed)
       const done = await carryOut(deed).then(
         (words) => ({ words, status: 200 }),
         (error: Error) => ({ words: error.message, status: 409 }),

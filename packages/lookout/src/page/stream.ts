@@ -29,7 +29,12 @@ export function streamRoute(server: ServerToLookAt, views: Views): Route {
         position = next
         response.write(`data: ${JSON.stringify({ from, ...look, events })}\n\n`)
       }
-      response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
+      // The last header keeps a reverse proxy from buffering the stream.
+      response.writeHead(200, {
+        'content-type': 'text/event-stream',
+        'cache-control': 'no-store',
+        'x-accel-buffering': 'no',
+      })
       response.write('retry: 1000\n\n')
       const leave = view.follow(tell)
       await new Promise((resolve) => request.socket.once('close', resolve))

@@ -12,6 +12,7 @@ const BYTES_PER_MS = 8 * 1024
 export function backupRoute(server: ServerToLookAt, taken: () => void): Route {
   return {
     for: 'readers',
+    audit: 'backup.download',
     answer: async ({ response, who }) => {
       const backup = await server.backup?.(who)
       if (backup === undefined) return sendText(response, `${server.id} keeps no state of a group`, 404)

@@ -1,5 +1,5 @@
-// /events: what happened at this server, as JSON. `?after=NUMBER&run=RUN`: only what came after that
-// event of that process; `&wait`: as soon as there is something, or after half a minute.
+// /events: the server's recent events, as JSON. `?after=NUMBER&run=RUN` returns only later events of that
+// process, and `&wait` waits up to 30 seconds for one.
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
 import type { EventRing, HappenedEvent } from '../event-ring.js'
 import { wordsOfEvent } from '../event-words.js'
@@ -8,11 +8,11 @@ import { sendJson, type Route } from '../route.js'
 
 const WAIT_MS = 30_000
 
-/** An event with its words: whoever shows it need not know it. */
+/** An event with its description, so that an older client can show an event that it does not know. */
 export interface ToldEvent extends HappenedEvent {
   readonly words: string
 }
-/** What is answered. */
+/** The response of `/events`. */
 export interface ToldEvents {
   readonly id: string
   /** Names the process: after a restart events are counted from 1 again. */
@@ -29,7 +29,7 @@ export function eventsRoute({ id }: ServerToLookAt, ring: EventRing): Route {
       const after = Number(asked.get('after') ?? 0)
       const run = asked.get('run') ?? undefined
       if (!Number.isSafeInteger(after) || after < 0)
-        return sendJson(response, { error: 'after is the number of an event' }, 400)
+        return sendJson(response, { error: 'after must be the number of an event' }, 400)
       if (asked.has('wait') && ring.after(after, run).length === 0) {
         await new Promise<void>((resolve) => {
           const end = (): void => {

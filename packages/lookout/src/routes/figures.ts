@@ -1,4 +1,4 @@
-// /figures: the server's figures, as JSON.
+// /stats: the server's statistics, as JSON.
 import type { Figures } from '../figures.js'
 import { sendJson, type Route } from '../route.js'
 

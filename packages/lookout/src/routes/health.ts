@@ -1,20 +1,24 @@
-// /livez and /readyz, for supervisors and load balancers. A full disk or a lost majority makes a server
-// not ready, but it lives: no restart would help.
-import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+// /livez and /readyz, for supervisors and load balancers. A full disk or a lost quorum makes a server
+// unready but does not fail /livez, because a restart would not help.
 import { sendText, type Route } from '../route.js'
+import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+import { livenessOf } from './liveness.js'
 
-/** The process turns. */
+/** Succeeds while the event loop runs. */
 export const liveRoute: Route = {
   for: 'anybody',
   answer: ({ response }) => sendText(response, 'ok'),
 }
 
-/** It can serve reads now. */
-export function readyRoute(server: ServerToLookAt): Route {
+/**
+ * Succeeds when the server can serve reads. With `?all`, it covers every group of the process and also accepts a
+ * spare that its group does not need, which is the condition for restarting the next host.
+ */
+export function readyRoute(server: ServerToLookAt, allGroups: () => readonly ServerToLookAt[]): Route {
   return {
     for: 'anybody',
-    answer: async ({ response }) => {
-      const problem = await problemOf(server)
+    answer: async ({ response, url }) => {
+      const problem = await (url.searchParams.has('all') ? problemOfAll(server, allGroups()) : problemOf(server))
       sendText(response, problem ?? 'ok', problem === undefined ? 200 : 503)
     },
   }
@@ -28,4 +32,20 @@ async function problemOf(server: ServerToLookAt): Promise<string | undefined> {
   } catch {
     return 'the server is loading its state'
   }
+}
+
+async function problemOfAll(server: ServerToLookAt, hosted: readonly ServerToLookAt[]): Promise<string | undefined> {
+  if (server.role === 'config') return problemOf(server)
+  // Reading through each group would wake the quiescent ones at every probe, so the config leader is asked instead.
+  const liveness = await livenessOf(server).catch(() => undefined)
+  if (liveness === undefined) return problemOf(server)
+  const { id } = server
+  const groups = Object.entries(liveness.groups).filter(
+    ([name, { up, down }]) => up.includes(id) || down.includes(id) || hosted.some(({ group }) => group === name),
+  )
+  const isReady = groups.every(
+    ([, { members, wanted, up }]) => up.includes(id) && (members.includes(id) || members.length >= wanted),
+  )
+  // The path needs no token, so the response names no group.
+  return isReady && groups.length > 0 ? undefined : 'the server has not joined all of its groups yet'
 }

@@ -1,21 +1,16 @@
-// /metrics: the server's figures as Prometheus reads them.
+// /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
 import type { Figures } from '../figures.js'
-import { metricsOf } from '../metrics/server-metrics.js'
+import { labelledMetricsOf } from '../metrics/server-metrics.js'
 import type { Route } from '../route.js'
 
-export function metricsRoute(figures: () => Figures): Route {
+export function metricsRoute(figures: () => Figures, additionalGroups: () => readonly Figures[]): Route {
   return {
     for: 'readers',
-    answer: async ({ response }) => {
-      // Whoever is never asked does without it.
+    answer: async ({ response, url }) => {
+      // A server that is never scraped does not load the library.
       const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
-      const now = figures()
-      const { id, cluster, group } = now
-      const text = await expositionOf(metricsOf(now), {
-        cluster,
-        server: id,
-        ...(group === undefined ? {} : { group }),
-      })
+      const others = url.searchParams.has('group') ? [] : additionalGroups()
+      const text = await expositionOf(labelledMetricsOf(figures(), others))
       response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' }).end(text)
     },
   }

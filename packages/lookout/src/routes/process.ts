@@ -1,11 +1,12 @@
-// /process: what this process has of its machine, and which other servers it reaches. Read when somebody asks, and at no other time.
+// /process: the resources of this process and its links to other servers, measured on request.
 import { getHeapStatistics } from 'node:v8'
+import { wallMs } from '@coppice/runtime'
 import { acceptedConnections } from '@coppice/runtime/server'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 import { sendJson, type Route } from '../route.js'
 import type { Vitals } from '../findings/looked.js'
 
-/** V8 adds to its limit what only young objects may use. */
+/** V8's heap limit includes this space, which only the young generation may use. */
 const YOUNG_BYTES = 48 * 1024 * 1024
 
 export function processRoute(server: ServerToLookAt): Route {
@@ -13,12 +14,14 @@ export function processRoute(server: ServerToLookAt): Route {
     for: 'readers',
     answer: ({ response }) => {
       const { used_heap_size, heap_size_limit } = getHeapStatistics()
+      const backups = server.keeper?.backups?.()
       const vitals: Vitals = {
         clusterId: server.clusterId(),
         heap: { usedBytes: used_heap_size, limitBytes: heap_size_limit - YOUNG_BYTES },
         connections: acceptedConnections(),
         links: server.links(),
         ...(server.replica === undefined ? {} : { replica: server.replica() }),
+        ...(backups === undefined ? {} : { backups: { ...backups, nowMs: wallMs() } }),
       }
       sendJson(response, vitals)
     },

@@ -7,7 +7,7 @@ export function statusRoute(server: ServerToLookAt): Route {
     for: 'readers',
     answer: async ({ response, who }) => {
       const answer = await server.ask(who, { kind: 'status', requestId: 1 })
-      if (answer.kind !== 'statusAnswer') throw new Error('the server does not say how it is')
+      if (answer.kind !== 'statusAnswer') throw new Error('the server did not return its status')
       sendJson(response, answer.status)
     },
   }

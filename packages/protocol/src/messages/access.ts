@@ -11,11 +11,12 @@ const tokenId = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,63}$/)
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
 /**
- * What a token may be for. `lock`: locks, elections and sessions. `admin`: members, epochs and
- * tokens. `join`: to make a machine a part of the cluster, and nothing else.
+ * The scopes of a token. `lock`: locks, elections and sessions. `admin`: members, epochs and tokens. `join`: adding
+ * a host to the cluster, and nothing else. `metrics`: the metrics and status of servers, and no data.
  */
-export const SCOPES = ['read', 'write', 'lock', 'admin', 'join'] as const
-const scopes = z.array(z.enum(SCOPES)).min(1).max(SCOPES.length)
+export const SCOPES = ['read', 'write', 'lock', 'admin', 'join', 'metrics'] as const
+const scope = z.enum(SCOPES)
+const scopes = z.array(scope).min(1).max(SCOPES.length)
 /** What a token may be for. */
 export type Scope = (typeof SCOPES)[number]
 const prefixes = z.array(z.string().min(1).max(MAX_KEY_BYTES)).max(MAX_TOKEN_PREFIXES)
@@ -43,7 +44,11 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     kind: z.literal('create'),
     id: tokenId,
     hash,
-    scopes,
+    // `metrics` is sent and stored in the form that metrics-scope.ts describes.
+    scopes: z
+      .array(scope.exclude(['metrics']))
+      .min(1)
+      .max(SCOPES.length),
     prefixes,
     ttlMs: index.min(1).nullable(),
     uses: index.min(1).nullable(),

@@ -133,6 +133,11 @@ const admin = z.strictObject({
   affinity: affinitySchema.shape.mode.optional(),
   /** Instead of all that: the group ends, and its name is free again. Since protocol 7. */
   remove: z.literal(true).optional(),
+  /**
+   * Instead of all that: these replicas are lost and leave the register. If one is a member, the request only starts an
+   * epoch without them, and a second request unregisters them. Since protocol 8.
+   */
+  unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
 })
 /** P6: one config server in or out, or one in and then one out; answered like `admin`. */
 const changeConfigServers = z.strictObject({

@@ -163,6 +163,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return figuresOf(this.#s, parts)
   }
 
+  /** The names of the group's tokens and the hashes of their secrets, for the audit log. */
+  get tokens(): Iterable<{ readonly id: string; readonly hashes: readonly string[] }> {
+    return this.#s.tokens.all()
+  }
+
   /** For whoever looks at this replica; counted when asked. */
   get counted(): { watches: { count: number; mostOfOne: number }; writes: ZoneWrites[] } {
     const { size: count, mostOfOne } = this.#watches

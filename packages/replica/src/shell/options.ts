@@ -1,6 +1,6 @@
 // What a host says when it starts a replica, and what it gets back.
 import type { BytesPort, ClusterId, GroupName, NodeId } from '@coppice/protocol'
-import type { Keeper, Route } from '@coppice/lookout'
+import type { Keeper, Lookout, Route } from '@coppice/lookout'
 import type { Dial, Door, Transport } from '@coppice/runtime'
 import type { GroupOnWire, HostedServer, HostWire, Logger, RunningServer, ServerStopped } from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
@@ -106,6 +106,8 @@ export interface StartReplicaOptions {
    * Makes what a further group needs that this process is told to host; undefined: it hosts one group.
    */
   readonly further?: MakeGroup | undefined
+  /** With `further`: whether it starts hosting the additional groups that the other replicas host. Default: false. */
+  readonly adoptGroups?: boolean | undefined
   /**
    * Wraps the opened storage: how a host observes it, delays it or puts another one in its place.
    */
@@ -117,6 +119,8 @@ export interface Beside {
   /** Where others reach the process. */
   readonly reached: string
   readonly machine: MachineView
+  /** The HTTP interface of the first group, which serves the metrics of all groups and keeps the audit log. */
+  readonly lookout?: Lookout | undefined
   /** A place on the wire of the process. */
   join(group: GroupOnWire<'replica'>): HostWire<'replica'>
 }

@@ -97,31 +97,36 @@ export class ReplicaHost implements LivingServer {
 
   constructor(options: HostReplicaOptions) {
     const { id, group, store, keeper, shows, transport = wsTransport } = options
-    const lookout = new Lookout({
-      role: 'replica',
-      id,
-      group,
-      keeper,
-      door: () => this.#wire.door,
-      clusterId: () => store.meta.clusterId,
-      figures: () => this.#figures(),
-      whyNotReady: () => whyNotReady(this.#wire, id, group),
-      certificate: () => this.#wire.certificate,
-      links: () => this.#wire.links,
-      replica: () => this.#vitals(),
-      ask: (who, question) => this.#wire.ask(who, question),
-      backup: async (who) => (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
-      configServers: () => this.#configServers,
-      connect: transport.connect,
-      routes: shows?.(
-        (who, query) => readAs(this.#wire, who, query),
-        this.#access.within(
-          options,
-          () => this.#wire.door,
-          () => this.#configServers,
+    const lookout = new Lookout(
+      {
+        role: 'replica',
+        id,
+        group,
+        keeper,
+        dataDir: options.dataDir,
+        tokens: { all: () => this.#core?.tokens ?? [], refusalOf: (who) => this.refusalOfAll(who) },
+        door: () => this.#wire.door,
+        clusterId: () => store.meta.clusterId,
+        figures: () => this.#figures(),
+        whyNotReady: () => whyNotReady(this.#wire, id, group),
+        certificate: () => this.#wire.certificate,
+        links: () => this.#wire.links,
+        replica: () => this.#vitals(),
+        ask: (who, question) => this.#wire.ask(who, question),
+        backup: async (who) => (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
+        configServers: () => this.#configServers,
+        connect: transport.connect,
+        routes: shows?.(
+          (who, query) => readAs(this.#wire, who, query),
+          this.#access.within(
+            options,
+            () => this.#wire.door,
+            () => this.#configServers,
+          ),
         ),
-      ),
-    })
+      },
+      options.beside?.lookout,
+    )
     this.#lookout = lookout
     const logger = lookout.hearing(options.logger)
     this.#options = { ...options, logger }
@@ -149,6 +154,7 @@ export class ReplicaHost implements LivingServer {
           this.#callers.set(connection, caller)
           this.#driver?.input({ kind: 'caller', connection, caller })
         },
+        observe: lookout.observe,
         onClientGone: (connection) => {
           this.#callers.delete(connection)
           this.#onClient({ kind: 'clientGone', connection })
@@ -207,7 +213,12 @@ export class ReplicaHost implements LivingServer {
   /** What further groups of this process share with this one. */
   get forOthers(): Beside {
     const { wire, watch } = this.#own!
-    return { reached: this.#reached!, machine: watch.forOthers, join: (group) => wire.join(group) }
+    return {
+      reached: this.#reached!,
+      machine: watch.forOthers,
+      lookout: this.#lookout,
+      join: (group) => wire.join(group),
+    }
   }
 
   /** Why somebody may not change what this server hosts; undefined: they may. */
@@ -260,6 +271,7 @@ export class ReplicaHost implements LivingServer {
     await this.#leadership.end()
     await this.#access.end()
     await this.#wire.close()
+    this.#lookout.close()
     await this.#loading?.catch(() => undefined)
     this.#times.close()
   }

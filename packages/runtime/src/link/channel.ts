@@ -14,6 +14,8 @@ export interface Channel {
   readonly secure?: boolean | undefined
   /** Who the other end has proved to be by its certificate. */
   readonly peer?: CertificateName | undefined
+  /** On a dialed channel: the fingerprints of the CAs that this end trusts, if they are fixed. */
+  readonly trusts?: readonly string[] | undefined
   /** Bytes sent and not yet taken by the kernel. */
   readonly bufferedBytes: number
   /** Sends one frame, which nobody changes afterwards. `sent` is called when the kernel has it. */

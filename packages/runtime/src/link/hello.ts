@@ -36,6 +36,8 @@ export interface Hello {
   readonly token: string
   /** Where a server is reached, as it says; one of the first release does not say it. */
   readonly address?: string
+  /** The fingerprints of the CAs that a client trusts. Released ends neither send nor read this field. */
+  readonly trusts?: readonly string[] | undefined
 }
 
 /**
@@ -105,6 +107,7 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
   return frameOf(FRAME_REFUSED, nodeText.encode(JSON.stringify(refusal)))
 }
 
+export const MAX_TRUSTED_CAS = 8
 const LONGEST_FIELD = 255
 
 /**
@@ -127,6 +130,9 @@ export function decodeHello(body: Uint8Array): Hello {
   if (typeof speaks !== 'number' || !(speaks >= PROTOCOL_VERSION))
     throw new DecodeError('hello with a malformed speaks')
   const address = text('address')
+  const trusts = Array.isArray(json['trusts'])
+    ? json['trusts'].filter(isFingerprint).slice(0, MAX_TRUSTED_CAS)
+    : undefined
   return {
     version,
     speaks,
@@ -138,7 +144,12 @@ export function decodeHello(body: Uint8Array): Hello {
     group: text('group'),
     token: text('token'),
     ...(address === '' ? {} : { address }),
+    ...(trusts === undefined ? {} : { trusts }),
   }
+}
+
+function isFingerprint(value: unknown): value is string {
+  return typeof value === 'string' && /^sha256:[0-9a-f]{64}$/.test(value)
 }
 
 export function decodeRefusal(body: Uint8Array): Refusal {

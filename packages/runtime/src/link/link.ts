@@ -108,7 +108,7 @@ export class Link {
     this.#queue = new SendQueue(channel, () => this.close('does not take what is sent to it', CLOSE_TOO_SLOW))
     channel.owner = {
       onOpen: () => {
-        if (this.#state === 'hello') this.#sendHello(owner.hello())
+        if (this.#state === 'hello') this.#sendHello({ ...owner.hello(), trusts: channel.trusts })
       },
       onFrame: this.#onFrame,
       onDrain: this.#queue.onTaken,

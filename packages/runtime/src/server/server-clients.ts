@@ -10,6 +10,7 @@ import {
   type ConnectionId,
   type Message,
 } from '@coppice/protocol'
+import { isAdminRequest, isAuditedOutcome, type ClientObserver } from './client-observer.js'
 import { callerWho, type Shown } from './caller.js'
 import { CLOSE_POLICY } from '../link/close-codes.js'
 import type { Hello, Refusal } from '../link/hello.js'
@@ -32,6 +33,7 @@ export class ServerClients<R extends ServerRole> {
   readonly #handlers: WireHandlers<R>
   readonly #logger: Logger
   readonly #links = new Map<ConnectionId, Link>()
+  readonly #observers = new Map<ConnectionId, ClientObserver>()
   readonly #shares = new TokenShares()
   /** Those who must show a token, and were not served yet: it may be none. */
   readonly #guests = new Set<ConnectionId>()
@@ -52,7 +54,7 @@ export class ServerClients<R extends ServerRole> {
     return reason === undefined ? undefined : { code: 'OVERLOADED', reason }
   }
 
-  enter(link: Link): InboundRole {
+  enter(link: Link, address: string): InboundRole {
     const handlers = this.#handlers
     const connection = this.#nextConnection++
     this.#links.set(connection, link)
@@ -60,16 +62,22 @@ export class ServerClients<R extends ServerRole> {
     const share = token === '' || this.#door === 'open' ? undefined : tokenHash(token)
     link.shareBudget(share === undefined ? clientBudget : this.#shares.enter(share))
     const caller = callerWho(shownOn(link), this.#door)
+    const observer = handlers.observe?.({ shown: shownOn(link), address, trusts: link.theirs!.trusts })
+    if (observer !== undefined) this.#observers.set(connection, observer)
     if (caller.kind === 'token') this.#guests.add(connection)
-    else link.admit()
+    else this.#admit(connection)
     // Of whom nobody asks anything, nothing is said.
     if (this.#door !== 'open') handlers.onCaller(connection, caller)
     return {
-      onMessage: (message: Message) =>
-        handlers.onClient(connection, message as WireMessages[R]['client'], link.version),
+      onMessage: (message: Message) => {
+        if (isAdminRequest(message)) observer?.onAdminRequest(message)
+        handlers.onClient(connection, message as WireMessages[R]['client'], link.version)
+      },
       onClose: (reason) => {
         this.#links.delete(connection)
         this.#guests.delete(connection)
+        this.#observers.delete(connection)
+        observer?.onClose()
         if (share !== undefined) this.#shares.leave(share)
         this.#logger.debug('client gone', { connection, reason })
         handlers.onClientGone(connection)
@@ -101,6 +109,7 @@ export class ServerClients<R extends ServerRole> {
     const link = this.#links.get(connection)
     if (link === undefined) return this.#visitors.get(connection)?.(message)
     this.#tells(connection, message)
+    if (isAuditedOutcome(message as Message)) this.#observers.get(connection)?.onOutcome(message as Message)
     const known = asKnownBy(message as Message, link.version)
     if (known === undefined) return
     const tail = tailOf(known)
@@ -112,7 +121,12 @@ export class ServerClients<R extends ServerRole> {
   /** A client is answered: unless that is a refusal, its token is good. */
   #tells(connection: ConnectionId, { kind }: WireMessages[R]['answer']): void {
     if (this.#guests.size === 0 || REFUSALS.has(kind) || !this.#guests.delete(connection)) return
+    this.#admit(connection)
+  }
+
+  #admit(connection: ConnectionId): void {
     this.#links.get(connection)?.admit()
+    this.#observers.get(connection)?.onServed()
   }
 
   /** Connections stay, but for plain ones when the door closes. */

@@ -239,7 +239,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       },
       onOpen: () => {
         this.#strangers.delete(link)
-        role = link.theirs!.role === 'client' ? this.#clientsOf(link.theirs!).enter(link) : this.#serverOn(link)
+        role = link.theirs!.role === 'client' ? this.#clientsOf(link.theirs!).enter(link, from) : this.#serverOn(link)
       },
       onMessage: (_, message, speaker) => role!.onMessage(message, speaker),
       onClose: (_, reason, refusal) => {

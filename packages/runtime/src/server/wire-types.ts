@@ -19,6 +19,7 @@ import type {
   ToReplicaServer,
 } from '@coppice/protocol'
 import type { Shown } from './caller.js'
+import type { ClientObserver, ObservedClient } from './client-observer.js'
 import type { Doorkeeper, Transport } from '../link/channel.js'
 import type { Speaker } from '../link/group-frames.js'
 import type { OnRequest } from '../http/request.js'
@@ -50,6 +51,8 @@ export interface WireHandlers<R extends ServerRole> {
   onCaller(connection: ConnectionId, caller: Caller): void
   /** Once per connection that has spoken; nothing comes from it afterwards. */
   onClientGone(connection: ConnectionId): void
+  /** Creates the observer that audits a new client connection. */
+  observe?(client: ObservedClient): ClientObserver
   /**
    * The links to a replica server have ended, and its address refuses, where it answered before. Without it
    * nobody looks.

@@ -1,12 +1,14 @@
 // The dialling side of TLS. Nothing is said to the other end before its certificate is believed.
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
-import { parseHostPort, type HostPort } from '@coppice/protocol'
+import { parseFingerprint, parseHostPort, type HostPort } from '@coppice/protocol'
 import type { Dial } from '../link/channel.js'
 import type { SecureContext, Socket, TLSSocket } from '../process/node-types.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 import { dialWs } from './ws-channel.js'
 import type { Credentials } from '../tls/credentials.js'
+import { MAX_TRUSTED_CAS } from '../link/hello.js'
+import { certificatesIn, fingerprintOf } from '../tls/pem.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
 import { NotProved, proofOf, prove } from '../tls/proof.js'
 
@@ -32,7 +34,18 @@ const PATIENCE_MS = 3_000
 /** Connects by TLS, to servers of this trust alone. Throws a RangeError for a `ca` that is none. */
 export function secureDial(trust: Trust): Dial {
   const belief = beliefIn(trust)
-  return (address) => dialWs(address, (at) => secureSocket(at, belief))
+  const trusts = 'ca' in trust ? fingerprintsOf(trust.ca) : undefined
+  return (address) =>
+    Object.assign(
+      dialWs(address, (at) => secureSocket(at, belief)),
+      { trusts },
+    )
+}
+
+/** Undefined for a bundle of many CAs, which would not fit into the handshake. */
+function fingerprintsOf(ca: string | readonly string[]): readonly string[] | undefined {
+  const all = typeof ca === 'string' ? certificatesIn(ca).map(fingerprintOf) : ca.map(parseFingerprint)
+  return all.length > MAX_TRUSTED_CAS ? undefined : all
 }
 
 /**

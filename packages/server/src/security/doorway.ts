@@ -12,6 +12,7 @@ import {
   type Logger,
   type OnRequest,
 } from '@coppice/runtime/server'
+import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { certificateSchema, closeSchema, type DoorAnswer } from './messages.js'
 import { isReachable, openTo } from './open-doors.js'
@@ -39,6 +40,7 @@ interface Running {
 export class Doorway {
   readonly #options: DoorwayOptions
   readonly #transport: ChangingTransport
+  readonly #audit: ReturnType<typeof certificateAudit>
   #credentials: Credentials | undefined
   /** While the door is open. */
   #pending: Promise<PendingRequest> | undefined
@@ -47,6 +49,7 @@ export class Doorway {
 
   private constructor(options: DoorwayOptions) {
     this.#options = options
+    this.#audit = certificateAudit(options.id, options.dataDir, options.logger, () => this.#state.ca)
     this.#transport = new ChangingTransport(plainTransport(this.#listenOptions))
   }
 
@@ -100,6 +103,7 @@ export class Doorway {
   }
 
   readonly #answer: OnRequest = (request, response, asker) => {
+    this.#audit(request, response, asker.peer)
     // Asked of open servers by every "coppice status": they have no use for more than this.
     if (request.url === '/door') response.end(JSON.stringify(this.#state))
     else if (OWN_PATHS.has(request.url ?? '')) void this.#answerOwn(request, response, asker.peer)

@@ -17,6 +17,14 @@ export async function firstToken(admin: AdminClient): Promise<string | undefined
   return (await whenReady(admin, () => admin.tokens.create(wanted))).secret
 }
 
+/** The first token for applications, which has no admin rights. */
+export async function applicationToken(admin: AdminClient): Promise<string> {
+  const known = await whenReady(admin, () => admin.tokens.list())
+  // The name leaves "app" free for the operator. A restored cluster may have the name already, and gets a random one.
+  const id = known.some((token) => token.id === 'application') ? undefined : 'application'
+  return (await whenReady(admin, () => admin.tokens.create({ id, scopes: ['read', 'write', 'lock'] }))).secret
+}
+
 /** How often, and for how long, machines may join with one secret. */
 export interface JoinUses {
   readonly machines?: number | undefined

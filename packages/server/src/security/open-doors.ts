@@ -40,7 +40,7 @@ function halfClosed(servers: readonly SeenDoor[]): Words[] {
   if (servers.length === 0) return []
   const lacking = servers.filter((server) => server.lacking > 0)
   const cause = 'the cluster takes TLS, and everything else too'
-  const close = 'coppice secure --close'
+  const close = 'coppice secure --enforce'
   if (lacking.length === 0)
     return [{ cause, effect: 'No client that is connected would be refused without that', next: `Close it: ${close}` }]
   const where = lacking.map(({ id, lacking: count }) => `${count} at ${id}`).join(', ')

@@ -30,6 +30,8 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly machines?: string | undefined
   /** The ids of changes to the code of a state machine that are accepted without a new version. */
   readonly acceptedChanges?: readonly string[] | undefined
+  /** Whether the replica starts hosting the additional groups that the other replicas host. Default: true. */
+  readonly adoptGroups?: boolean | undefined
   /** Scheduled backups. Default: none. */
   readonly backups?: BackupOptions | undefined
   /** Creates the logger of an additional group. Default: JSON lines on stderr, at the level `info`. */
@@ -76,6 +78,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       logger,
       transport,
       keeper: { ...keeperOf(), backupAtMs: () => backups?.newestAtMs },
+      adoptGroups: options.adoptGroups ?? true,
       further: groupMaker({ id, machines, ...loading, store, loggerOf }),
       ...optional,
     }),

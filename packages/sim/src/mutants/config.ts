@@ -172,6 +172,16 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
+    name: 'members are unregistered like spares',
+    rule: 'PROTOCOL 1 P7',
+    edits: [
+      { file: `${CORE}/group/planner.js`, find: 'if (next.length === members.length)', replace: 'if (true)' },
+      { file: `${CORE}/group/operators.js`, find: ' || s.members.includes(id))', replace: ')' },
+    ],
+    story: 'lost-members-are-removed-and-return',
+    seeds: 3,
+  },
+  {
     name: 'voters without addresses',
     rule: 'PROTOCOL 1 P6',
     edits: [

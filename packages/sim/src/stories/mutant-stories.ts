@@ -11,6 +11,7 @@ import { EPOCH_STORIES } from './mutant-epochs.js'
 import { LEARN_STORIES } from './mutant-learners.js'
 import { LEASE_STORIES } from './mutant-leases.js'
 import { LOCK_STORIES } from './mutant-locks.js'
+import { LOST_HOST_STORIES } from './mutant-lost-hosts.js'
 import { READ_STORIES } from './mutant-reads.js'
 import { REPLICATION_STORIES } from './mutant-replication.js'
 import { REST_STORIES } from './mutant-rests.js'
@@ -32,6 +33,7 @@ export const MUTANT_STORIES: readonly Story[] = [
   ...EPOCH_STORIES,
   ...DRAIN_STORIES,
   ...CONFIG_SERVER_STORIES,
+  ...LOST_HOST_STORIES,
   ...LEARN_STORIES,
   ...TXN_STORIES,
   ...MERGE_STORIES,

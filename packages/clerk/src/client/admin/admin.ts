@@ -221,8 +221,24 @@ export class AdminClient {
     return this.#change({ adminId, to: [], remove: true }, options)
   }
 
+  /**
+   * Removes lost replicas from the group's register; the number of members that the group should have stays the same.
+   * If one of them is a member, the call only starts an epoch without them: repeat it under a new `adminId`. Replicas
+   * that are still running are refused. Otherwise the same as `reconfigure`.
+   */
+  async unregister(replicas: readonly NodeId[], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
+    return this.#change({ adminId, to: [], unregister: [...replicas] }, options)
+  }
+
   #change(
-    change: { adminId: string; to: NodeId[]; handover?: true; affinity?: Affinity['mode']; remove?: true },
+    change: {
+      adminId: string
+      to: NodeId[]
+      handover?: true
+      affinity?: Affinity['mode']
+      remove?: true
+      unregister?: NodeId[]
+    },
     options: AdminCallOptions | undefined,
   ): Promise<AdminResult> {
     const { group } = this.#options

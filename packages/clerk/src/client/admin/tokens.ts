@@ -1,6 +1,14 @@
 // The tokens of a group, as an operator changes them (PROTOCOL 10). Secrets are made here, and only
 // their hashes leave: no server could tell one.
-import { CoppiceError, MAX_TTL_MS, positiveDuration, SCOPES, tokenChangeSchema } from '@coppice/protocol'
+import {
+  CoppiceError,
+  listedScopesOf,
+  MAX_TTL_MS,
+  positiveDuration,
+  SCOPES,
+  storedScopesOf,
+  tokenChangeSchema,
+} from '@coppice/protocol'
 import type { Duration, Random, ReplicaToClient, Scope, TokenChange, TokenInfo } from '@coppice/protocol'
 import { refusedCall } from '../calls/failures.js'
 import type { AdminCallOptions } from './admin-call.js'
@@ -9,7 +17,7 @@ import type { AdminCallOptions } from './admin-call.js'
 export interface NewToken {
   /** Its public name. Default: a random one. */
   readonly id?: string | undefined
-  /** `read`, `write`, `lock`, `admin`; or `join` alone, for a secret with which machines join. */
+  /** `read`, `write`, `lock`, `admin`; `metrics` for monitoring without access to data; or `join` alone, for a secret with which machines join. */
   readonly scopes: readonly Scope[]
   /** What its keys, locks and elections begin with. Default: all are allowed. */
   readonly prefixes?: readonly string[] | undefined
@@ -17,6 +25,8 @@ export interface NewToken {
   readonly expiresIn?: Duration | undefined
   /** How often a secret for joining may be used. Default: always. */
   readonly uses?: number | undefined
+  /** A secret that `create` returned for another group, so that one secret covers several groups. Default: a new one. */
+  readonly secret?: string | undefined
 }
 
 /** A token's new secret, which is told this once. */
@@ -72,29 +82,30 @@ export class Tokens {
 
   /** All that the group remembers, also those that are over. */
   async list(options?: AdminCallOptions): Promise<readonly TokenInfo[]> {
-    return (await this.#ports.ask(null, options)).tokens
+    return (await this.#ports.ask(null, options)).tokens.map(listed)
   }
 
   /** Makes a token and its first secret. */
   async create(wanted: NewToken, options?: AdminCallOptions): Promise<TokenSecret> {
     const { id = this.#newId(), scopes, prefixes = [], expiresIn, uses = null } = wanted
     const ttlMs = expiresIn === undefined ? null : ttlOf(expiresIn)
-    const secret = this.#newSecret(scopes.includes('join') ? 'join-' : 'cop_')
+    const secret = reusable(wanted.secret) ?? this.#newSecret(scopes.includes('join') ? 'join-' : 'cop_')
     const hash = this.#secrets.hash(secret)
-    const rest = { scopes: [...scopes], prefixes: [...prefixes], ttlMs, uses }
+    const rest = { ...storedScopesOf({ scopes, prefixes }), ttlMs, uses }
     return { secret, token: await this.#change({ kind: 'create', id, hash, ...rest }, options) }
   }
 
   /**
    * Gives a token one more secret. The one before goes on until the next rotation, so that programs
-   * can change over one by one.
+   * can change over one by one. `options.secret` reuses the secret that `rotate` returned for another group.
    */
-  async rotate(id: string, options?: AdminCallOptions): Promise<TokenSecret> {
-    const known = (await this.list(options)).find((token) => token.id === id)
+  async rotate(id: string, options?: AdminCallOptions & Pick<NewToken, 'secret'>): Promise<TokenSecret> {
+    const { secret: given, ...call } = options ?? {}
+    const known = (await this.list(call)).find((token) => token.id === id)
     if (known?.scopes.includes('join') === true)
       throw refusedCall('CONFLICT', `${id} lets machines join: make another one instead of rotating it`)
-    const secret = this.#newSecret('cop_')
-    return { secret, token: await this.#change({ kind: 'rotate', id, hash: this.#secrets.hash(secret) }, options) }
+    const secret = reusable(given) ?? this.#newSecret('cop_')
+    return { secret, token: await this.#change({ kind: 'rotate', id, hash: this.#secrets.hash(secret) }, call) }
   }
 
   /** Ends a token. Once this has resolved, no server accepts anything of it. */
@@ -115,7 +126,7 @@ export class Tokens {
     checkChange(change)
     const { ok, message, tokens } = await this.#ports.ask(change, options)
     const [token] = tokens
-    if (ok && token !== undefined) return token
+    if (ok && token !== undefined) return listed(token)
     throw new CoppiceError(message, { code: 'CONFLICT', outcome: 'not-applied' })
   }
 
@@ -135,6 +146,16 @@ export class Tokens {
     while (id.length < ID_LENGTH) id += ID_CHARS[Math.floor(random() * ID_CHARS.length)]!
     return id
   }
+}
+
+function listed(token: TokenInfo): TokenInfo {
+  return { ...token, ...listedScopesOf(token) }
+}
+
+/** Servers store an unsalted hash, which is safe only for secrets as random as those made here. */
+function reusable(secret: string | undefined): string | undefined {
+  if (secret === undefined || /^cop_[\w-]{43,}$/.test(secret)) return secret
+  throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that create or rotate has returned')
 }
 
 const WANTED: Readonly<Record<string, string>> = {

@@ -1,4 +1,4 @@
-// coppice restored: data that was brought back from a backup becomes a cluster of its own. Indexes, epochs and ids of clients that
+// coppice reset-cluster-id: data that was brought back from a backup becomes a cluster of its own. Indexes, epochs and ids of clients that
 // were used after the backup will be used again, so nobody who knew the newer data may take the two for one.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,22 +11,25 @@ import { print, printJson } from '../../base/output.js'
 import { readClusterFile } from '../../dev/cluster-file.js'
 
 export function addRestored(program: Command): void {
-  program
-    .command('restored')
-    .description(
-      'make data directories that were all restored from one backup a cluster of their own, before they start',
-    )
+  define(program.command('reset-cluster-id'))
+  // The deprecated name of the command.
+  define(program.command('restored', { hidden: true }))
+}
+
+function define(subcommand: Command): void {
+  subcommand
+    .description('give restored copies of all data directories a new cluster id, before their servers start')
     .argument('<directory...>', 'of config servers and replicas, or that of a dev cluster for all in it')
     .requiredOption('--as <name>', 'of the new cluster, the same for all its directories; never used before', idOption)
     .addHelpText(
       'after',
       `
 What was written after the backup is gone. Clients that knew it are refused (WRONG_CLUSTER) and must be started again; so are servers
-with newer data. It may be repeated.
+with newer data. The command can be repeated. Its former name, "restored", is deprecated.
 
 Examples:
-  coppice restored --as after-the-fire /var/lib/coppice/c1 /var/lib/coppice/r1
-  coppice restored --as monday ./coppice-data`,
+  coppice reset-cluster-id --as after-the-fire /var/lib/coppice/c1 /var/lib/coppice/r1
+  coppice reset-cluster-id --as monday ./coppice-data`,
     )
     .action(async (given: string[], { as }: { as: string }, command: Command) => {
       const settings = settingsFor(command)

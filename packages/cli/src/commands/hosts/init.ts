@@ -4,7 +4,7 @@ import { DEFAULT_GROUP, parseHostPort } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
-import { certify, firstToken } from '@coppice/server/internal/security'
+import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { restoredWords, restoreInto } from '../../backup/restore-into.js'
@@ -38,7 +38,7 @@ export function addInit(program: Command): void {
       'after',
       `
 It makes the cluster's own certificate authority, and prints what the others need: the line for "coppice join" on the other machines, good
-for 24 hours and 8 of them, and the URL and token for programs. Later the machine is started with "coppice run".
+for 24 hours and 8 of them, and the URL, a token for administrators and a token for applications. Later the machine is started with "coppice run".
 
 Examples:
   coppice init --listen 10.0.0.1
@@ -77,9 +77,13 @@ Examples:
             if (settings.output === 'json') return printJson(lines)
             note('On each other machine: "coppice join", which asks for this line (24 hours, 8 machines):')
             print(lines.join)
-            note('For programs:')
-            if (lines.token !== undefined) print(`COPPICE_URL='${lines.url}' COPPICE_TOKEN='${lines.token}'`)
-            else {
+            if (lines.token !== undefined) {
+              note('For administrators only (this token can change members and tokens, and never expires):')
+              print(`COPPICE_URL='${lines.url}' COPPICE_TOKEN='${lines.token}'`)
+              note('For applications (this token can read, write and lock):')
+              print(`COPPICE_URL='${lines.url}' COPPICE_TOKEN='${lines.appToken}'`)
+            } else {
+              note('For applications:')
               print(`COPPICE_URL='${lines.url}'`)
               note('The tokens that the backup holds are good.')
             }
@@ -89,12 +93,15 @@ Examples:
     })
 }
 
-async function linesFor(admin: AdminClient, url: string): Promise<{ join: string; url: string; token?: string }> {
+async function linesFor(
+  admin: AdminClient,
+  url: string,
+): Promise<{ join: string; url: string; token?: string; appToken?: string }> {
   try {
     const join = await newJoinLine(admin, url)
     // What was restored may have one.
     const token = await firstToken(admin)
-    return { join, url, ...(token === undefined ? {} : { token }) }
+    return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {
     const next = 'start it with "coppice run"; then "coppice invite" and "coppice token create" print what others need'
     throw new CliError(EXIT.error, `${messageOf(error)}. The machine is set up all the same: ${next}`)

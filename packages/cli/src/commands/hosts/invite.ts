@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
+import { settingsOf } from '../../base/settings.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
@@ -22,7 +22,8 @@ export function addInvite(program: Command): void {
     .option('--expires <duration>', 'for how long it is good (default: 24h)', durationOption)
     .addHelpText('after', '\nExample:\n  coppice invite --machines 1 --data /var/lib/coppice')
     .action(async (flags: InviteFlags, command: Command) => {
-      const settings = settingsFor(command)
+      // Here --machines is a number of hosts, and not the setting that names a directory of state machines.
+      const settings = settingsOf({ ...command.optsWithGlobals(), machines: undefined })
       const dataDir = resolve(settings.data)
       const machine = readMachine(dataDir)
       const credentials = credentialsIn(dataDir)

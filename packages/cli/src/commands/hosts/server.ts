@@ -115,6 +115,7 @@ Example:
     .option('--machine <file>', 'host the machine that this module defines, in place of the key-value store')
     .option('--machines <dir>', 'take the machines of further groups from here (see "coppice group create")')
     .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
+    .option('--no-adopt-groups', 'do not start hosting the additional groups that the other replicas host')
     .option('--backup-to <dir>', 'write backups of this replica into DIR/ID')
     .option('--backup-every <duration>', 'how often (default 1h)')
     .option('--backup-keep <n>', `how many of the newest stay (default ${BACKUP_KEEP})`)
@@ -151,6 +152,7 @@ Example:
           machine,
           machines,
           acceptedChanges,
+          adoptGroups: command.opts<{ adoptGroups: boolean }>().adoptGroups,
           backups: backups === undefined ? undefined : { ...backups, commandFile: COMMAND_FILE },
           groupLogger: (group) => createLogger({ id: flags.id, role: 'replica', level: flags.logLevel, group }),
         })

@@ -8,30 +8,37 @@ const DEFAULT_TIMEOUT_MS = 10_000
 export function addAlerts(program: Command): void {
   program
     .command('alerts')
-    .description('print rules for Prometheus that tell when somebody must look at this cluster')
-    .option('--dashboard', 'print a dashboard for Grafana instead; it needs no cluster')
+    .description('print Prometheus alert rules for all groups of this cluster')
+    .option('--dashboard', 'print a Grafana dashboard instead; this needs no cluster')
+    .option('--no-deprecated', 'omit the copies of renamed alerts under their former names')
     .addHelpText(
       'after',
       `
-Every server answers Prometheus at /metrics, on the port that it has; in a closed cluster by TLS and with a token.
-How long something may last is computed from the cluster's timing and from what its changes of epoch have cost:
-print the rules again after a change of either.
+Every server serves /metrics on its regular port; a secured cluster requires TLS and a token with the scope metrics.
+The thresholds follow the cluster's timing parameters and the duration of its past epoch changes, so print the rules
+again when either changes. They need no update for new groups or hosts, or after a restore.
 
 Examples:
   coppice alerts > /etc/prometheus/coppice.rules.yml
   coppice alerts --dashboard > coppice.json`,
     )
-    .action(async ({ dashboard: wantsDashboard }: { dashboard?: true }, command: Command) => {
-      if (wantsDashboard === true) {
-        const { dashboard } = await import('../../alerts/dashboard.js')
-        return printJson(dashboard())
-      }
-      const settings = settingsFor(command)
-      const { state } = await withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())
-      const { alertRules } = await import('../../alerts/rules.js')
-      const { rulesFile, rulesYaml } = await import('../../alerts/rules-file.js')
-      const rules = alertRules(state)
-      if (settings.output === 'json') printJson(rulesFile(rules))
-      else print(rulesYaml(rules))
-    })
+    .action(
+      async (
+        { dashboard: wantsDashboard, deprecated }: { dashboard?: true; deprecated: boolean },
+        command: Command,
+      ) => {
+        if (wantsDashboard === true) {
+          const { dashboard } = await import('../../alerts/dashboard.js')
+          return printJson(dashboard())
+        }
+        const settings = settingsFor(command)
+        const { state } = await withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())
+        const { alertRules, deprecatedRules } = await import('../../alerts/rules.js')
+        const { rulesFile, rulesYaml } = await import('../../alerts/rules-file.js')
+        const current = alertRules(state)
+        const rules = deprecated ? [...current, ...deprecatedRules(current)] : current
+        if (settings.output === 'json') printJson(rulesFile(rules))
+        else print(rulesYaml(rules))
+      },
+    )
 }

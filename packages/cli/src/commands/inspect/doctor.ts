@@ -2,6 +2,7 @@
 import { findingsOf, type Finding } from '@coppice/lookout/words'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
+import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
 import { onOneLine, paint, print, printJson } from '../../base/output.js'
 import { admission } from '../../doctor/admission.js'
@@ -11,12 +12,12 @@ import { lookAround, type View } from '../../doctor/look.js'
 export function addDoctor(program: Command): void {
   program
     .command('doctor')
-    .description('what is wrong with the cluster, why, and what to do next')
+    .description('find problems in all groups, and print their causes and the next command to run')
     .addHelpText(
       'after',
       `
-It asks every server in all ways it knows, also when half of them are dead. On a machine of the cluster, with --data as its servers have it,
-it sees their processes and disks, too. Exit code 0: nothing is wrong; 4: something is.
+It queries every server, and also works when most of them are down. On a host of the cluster, give it the servers' --data directory, and it also
+inspects their processes and disks. The exit code is 0 when nothing is wrong, and 4 otherwise.
 
 Examples:
   coppice doctor
@@ -25,7 +26,7 @@ Examples:
     )
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
-      const view = await lookAround(settings)
+      const view = { ...(await lookAround(settings)), options: clusterOptionsOf(command) }
       const findings = [...findingsOf(view, startedBy(settings)), ...(await admission(settings, view))]
       if (settings.output === 'json') printJson(asJson(view, findings))
       else show(view, findings)
@@ -38,7 +39,12 @@ function asJson({ state, servers, unseen }: View, findings: readonly Finding[]):
     clusterId: state?.clusterId ?? null,
     group: state?.group ?? null,
     healthy: findings.every(({ isAdvice }) => isAdvice === true),
-    findings: findings.map(({ isAdvice = false, ...finding }) => ({ ...finding, isAdvice })),
+    findings: findings.map(({ isAdvice = false, commands = [], groups = [], ...finding }) => ({
+      ...finding,
+      commands,
+      groups,
+      isAdvice,
+    })),
     lookedAt: servers.map(({ id, address, status, diagnosis }) => {
       return { id, address, answers: status !== undefined, silence: diagnosis?.name ?? null }
     }),
@@ -54,12 +60,12 @@ function show({ servers, unseen, here }: View, findings: readonly Finding[]): vo
     print('')
   }
   const answering = servers.filter(({ status }) => status !== undefined)
-  const looked = `${answering.length} of ${servers.length} servers answered: looked at their roles, disks, memory, clocks, connections, versions and certificates`
+  const looked = `${answering.length} of ${servers.length} servers answered; checked their roles, disks, memory, clocks, connections, versions, certificates and backups`
   const local =
-    here.length === 0 ? '' : `, and at ${here.length} data ${here.length === 1 ? 'directory' : 'directories'} here`
+    here.length === 0 ? '' : `, and ${here.length} data ${here.length === 1 ? 'directory' : 'directories'} here`
   if (findings.length === 0) print(paint('green', 'nothing is wrong'))
   print(paint('dim', `${looked}${local}`))
   for (const line of unseen) print(paint('dim', line))
   if (here.length === 0)
-    print(paint('dim', 'with --data DIR, on a machine of the cluster, it sees processes and disks there, too'))
+    print(paint('dim', 'on a host of the cluster, --data DIR also checks the processes and disks there'))
 }

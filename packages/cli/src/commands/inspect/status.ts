@@ -1,6 +1,6 @@
 // coppice status: every process of the cluster with what it says about itself.
 import type { AdminClient } from '@coppice/clerk'
-import { problemsOf, wordsOfFinding } from '@coppice/lookout/words'
+import { availabilityOf, problemsOf, wordsOfFinding } from '@coppice/lookout/words'
 import {
   conditionsOf,
   type Affinity,
@@ -10,9 +10,12 @@ import {
   type ProcessStatus,
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
-import { askServer, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { askServer, CliError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { doorFindings, type DoorAnswer } from '@coppice/server/internal/security'
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
+import { httpWayTo } from '../../base/ask-http.js'
+import { clusterOptionsOf } from '../../base/command-line.js'
+import { settledLiveness } from '../../doctor/liveness.js'
 import { settingsFor, wayTo, withAdmin } from '../../base/context.js'
 import { endWithReader, note, paint, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
@@ -77,17 +80,19 @@ export function addStatus(program: Command): void {
   program
     .command('status')
     .description('every process with its role, pid, zone, epoch, indexes and lease')
-    .option('-w, --watch', 'again every second, until Ctrl-C')
+    .option('-w, --watch', 'refresh every second, until Ctrl-C')
+    .addOption(new Option('--check', 'exit with a non-zero code when the cluster cannot serve').conflicts('watch'))
     .addHelpText(
       'after',
-      '\nExit code 0 as long as a config server tells of the group, also when some processes do not answer: they are named.\n' +
-        '\nExamples:\n  coppice status\n  coppice status -o json | jq .processes\n  coppice status -w',
+      '\nThe exit code is 0 whenever a config server returns the group, even if some servers are down. With --check, it is 5 when the\n' +
+        'config service has no quorum, and 4 when any group cannot accept writes from this host.\n' +
+        '\nExamples:\n  coppice status\n  coppice status -o json | jq .processes\n  coppice status --check\n  coppice status -w',
     )
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
       if (command.opts<{ watch?: boolean }>().watch === true) endWithReader()
       for (;;) {
-        const { status, failure } = await statusOf(settings)
+        const { status, failure } = await statusOf(settings, clusterOptionsOf(command))
         if (
           command.opts<{ watch?: boolean }>().watch === true &&
           process.stdout.isTTY === true &&
@@ -98,6 +103,7 @@ export function addStatus(program: Command): void {
         if (failure !== undefined) note(`${paint('red', 'error:', process.stderr)} ${messageOf(failure)}`)
         if (command.opts<{ watch?: boolean }>().watch !== true) {
           process.exitCode = failure === undefined ? EXIT.ok : exitCodeOf(failure)
+          if (failure === undefined && command.opts<{ check?: boolean }>().check === true) await check(settings)
           return
         }
         await new Promise((resolve) => setTimeout(resolve, WATCH_MS))
@@ -105,11 +111,20 @@ export function addStatus(program: Command): void {
     })
 }
 
+/** Throws when the cluster cannot serve. */
+async function check(settings: Settings): Promise<void> {
+  const { lookAround } = await import('../../doctor/look.js')
+  const { hasQuorum, stopped } = availabilityOf(await lookAround(settings))
+  if (!hasQuorum) throw new CliError(EXIT.noQuorum, 'the config service has no quorum')
+  if (stopped.length > 0)
+    throw new CliError(EXIT.conditionNotMet, `these groups cannot accept writes: ${stopped.join(', ')}`)
+}
+
 /**
  * Asks everybody. Without a quorum `failure` says so, and the lines are of those that answer
  * nevertheless.
  */
-async function statusOf(settings: Settings): Promise<{ status: Status; failure: unknown }> {
+async function statusOf(settings: Settings, options: string): Promise<{ status: Status; failure: unknown }> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const own = await ownOf(settings)
     let failure: unknown
@@ -128,6 +143,8 @@ async function statusOf(settings: Settings): Promise<{ status: Status; failure: 
     const lines = asked.filter(({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable')
     const trust = trustOf(settings)
     const certificates = trust === undefined ? [] : await certificateFindings(lines, trust)
+    const liveness =
+      view === undefined ? undefined : await settledLiveness(lines, await httpWayTo(settings), settings.group)
     const status = {
       clusterId: view?.state.clusterId ?? null,
       group: settings.group,
@@ -140,9 +157,9 @@ async function statusOf(settings: Settings): Promise<{ status: Status; failure: 
       unreachable: lines.filter(({ role }) => role === 'unreachable').map(({ id }) => id),
       problems:
         view === undefined
-          ? problemsOf(undefined, lines.map(named), startedBy(settings))
+          ? problemsOf(undefined, lines.map(named), startedBy(settings), { options })
           : [
-              ...problemsOf(view.state, lines, startedBy(settings)),
+              ...problemsOf(view.state, lines, startedBy(settings), { liveness, options }),
               ...[...doorFindings(lines), ...certificates].map(wordsOfFinding),
             ],
       processes: lines,

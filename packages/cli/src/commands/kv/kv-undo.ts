@@ -1,7 +1,7 @@
 // coppice kv undo: keys become again what they were at a moment, after a look at the plan.
-import { createInterface } from 'node:readline/promises'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
+import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
 import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
@@ -88,12 +88,7 @@ function showPlan(prefix: string, index: number, steps: readonly UndoStep[], lef
 
 async function isWanted(): Promise<boolean> {
   if (process.stdin.isTTY !== true) throw new CliError(EXIT.usage, 'nothing was changed: give --yes to do it')
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  try {
-    return /^y(es)?$/i.test((await terminal.question('Do it? [y/N] ')).trim())
-  } finally {
-    terminal.close()
-  }
+  return confirm('Do it?')
 }
 
 function fieldsOf({ key, why }: LeftAlone): object {

@@ -1,6 +1,8 @@
 // coppice kv: the key-value store from a shell.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { CliError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import { InvalidArgumentError, type Command } from 'commander'
+import { commandLike } from '../../base/command-line.js'
+import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
@@ -189,20 +191,26 @@ function addDel(kv: Command): void {
     .description('delete a key, or all keys with a prefix; exit code 3 when there was none')
     .argument('[key]')
     .option('--prefix <text>', 'all keys that begin with this')
+    .option('-y, --yes', 'do not ask for confirmation')
     .addHelpText(
       'after',
       `
-With --prefix up to 1,000 keys go at once, and more one portion after the other; keys that are written meanwhile stay.
+With --prefix, up to 1,000 keys are deleted atomically, and more in batches; keys that are written in the meantime stay. On a terminal, the command
+asks before it deletes more than one key. It never asks when stdin or stdout is redirected.
 
 Examples:
   coppice kv del greeting
   coppice kv del --prefix orders/2024/`,
     )
-    .action(async (key: string | undefined, { prefix }: { prefix?: string }, command: Command) => {
+    .action(async (key: string | undefined, { prefix, yes }: { prefix?: string; yes?: boolean }, command: Command) => {
       const settings = settingsFor(command)
       if ((key === undefined) === (prefix === undefined))
         throw new CliError(EXIT.usage, 'give either a key or --prefix; --prefix "" is every key')
-      if (key === undefined) return deletePrefix(settings, prefix!)
+      if (key === undefined) {
+        if (yes !== true && process.stdin.isTTY === true && process.stdout.isTTY === true)
+          await confirmDeletion(settings, prefix!)
+        return deletePrefix(settings, prefix!, command)
+      }
       const { existed, version } = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.delete(key))
       if (settings.output === 'json') printJson({ key, existed, version })
       if (!existed) throw new CliError(EXIT.notFound, `no key ${key}`)
@@ -210,13 +218,26 @@ Examples:
     })
 }
 
-async function deletePrefix(settings: Settings, prefix: string): Promise<void> {
+async function confirmDeletion(settings: Settings, prefix: string): Promise<void> {
+  const count = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.count({ prefix })).catch((error: unknown) => {
+    // A token may be allowed to delete keys that it cannot count.
+    if (exitCodeOf(error) === EXIT.auth) return undefined
+    throw error
+  })
+  if (count === 0 || (count === 1 && prefix !== '')) return
+  const keys = `all ${count === undefined ? '' : `${count} `}keys${prefix === '' ? '' : ` that begin with ${JSON.stringify(prefix)}`}`
+  if (!(await confirm(`Delete ${keys} in group ${settings.group}?`)))
+    throw new CliError(EXIT.conditionNotMet, 'nothing was deleted')
+}
+
+async function deletePrefix(settings: Settings, prefix: string, command: Command): Promise<void> {
   const { deleted, first, version } = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => db.kv.deleteRange({ prefix }))
   if (settings.output === 'json') printJson({ prefix, deleted, first, version })
   if (deleted === 0) throw new CliError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
   if (settings.output === 'json') return
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
-  note(`to bring them back: coppice kv undo --prefix '${shownName(Buffer.from(prefix))}' --to ${first - 1}`)
+  const quoted = `'${shownName(Buffer.from(prefix)).replaceAll("'", `'\\''`)}'`
+  note(`to bring them back: ${commandLike(command, `kv undo --prefix ${quoted} --to ${first - 1}`, settings.group)}`)
 }
 
 function addTransfers(kv: Command): void {

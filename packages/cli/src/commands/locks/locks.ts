@@ -2,7 +2,7 @@
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
+import { settingsOf } from '../../base/settings.js'
 import { print, printJson } from '../../base/output.js'
 import { shownName } from '../../kv/show.js'
 
@@ -36,7 +36,7 @@ export function addUnlock(program: Command): void {
     .command('unlock')
     .description('take a lock from whoever holds it; exit code 3 when nobody does')
     .argument('<name>', 'of the lock')
-    .option('--token <n>', 'only if it is held with this one, as coppice locks shows it', countOption(1))
+    .option('--token <n>', 'only if it is held with this one, as coppice locks shows it')
     .addHelpText(
       'after',
       `
@@ -46,8 +46,14 @@ does elsewhere may go on for that long. The next holder is told that the lock wa
 Example:
   coppice unlock nightly --token 4711`,
     )
-    .action(async (name: string, { token }: { token?: number }, command: Command) => {
-      const settings = settingsFor(command)
+    .action(async (name: string, _flags, command: Command) => {
+      // The global option --token receives the value. A number is a fencing token, because no access token is one.
+      const flags = command.optsWithGlobals<{ token?: string }>()
+      const isFencingToken = flags.token !== undefined && !flags.token.startsWith('cop_')
+      if (isFencingToken && !/^[1-9]\d{0,15}$/.test(flags.token!))
+        throw new CliError(EXIT.usage, '--token: must be the number that "coppice locks" shows, or an access token')
+      const token = isFencingToken ? Number(flags.token) : undefined
+      const settings = settingsOf(isFencingToken ? { ...flags, token: undefined } : flags)
       const released = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.releaseLock(name, { token }))
       if (settings.output === 'json') printJson({ name, released })
       if (!released)

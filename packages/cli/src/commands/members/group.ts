@@ -42,7 +42,7 @@ Examples:
 
   group
     .command('extend')
-    .description('host a group on replicas that came after it')
+    .description('host a group on the replicas that lack it; replicas also do this when they start')
     .argument('<name>', 'of the group', idOption)
     .addHelpText('after', '\nExample:\n  coppice group extend orders')
     .action(async (name: string, _flags, command: Command) => {

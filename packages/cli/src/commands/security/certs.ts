@@ -7,6 +7,8 @@ import { settingsFor, withAdmin } from '../../base/context.js'
 import { idOption } from '../../base/options.js'
 import { note, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
+import { urlOf } from '../../security/join-line.js'
+import { oldCaClients, oldCaTable } from '../../security/old-ca-clients.js'
 import { trustOf } from '../../security/trust.js'
 import { credentialsIn } from '../../host/own-credentials.js'
 
@@ -14,14 +16,15 @@ const DEFAULT_TIMEOUT_MS = 10_000
 
 interface RotateFlags {
   readonly dropOld?: boolean
+  readonly force?: boolean
   readonly without?: readonly string[]
 }
 
 export function addCerts(program: Command): void {
   const certs = program.command('certs').description("certificates of a closed cluster's servers, and their CA")
   certs
-    .command('ls')
-    .description('show the certificate that each server uses now')
+    .command('ls', { isDefault: true })
+    .description("show each server's certificate, and during a CA rotation the clients that still need the old CA")
     .addHelpText(
       'after',
       `
@@ -32,9 +35,21 @@ Example:
     )
     .action(async (_flags, command: Command) => list(settingsFor(command)))
   certs
+    .command('ca')
+    .description('print the CA certificates as PEM, for HTTPS clients such as Prometheus and curl')
+    .addHelpText('after', '\nExample:\n  coppice certs ca --data /var/lib/coppice > coppice-ca.pem')
+    .action((_flags, command: Command) => {
+      const { data } = settingsFor(command)
+      const credentials = credentialsIn(data)
+      if (credentials === undefined)
+        throw new CliError(EXIT.usage, `--data: ${data} is not the data directory of a host of a secured cluster`)
+      print(credentials.roots.trim())
+    })
+  certs
     .command('rotate-ca')
     .description('replace the CA of the cluster while everything goes on')
     .option('--drop-old', 'the second step: servers and programs that know the old CA alone are refused from then on')
+    .option('--force', 'with --drop-old: continue even if connected clients still need the old CA')
     .option(
       '--without <id,…>',
       'servers that are gone for good, or whose key somebody else may have: the new CA is not for them',
@@ -45,7 +60,7 @@ Example:
       `
 Give it on the machine of a config server, with its data directory. At first every server gets a certificate of the new CA, and programs may
 know the old CA or the new one. When all of them have the address that is printed, --drop-old ends the old CA. Both may be given again and go
-on with what is left; "coppice certs ls" shows how far it is.
+on with what is left; "coppice certs" shows the progress. --drop-old refuses while a connected client has not shown that it trusts the new CA.
 
 Examples:
   coppice certs rotate-ca --data /var/lib/coppice
@@ -70,9 +85,47 @@ async function list(settings: Settings): Promise<void> {
       return { id, address, certificate }
     }),
   )
-  if (settings.output === 'json') return printJson(shown.map(forJson))
+  const newCa = newCaOf(shown.map(({ certificate }) => certificate))
+  const { clients = [], unchecked = [] } = newCa === undefined ? {} : await oldCaClients(settings, state, newCa)
+  for (const why of unchecked) note(`the list of clients is incomplete: ${why}`)
+  if (settings.output === 'json')
+    return printJson(
+      shown.map((each) => ({ ...forJson(each), oldCaClients: clients.filter(({ server }) => server === each.id) })),
+    )
   const rows = shown.map(({ id, address, certificate }) => [id, address, ...cellsOf(certificate)])
-  print(table(['id', 'address', 'ends on', 'serial', 'CA'], rows))
+  print(table(['id', 'address', 'expires on', 'serial', 'CA'], rows))
+  if (newCa === undefined) return
+  print(
+    clients.length === 0
+      ? '\nNo known client needs the old CA.'
+      : `\nClients that may still need the old CA:\n${oldCaTable(clients)}`,
+  )
+}
+
+/** The new CA during a rotation, when servers show both; otherwise undefined. */
+function newCaOf(certificates: readonly Found[]): string | undefined {
+  return certificates.flatMap((each) => (typeof each === 'string' ? [] : each.cas.slice(1))).at(-1)
+}
+
+/** Throws while a connected client has not shown that it trusts the new CA. */
+async function refuseLockOut(
+  settings: Settings,
+  state: GroupView['state'],
+  newCa: string,
+  without?: readonly string[],
+): Promise<void> {
+  // A server that does not answer at all is reported by the rotation itself.
+  const { clients, unchecked } = await oldCaClients(settings, state, newCa, without)
+  for (const why of unchecked) note(`its clients were not checked: ${why}`)
+  const connected = clients.filter((client) => client.connected)
+  if (connected.length === 0 && clients.length > 0)
+    note(`These clients are not connected now, but may still need the old CA:\n${oldCaTable(clients)}`)
+  if (connected.length === 0) return
+  note(oldCaTable(connected))
+  throw new CliError(
+    EXIT.conditionNotMet,
+    'the clients above may still need the old CA and would fail to reconnect. Restart them with the new URL, or use --force',
+  )
 }
 
 /** Words in place of a certificate: why there is none. */
@@ -90,7 +143,7 @@ function forJson({ id, address, certificate }: { id: string; address: string; ce
   return { id, address, serial, ends: new Date(endsMs).toISOString(), ca: cas }
 }
 
-async function rotate(settings: Settings, { dropOld = false, without }: RotateFlags): Promise<void> {
+async function rotate(settings: Settings, { dropOld = false, force = false, without }: RotateFlags): Promise<void> {
   const credentials = credentialsIn(settings.data)
   if (credentials?.name.role !== 'config')
     throw new CliError(
@@ -102,12 +155,18 @@ async function rotate(settings: Settings, { dropOld = false, without }: RotateFl
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
   // A config server in reserve has a certificate, and the register does not know it.
   for (const id of without ?? []) if (!known.includes(id)) note(`${id} is no server that runs now; it is left out, too`)
+  const [, pending] = credentials.rootFingerprints
+  if (dropOld && !force && pending !== undefined) await refuseLockOut(settings, state, pending, without)
   const step = { do: dropOld ? ('drop-old' as const) : ('begin' as const), without }
   const { cas, missing } = await replaceAuthority(credentials, state, step, note).catch(({ message }: Error) => {
     throw new CliError(EXIT.conditionNotMet, message)
   })
   const newest = cas.at(-1)!
-  const url = `coppice://${state.configServers.map(({ address }) => address).join()}?ca=${newest}`
+  const url = urlOf(
+    state.configServers.map(({ address }) => address),
+    { rootFingerprints: [newest] },
+    settings.group,
+  )
   if (settings.output === 'json') printJson({ url, cas, missing })
   else print(url)
   if (missing.length > 0)

@@ -16,6 +16,7 @@ import { certifyAll, closeAll, doorsOf, isDirectoryOfOne } from '../../security/
 const DEFAULT_TIMEOUT_MS = 30_000
 
 interface SecureFlags {
+  readonly enforce?: boolean
   readonly close?: boolean
   readonly force?: boolean
 }
@@ -24,25 +25,26 @@ export function addSecure(program: Command): void {
   program
     .command('secure')
     .description('close a cluster that runs: certificates for its servers, then tokens for its clients')
-    .option('--close', 'refuse everybody without TLS and a token from now on')
-    .option('--force', 'with --close: also when clients or servers would be locked out')
+    .option('--enforce', 'refuse all clients without TLS and a token from now on')
+    .option('--close', 'deprecated name of --enforce')
+    .option('--force', 'with --enforce: even if clients or servers would be locked out')
     .addHelpText(
       'after',
       `
 Give it on the machine of a config server, as the user of that server, with its data directory: the cluster's certificate authority is made
-there. At first nobody is refused. "coppice status" tells how many clients still come without TLS or a token; when there are none, --close
-closes the doors. Both may be given again and go on with what is left.
+there. At first nobody is refused. "coppice status" tells how many clients still come without TLS or a token; when there are none, --enforce
+refuses such clients. Both may be given again and go on with what is left.
 
 Examples:
   coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101
-  coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101 --close`,
+  coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101 --enforce`,
     )
     .action(async (flags: SecureFlags, command: Command) => {
       // It is the servers' own certificate that may make the first tokens.
       const settings = { ...settingsFor(command), token: undefined }
       const dataDir = directoryOf(settings)
       const credentials = Credentials.open(dataDir)
-      await (flags.close === true
+      await (flags.enforce === true || flags.close === true
         ? close(settings, credentials, flags.force === true)
         : secure(settings, dataDir, credentials))
     })
@@ -69,7 +71,8 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   print(`COPPICE_URL='${url}'${token === undefined ? '' : ` COPPICE_TOKEN='${token}'`}`)
   if (token === undefined) note('its tokens: coppice token ls')
   if (credentials.door === 'closed') note('The cluster is closed.')
-  else note('Nobody is refused yet. When "coppice status" counts nobody without TLS or a token: coppice secure --close')
+  else
+    note('Nobody is refused yet. When "coppice status" counts nobody without TLS or a token: coppice secure --enforce')
 }
 
 async function close(settings: Settings, credentials: Credentials | undefined, force: boolean): Promise<void> {

@@ -1,11 +1,19 @@
-// coppice token: who may use a closed cluster, and for what.
-import type { AdminClient } from '@coppice/clerk'
+// coppice token: manages the access tokens of a secured cluster.
 import { SCOPES, type Scope, type TokenInfo } from '@coppice/protocol'
-import { type Command, InvalidArgumentError } from 'commander'
+import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
-import { durationOption } from '../../base/options.js'
+import { durationOption, idOption } from '../../base/options.js'
 import { note, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
+import { fingerprintsIn, lastUsesOf } from '../../security/group-tokens.js'
+import {
+  createToken,
+  groupsToCover,
+  revokeToken,
+  rotateToken,
+  type ChangedToken,
+} from '../../security/token-changes.js'
 import { urlOf } from '../../security/join-line.js'
 import { credentialsIn } from '../../host/own-credentials.js'
 
@@ -23,85 +31,130 @@ interface CreateFlags {
   readonly scope: readonly Scope[]
   readonly prefix?: readonly string[]
   readonly expires?: number
+  readonly groups?: readonly string[]
+  readonly allGroups?: boolean
 }
 
 export function addToken(program: Command): void {
-  const token = program.command('token').description('tokens with which programs reach a closed cluster')
+  const token = program.command('token').description('manage the access tokens of a secured cluster')
 
   token
     .command('create')
-    .description('make a token and print its secret, which is told this once')
-    .argument('[name]', 'by which it is listed and revoked (default: a random one)')
-    .requiredOption('--scope <scope,…>', `what it is for: ${OF_PROGRAMS.join(', ')}`, scopesOption)
-    .option('--prefix <text>', 'what its keys, locks and elections begin with; may be repeated (default: all)', oneMore)
-    .option('--expires <duration>', 'after which it ends: 12h, 90d (default: never)', durationOption)
+    .description('create a token and print its secret, which is shown only once')
+    .argument('[name]', 'the name under which it is listed and revoked (default: a random one)')
+    .requiredOption('--scope <scope,…>', `its permissions: ${OF_PROGRAMS.join(', ')}`, scopesOption)
+    .option(
+      '--prefix <text>',
+      'limit it to keys, locks and elections with this prefix; may be repeated (default: all)',
+      oneMore,
+    )
+    .option('--expires <duration>', 'its lifetime: 12h, 90d (default: unlimited)', durationOption)
+    .option('--groups <name,…>', 'the groups that it covers (default: the one of --group)', groupsOption)
+    .addOption(new Option('--all-groups', 'cover all groups that exist now').conflicts('groups'))
     .addHelpText(
       'after',
       `
 read: keys, watches, who holds a lock. write: keys; with a condition it needs read, too. lock: locks, elections and sessions.
-admin: members, epochs and tokens.
+admin: members, epochs and tokens. metrics: the metrics and status of servers, and no data.
 
 Examples:
   coppice token create orders --scope read,write --prefix orders/ --expires 90d
+  coppice token create shop --scope read,write --all-groups --expires 90d
+  coppice token create prometheus --scope metrics > coppice.token
   COPPICE_TOKEN=$(coppice token create --scope read) node app.mjs`,
     )
-    .action((name: string | undefined, flags: CreateFlags, command: Command) => {
+    .action(async (name: string | undefined, flags: CreateFlags, command: Command) => {
       for (const prefix of flags.prefix?.filter((each) => each.endsWith('*')) ?? [])
         note(`a prefix is no pattern: the names of this token begin with ${JSON.stringify(prefix)}, star included`)
-      return changeAndPrint(command, (admin) =>
-        admin.tokens.create({ id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }),
-      )
+      const settings = settingsFor(command)
+      const groups = await groupsToCover(settings, flags.groups, flags.allGroups === true)
+      const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }
+      await printSecret(settings, await createToken(settings, groups, wanted))
     })
 
   token
     .command('ls')
-    .description('list the tokens of the group; nobody can list secrets')
-    .action(async (_flags, command: Command) => {
-      const settings = settingsFor(command)
-      const tokens = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.list())
-      if (settings.output === 'json') printJson(tokens)
-      else print(table(['name', 'scopes', 'prefixes', 'state', 'secrets'], tokens.map(rowOf)))
-    })
+    .description('list the tokens of the group with their last use; secrets cannot be listed')
+    .action((_flags, command: Command) => list(settingsFor(command)))
 
   token
     .command('rotate')
-    .description('give a token a second secret and print it; the one before goes on until the next rotation')
-    .argument('<name>', 'of the token')
-    .action((name: string, _flags, command: Command) => changeAndPrint(command, (admin) => admin.tokens.rotate(name)))
-
-  token
-    .command('revoke')
-    .description('end a token; once this is done, no server accepts anything of it')
+    .description('give a token a new secret in all of its groups; the previous one stays valid until the next rotation')
     .argument('<name>', 'of the token')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
-      const revoked = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.revoke(name))
-      if (settings.output === 'json') printJson(revoked)
-      else print(`token ${revoked.id} is revoked`)
+      const { failures, ...rotated } = await rotateToken(settings, name)
+      await printSecret(settings, rotated)
+      if (failures.length > 0)
+        throw new CliError(
+          EXIT.outcomeUnknown,
+          `the new secret may not be valid everywhere, so keep using the previous one: ${failures.join('; ')}`,
+        )
+    })
+
+  token
+    .command('revoke')
+    .description('revoke a token in all of its groups; when this returns, no server accepts it')
+    .argument('<name>', 'of the token')
+    .action(async (name: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
+      const { token: revoked, groups, failures } = await revokeToken(settings, name)
+      if (settings.output === 'json') printJson({ ...revoked, groups })
+      else print(`token ${revoked.id} is revoked${groups.length === 1 ? '' : ` in ${groupsText(groups)}`}`)
+      if (failures.length > 0)
+        throw new CliError(
+          EXIT.outcomeUnknown,
+          `the token may still be valid elsewhere, so repeat the command: ${failures.join('; ')}`,
+        )
     })
 }
 
-async function changeAndPrint(
-  command: Command,
-  change: (admin: AdminClient) => Promise<{ readonly secret: string; readonly token: TokenInfo }>,
-): Promise<void> {
-  const settings = settingsFor(command)
-  const { secret, token, url } = await withAdmin(settings, TIMEOUT_MS, async (admin) => {
-    const changed = await change(admin)
-    return { ...changed, url: await urlNow(settings, admin) }
-  })
-  if (settings.output === 'json') return printJson({ ...token, token: secret, url })
-  note(`programs reach the cluster by COPPICE_URL='${url}'`)
-  // Alone on stdout, so that a script can take it.
-  note(`token ${token.id}; keep the secret, for nobody can tell it again:`)
+async function printSecret(settings: Settings, { secret, token, groups }: ChangedToken): Promise<void> {
+  // The URL that "coppice init" printed names only the first host.
+  const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
+  const addresses = state.configServers.map(({ address }) => address)
+  const rootFingerprints = settings.ca ?? credentialsIn(settings.data)?.rootFingerprints ?? []
+  const url = urlOf(addresses, { rootFingerprints }, groups[0])
+  if (settings.output === 'json') return printJson({ ...token, token: secret, url, groups })
+  note(`applications reach the cluster with COPPICE_URL='${url}'`)
+  note(`token ${token.id}, for ${groupsText(groups)}; store the secret now, because it cannot be shown again:`)
+  // The secret is alone on stdout, so that a script can capture it.
   print(secret)
 }
 
-/** What "coppice init" printed names the first machine alone. */
-async function urlNow(settings: Settings, admin: AdminClient): Promise<string> {
-  const { state } = await admin.getGroup()
-  const addresses = state.configServers.map(({ address }) => address)
-  return urlOf(addresses, { rootFingerprints: settings.ca ?? credentialsIn(settings.data)?.rootFingerprints ?? [] })
+async function list(settings: Settings): Promise<void> {
+  const tokens = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.list())
+  const secrets = await fingerprintsIn(settings, settings.group).catch((error: unknown) => {
+    note(`the last uses are unknown: ${messageOf(error)}`)
+    return undefined
+  })
+  const uses = secrets === undefined ? [] : await lastUsesOf(settings, secrets)
+  const listed = tokens.map((token, i) => {
+    // Both lists are in the order of creation, unless a token was created between the two requests.
+    const isSame = secrets?.[i]?.id === token.id
+    return { token, usedAtMs: isSame ? uses[i] : undefined, fingerprints: isSame ? secrets[i]!.fingerprints : [] }
+  })
+  if (settings.output === 'json')
+    return printJson(
+      listed.map(({ token, usedAtMs, fingerprints }) => ({
+        ...token,
+        lastUsed: usedAtMs === undefined ? null : new Date(usedAtMs).toISOString(),
+        fingerprints,
+      })),
+    )
+  const rows = listed.map(({ token, usedAtMs }) => [
+    ...rowOf(token),
+    usedAtMs === undefined ? '-' : `${rough(Math.max(0, Date.now() - usedAtMs))} ago`,
+  ])
+  print(table(['name', 'scopes', 'prefixes', 'state', 'secrets', 'last use'], rows))
+}
+
+function groupsText(groups: readonly string[]): string {
+  return `${groups.length === 1 ? 'group' : 'groups'} ${groups.join(', ')}`
+}
+
+function groupsOption(text: string): string[] {
+  return text.split(',').map((name) => idOption(name.trim()))
 }
 
 function oneMore(text: string, before: readonly string[] = []): string[] {

@@ -8,6 +8,7 @@ import type {
   ConfigState,
   ConnectionId,
   GroupFigures,
+  GroupLiveness,
   Millis,
   NodeId,
   ReplicaToConfig,
@@ -51,6 +52,7 @@ import {
   cannotDoWithout,
   failoverTrigger,
   fewestAfterFailover,
+  healthyServers,
   leavers,
   membersLeft,
   membersWithout,
@@ -155,6 +157,20 @@ export class GroupController {
     const primary = members[0] === undefined ? undefined : this.detector.freshReport(now, members[0])
     const hasPrimary = primary?.leading === true && primary.epoch === epoch ? 1 : 0
     return { epoch, wanted, serving, silent: members.length - serving, spares, hasPrimary }
+  }
+
+  /** The failure detector's current verdict on each registered server. */
+  get liveness(): GroupLiveness {
+    const { now, chosen } = this.#host
+    const { members, wanted } = chosen
+    const ids = chosen.servers.map(({ id }) => id)
+    return {
+      members,
+      wanted,
+      up: ids.filter((id) => this.detector.alive(now, id)),
+      down: ids.filter((id) => this.detector.silent(now, id)),
+      eligible: healthyServers(chosen, this.detector, now).filter((id) => !members.includes(id)),
+    }
   }
 
   get attempt(): string | undefined {
@@ -403,7 +419,9 @@ export class GroupController {
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
     if (planned.answer !== undefined) {
       // That the primary shall be who it is, is a choice, too.
-      if (planned.answer.ok && this.#operators.head?.affinity === undefined) this.#affinity.operatorChose(now, chosen)
+      const { affinity, unregister } = this.#operators.head ?? {}
+      if (planned.answer.ok && affinity === undefined && unregister === undefined)
+        this.#affinity.operatorChose(now, chosen)
       return this.#conclude(planned.answer)
     }
     this.#pauses.trouble(planned.stoppedAt)

@@ -25,6 +25,8 @@ export interface PendingAdmin {
   readonly affinity: Affinity['mode'] | undefined
   /** The group ends; then nothing else is asked for. */
   readonly remove: boolean
+  /** Lost replicas to remove from the register; then nothing else is asked for. */
+  readonly unregister: readonly NodeId[] | undefined
   readonly askers: Asker[]
   /** Times a failover overtook it. */
   overtaken: number
@@ -60,17 +62,20 @@ export class Operators {
     }
     if (request.adminId === '') return refuse('the request has no name (adminId)')
     const handover = request.handover === true
-    const { affinity } = request
+    const { affinity, unregister } = request
     const remove = request.remove === true
-    const problem = affinity === undefined && !remove ? adminProblem(chosen, request.to) : undefined
+    const problem =
+      affinity === undefined && !remove && unregister === undefined ? adminProblem(chosen, request.to) : undefined
     if (problem !== undefined) return refuse(problem)
+    if (unregister !== undefined && (remove || handover || affinity !== undefined || request.to.length > 0))
+      return refuse('the removal of replicas cannot be combined with another change')
     if (remove && (handover || affinity !== undefined || request.to.length > 0))
       return refuse('that a group ends is asked for by itself')
     if (affinity !== undefined && (handover || request.to.length > 0)) return refuse('affinity is asked for by itself')
     if (handover && request.to.length > 1) return refuse('a hand-over names one server')
     if (this.#waiting.length >= MAX_WAITING_ADMINS) return refuse(`${MAX_WAITING_ADMINS} requests are waiting already`)
     const { adminId, to } = request
-    this.#waiting.push({ adminId, to, handover, affinity, remove, askers: [asker], overtaken: 0 })
+    this.#waiting.push({ adminId, to, handover, affinity, remove, unregister, askers: [asker], overtaken: 0 })
   }
 
   onClientGone(connection: ConnectionId): void {
@@ -158,8 +163,12 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 }
 
 /** The register after a request that needed no epoch. */
-function asAsked(s: ConfigState, { to, handover, affinity, remove }: PendingAdmin): ConfigState {
+function asAsked(s: ConfigState, { to, handover, affinity, remove, unregister }: PendingAdmin): ConfigState {
   if (remove) return ended(s)
+  if (unregister !== undefined) {
+    // P7: a member is never unregistered, because sealing its epoch needs its address.
+    return { ...s, servers: s.servers.filter(({ id }) => !unregister.includes(id) || s.members.includes(id)) }
+  }
   if (affinity !== undefined)
     return { ...s, params: { ...s.params, affinity: { ...s.params.affinity, mode: affinity } } }
   return handover ? s : { ...s, wanted: to.length }

@@ -280,6 +280,7 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     if (up.length === 0) return answer(true, `group ${chosen.group} has ended`)
     return answer(false, `group ${chosen.group} ends with ${up.join(', ')}, started for it: stop them first`)
   }
+  if (admin.unregister !== undefined) return unregistration(at, admin.unregister, admin.adminId, answer)
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
   const problem = adminProblem(chosen, admin.to)
   if (problem !== undefined) return answer(false, problem)
@@ -309,6 +310,35 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     wanted: admin.handover ? chosen.wanted : to.length,
     adminId: admin.adminId,
   })
+}
+
+/** P7: lost replicas leave the register. Lost members first leave the epoch, and `wanted` stays as it is. */
+function unregistration(
+  at: Situation,
+  lost: readonly NodeId[],
+  adminId: string,
+  answer: (ok: boolean, message: string) => Planned,
+): Planned {
+  const { chosen, detector, now } = at
+  const { group, members, wanted } = chosen
+  // An empty register at epoch 0 would look like that of a removed group.
+  if (chosen.epoch === 0 && chosen.servers.every(({ id }) => lost.includes(id)))
+    return answer(false, `group ${group} is not formed yet and has no other replica`)
+  const registered = lost.filter((id) => chosen.servers.some((server) => server.id === id))
+  const waitUntil = heardBy(at, [...registered, ...members])
+  if (waitUntil !== undefined) return { ...NOTHING, waitUntil }
+  const running = registered.find((id) => detector.alive(now, id))
+  if (running !== undefined) return answer(false, `${running} is still running in group ${group}: stop it first`)
+  const next = members.filter((id) => !lost.includes(id))
+  if (next.length === members.length) return answer(true, `group ${group} no longer has ${lost.join(', ')}`)
+  if (next.length === 0) return answer(false, `group ${group} has no other member, so its data would be lost`)
+  for (const id of next) {
+    const why = unable(detector, now, id)
+    if (why !== undefined)
+      return answer(false, `member ${id} of group ${group} ${why}: bring it back, or remove it too`)
+  }
+  const detail = `${members.filter((id) => lost.includes(id)).join(', ')} removed as lost`
+  return planOf({ cause: 'operator', detail, next, least: next.length, planned: false, wanted, adminId })
 }
 
 /** The same members with `id` as primary; undefined when it is none of them. */

@@ -1,6 +1,6 @@
 // Judges callers by the tokens in the log (PROTOCOL 10). What it says is true of this replica's log:
 // whoever refuses or serves by it makes sure that the log is current, as for a read.
-import { NO_TOKEN } from '@coppice/protocol'
+import { isMetricsOnly, NO_TOKEN } from '@coppice/protocol'
 import type { BytesPort, ConnectionId, Index, Millis, Scope } from '@coppice/protocol'
 import { Callers } from './callers.js'
 import { FREE } from './permit.js'
@@ -61,7 +61,8 @@ export class Access {
   }
 
   #refusalOf(token: Token, hash: string, scope: Scope | null): Refusal | undefined {
-    const { id, scopes } = token
+    const { id } = token
+    const scopes: readonly Scope[] = isMetricsOnly(token) ? ['metrics'] : token.scopes
     if (token.revoked) return { why: 'revoked', message: `token ${id} was revoked` }
     if (isReplaced(token, hash))
       return { why: 'revoked', message: `this secret of token ${id} was replaced by newer ones` }
@@ -78,7 +79,7 @@ export class Access {
     if (known !== undefined) return isAll(known) ? undefined : known
     const { scopes, prefixes } = token
     const allowed: Allowed = {
-      read: scopes.includes('read'),
+      read: scopes.includes('read') && !isMetricsOnly(token),
       write: scopes.includes('write'),
       lock: scopes.includes('lock'),
       prefixes: prefixes.map((prefix) => utf8(prefix, this.#s.bytes)),

@@ -18,9 +18,14 @@ export function groupRoutes(
     if (found === undefined) throw new GroupRefused('the server is starting; try again')
     return found
   }
-  const changing = <T>(questionIn: (text: string) => T, change: (question: T) => Promise<object>): Route => ({
+  const changing = <T>(
+    audit: string,
+    questionIn: (text: string) => T,
+    change: (question: T) => Promise<object>,
+  ): Route => ({
     for: 'readers',
     method: 'POST',
+    audit,
     answer: async (call) => {
       const { response, who } = call
       // A page in somebody's browser would have to ask first for this type of content.
@@ -34,6 +39,7 @@ export function groupRoutes(
       } catch (error) {
         return sendText(response, `what was asked cannot be understood: ${(error as Error).message}`, 400)
       }
+      Object.assign(call.auditDetails ?? {}, typeof question === 'string' ? { group: question } : question)
       try {
         sendJson(response, await change(question))
       } catch (error) {
@@ -46,11 +52,14 @@ export function groupRoutes(
     ['/groups', { for: 'readers', answer: ({ response }) => sendJson(response, begun().groups) }],
     [
       '/groups/host',
-      changing(groupToHostIn, async ({ group, check = false, ...spec }) => {
+      changing('group.host', groupToHostIn, async ({ group, check = false, ...spec }) => {
         await (check ? begun().check(group, spec) : begun().add(group, spec))
         return { group }
       }),
     ],
-    ['/groups/drop', changing(groupToDropIn, async (group) => ({ group, data: await begun().remove(group) }))],
+    [
+      '/groups/drop',
+      changing('group.drop', groupToDropIn, async (group) => ({ group, data: await begun().remove(group) })),
+    ],
   ])
 }

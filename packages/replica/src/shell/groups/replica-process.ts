@@ -1,10 +1,12 @@
 // A process that hosts several groups. The first one has the port, the links to other servers and the
 // data directory; each further one has a store below it. They come and go while the process runs.
 import { whenAborted, type GroupHere, type GroupName, type GroupSpec } from '@coppice/protocol'
+import { plainConnect } from '@coppice/runtime'
 import type { HostedServer, RunningServer, ServerStopped } from '@coppice/runtime/server'
 import { openReplicaStore } from '../open-store.js'
 import type { MakeGroup, StartReplicaOptions } from '../options.js'
 import { ReplicaHost } from '../replica-host.js'
+import { GroupAdoption } from './adopt-groups.js'
 import { clearUnborn, directoryOf, groupsIn, putAside, readGroup, writeGroup } from './group-file.js'
 import { HostedGroup } from './hosted-group.js'
 
@@ -25,6 +27,7 @@ export class ReplicaProcess implements RunningServer {
   readonly #asideByGroup = new Map<GroupName, string>()
   /** What is hosted changes by one thing after the other. */
   #last: Promise<unknown> = Promise.resolve()
+  #adoption: GroupAdoption | undefined
   #ended = false
 
   constructor(options: StartReplicaOptions, make: MakeGroup, host: ReplicaHost, first: RunningServer) {
@@ -42,6 +45,20 @@ export class ReplicaProcess implements RunningServer {
   /** Begins what was hosted here before; nobody waits for it, for the server can be told to end meanwhile. */
   resume(): void {
     for (const group of this.#specs.keys()) void this.#add(group).keepUp()
+    const { id, adoptGroups, transport } = this.#options
+    const { lookout } = this.#host.forOthers
+    if (adoptGroups !== true || lookout === undefined) return
+    this.#adoption = new GroupAdoption({
+      liveness: () => lookout.liveness(),
+      peers: async () => {
+        const { servers = [] } = (await lookout.configuration()) ?? {}
+        return servers.some((server) => server.id === id) ? servers.filter((server) => server.id !== id) : undefined
+      },
+      hosted: () => [...this.groups.map(({ group }) => group), ...this.#asideByGroup.keys()],
+      host: (group, spec) => this.add(group, spec),
+      connect: transport?.connect ?? plainConnect,
+      logger: this.#host.logger,
+    })
   }
 
   /** The first group, then the others by name. */
@@ -134,6 +151,7 @@ export class ReplicaProcess implements RunningServer {
 
   async #endFurther(): Promise<void> {
     this.#ended = true
+    this.#adoption?.stop()
     await this.#last
     await Promise.all([...this.#further.values()].map((each) => each.stop()))
   }

@@ -1,0 +1,47 @@
+// Fetches the config leader's view of all servers, which tells a failed server from one that only this
+// client cannot reach.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Liveness } from '@coppice/protocol'
+import { askHttp, type HttpWay } from '../base/ask-http.js'
+
+const TIMEOUT_MS = 3_000
+/** The leader notices a failure, or a server that has returned, within this time at the default settings. */
+const DETECTION_MS = 1_300
+
+/** A server, and whether it responded to this client. */
+export interface Probed {
+  readonly id: string
+  readonly address: string
+  readonly role: string
+}
+
+/** Asks the leader, or another server that can reach it. Undefined when there is no leader, or its version is too old. */
+export async function askLiveness(servers: readonly Probed[], way: HttpWay): Promise<Liveness | undefined> {
+  const ask = async ({ address }: Probed): Promise<Liveness> => {
+    const { status, body } = await askHttp(address, '/liveness', way, { withinMs: TIMEOUT_MS })
+    if (status !== 200) throw new Error(body)
+    return JSON.parse(body) as Liveness
+  }
+  const responding = servers.filter(({ role }) => role !== 'unreachable')
+  const leaders = responding.filter(({ role }) => role === 'leader')
+  return Promise.any((leaders.length > 0 ? leaders : responding).map(ask)).catch(() => undefined)
+}
+
+/** Like `askLiveness`, but if the leader disagrees with this client, it first gets time to notice a recent change. */
+export async function settledLiveness(
+  servers: readonly Probed[],
+  way: HttpWay,
+  group: string,
+): Promise<Liveness | undefined> {
+  const liveness = await askLiveness(servers, way)
+  if (liveness === undefined || !disagrees(liveness, servers, group)) return liveness
+  await sleep(DETECTION_MS)
+  return askLiveness(servers, way)
+}
+
+/** Whether the leader hears a server that this client cannot reach, or the other way round. */
+export function disagrees({ configServers, groups }: Liveness, servers: readonly Probed[], group: string): boolean {
+  const ups = [configServers, ...Object.values(groups)].flatMap(({ up }) => up)
+  const downs = [...configServers.down, ...(groups[group]?.down ?? [])]
+  return servers.some(({ id, role }) => (role === 'unreachable' ? ups : downs).includes(id))
+}

@@ -1,0 +1,63 @@
+// Inspects the groups other than the selected one: their registers, and the status of each replica in them.
+import type { Diagnosis, Looked, LookedAt } from '@coppice/lookout/words'
+import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
+import type { Interview } from './interview.js'
+
+/** Further groups are checked through the config leader only, which reveals failed replicas but not their notes. */
+const MAX_GROUPS = 64
+const CONCURRENCY = 8
+
+type OtherGroup = NonNullable<LookedAt['otherGroups']>[number]
+
+/** `skipped` names the groups that this client may not inspect, or that exceed the limit. */
+export async function lookAtOtherGroups(
+  interview: Interview,
+  selected: string,
+  servers: readonly Looked[],
+  liveness: Liveness | undefined,
+): Promise<{ readonly otherGroups: readonly OtherGroup[]; readonly skipped: readonly string[] }> {
+  const hosted = servers.flatMap(({ groups = [] }) => groups.map(({ group }) => group))
+  const names = [...new Set(liveness === undefined ? hosted : Object.keys(liveness.groups))]
+    .filter((name) => name !== selected)
+    .sort()
+  const configServers = servers.filter(({ kind, status }) => kind === 'config' && status !== undefined)
+  const source = configServers.find(({ status }) => status?.role === 'leader') ?? configServers[0]
+  const otherGroups: OtherGroup[] = []
+  for (let i = 0; source !== undefined && i < Math.min(names.length, MAX_GROUPS); i += CONCURRENCY) {
+    const batch = names.slice(i, i + CONCURRENCY).map(async (group) => {
+      const { state } = await interview.groupAt(source.address, group)
+      if (state === undefined) return []
+      return [
+        { state, servers: await Promise.all(state.servers.map((each) => replicaIn(state, each, servers, interview))) },
+      ]
+    })
+    otherGroups.push(...(await Promise.all(batch)).flat())
+  }
+  return { otherGroups, skipped: names.filter((name) => otherGroups.every(({ state }) => state.group !== name)) }
+}
+
+async function replicaIn(
+  { group }: ConfigState,
+  { id, address, zone }: ServerEntry,
+  servers: readonly Looked[],
+  interview: Interview,
+): Promise<Looked> {
+  const known = { id, kind: 'replica' as const, address, zone: zone ?? null }
+  const process = servers.find((each) => each.id === id)
+  if (process !== undefined && process.status === undefined) return { ...known, diagnosis: process.diagnosis }
+  const problem = process?.groups?.find((each) => each.group === group)?.problem
+  if (problem !== undefined) return { ...known, diagnosis: notRunning(id, group, problem) }
+  const status = await interview.statusIn(group, address)
+  if (status !== undefined) return { ...known, status }
+  return process === undefined
+    ? known
+    : { ...known, diagnosis: notRunning(id, group, 'it does not respond for this group') }
+}
+
+function notRunning(id: string, group: string, problem: string): Diagnosis {
+  return {
+    name: 'group-stopped',
+    words: `its process is running, but group ${group} is not: ${problem}`,
+    next: `Check the log of ${id} and correct the cause; the server retries the group automatically`,
+  }
+}

@@ -1,0 +1,148 @@
+// Removes lost hosts from a cluster: their config servers lose their votes, and their replicas leave every group.
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { AdminClient } from '@coppice/clerk'
+import { DEFAULT_GROUP, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
+import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
+import { httpWayTo } from '../base/ask-http.js'
+import { askServers, type Server } from '../base/ask-servers.js'
+import { withAdmin } from '../base/context.js'
+import type { Settings } from '../base/settings.js'
+import { advising } from '../change/unknown-outcome.js'
+import { placeAt } from '../host/place.js'
+
+const DEFAULT_TIMEOUT_MS = 60_000
+/** An election, or the leader's detection of a failure, is over within this time. */
+const SETTLE_MS = 5_000
+const RETRY_MS = 250
+const REPEAT = advising('Run the command again: it continues where it stopped')
+
+/** The roles that the lost hosts have. */
+export interface HostRemoval {
+  readonly configServers: readonly string[]
+  readonly replicas: readonly string[]
+  /** The groups in which one of the replicas is registered. */
+  readonly groups: readonly string[]
+}
+
+interface Role extends Server {
+  readonly kind: 'config' | 'replica'
+}
+
+/** `names`: ids of servers, or host names. Rejects, before anything is changed, if one of them is running. */
+export function planHostRemoval(settings: Settings, names: readonly string[]): Promise<HostRemoval> {
+  return withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
+    const { state } = await admin.getGroup()
+    const liveness = await livenessOf(settings, state)
+    const groups = Object.entries(liveness.groups).map(([group, { up, down, members }]) => ({
+      group,
+      members,
+      ids: [...up, ...down, ...members],
+    }))
+    const roles: Role[] = [
+      ...state.configServers.map(({ id, address }) => ({ id, address, kind: 'config' as const })),
+      ...state.servers.map(({ id, address }) => ({ id, address, kind: 'replica' as const })),
+    ]
+    const lost = new Set<string>()
+    for (const name of names) {
+      const named = roles.filter(({ id, address }) => id === name || parseHostPort(address)?.host === name)
+      if (named.length > 0) for (const id of await lostAmong(admin, named, roles)) lost.add(id)
+      // A replica that was started for another group is not in the register of the first.
+      else if (groups.some(({ ids }) => ids.includes(name))) lost.add(name)
+      else if (!state.formerConfigServers.includes(name))
+        throw new CliError(
+          EXIT.notFound,
+          `the cluster has no server or host ${name}; its servers are ${roles.map(({ id }) => id).join(', ')}`,
+        )
+    }
+    const orphan = groups.find(({ members }) => members.length > 0 && members.every((id) => lost.has(id)))
+    if (orphan !== undefined)
+      throw new CliError(
+        EXIT.conditionNotMet,
+        `no other member has the data of group ${orphan.group}: bring back one of ${orphan.members.join(', ')}, or restore a backup file`,
+      )
+    const configServers = state.configServers.map(({ id }) => id).filter((id) => lost.has(id))
+    const replicas = [...lost].filter((id) => !configServers.includes(id))
+    const affected = groups.filter(({ ids }) => ids.some((id) => lost.has(id))).map(({ group }) => group)
+    // The first group comes last, because a repeated command finds the host by its register.
+    const others = affected.filter((group) => group !== DEFAULT_GROUP).sort()
+    return { configServers, replicas, groups: replicas.length === 0 ? [] : [...others, DEFAULT_GROUP] }
+  })
+}
+
+export async function removeHosts(
+  settings: Settings,
+  removal: HostRemoval,
+  onStep: (done: string) => void,
+): Promise<void> {
+  await withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
+    for (const id of removal.configServers) {
+      const { ok, message } = await admin.changeConfigServers({ add: null, remove: id }, requestName()).catch(REPEAT)
+      if (!ok) throw new CliError(EXIT.conditionNotMet, message)
+      onStep(`removed the config server ${id}`)
+    }
+  })
+  for (const group of removal.groups) {
+    await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (admin) => unregister(admin, removal.replicas))
+    onStep(`removed ${removal.replicas.join(', ')} from group ${group}`)
+  }
+}
+
+/** The named servers, and the other server of each one's host unless that is still running. */
+async function lostAmong(admin: AdminClient, named: readonly Role[], roles: readonly Role[]): Promise<string[]> {
+  const candidates = roles.filter((role) =>
+    named.some((each) => each === role || shareHost(each, role) || shareHost(role, each)),
+  )
+  const lost = await Promise.all(
+    candidates.map(async (role) => {
+      const answer = await askServer(admin, role.kind, role.address)
+      // A new server may have taken over the address of a lost one.
+      if ('silence' in answer || answer.id !== role.id) return [role.id]
+      if (named.includes(role))
+        throw new CliError(EXIT.conditionNotMet, `${role.id} is still running at ${role.address}: stop it first`)
+      return []
+    }),
+  )
+  return lost.flat()
+}
+
+function shareHost(configServer: Role, replica: Role): boolean {
+  const at = parseHostPort(configServer.address)
+  if (configServer.kind !== 'config' || replica.kind !== 'replica' || at === undefined) return false
+  return placeAt(at.host, at.port).replica === replica.address
+}
+
+/** Rejects quickly without a quorum, where a request for a change would wait until its timeout. */
+async function livenessOf(settings: Settings, { configServers }: ConfigState): Promise<Liveness> {
+  const way = { ...(await httpWayTo(settings)), group: DEFAULT_GROUP }
+  for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
+    const { answers, failures } = await askServers<Liveness>(configServers, '/liveness', way)
+    const old = failures.find(({ isTooOld }) => isTooOld)
+    if (old !== undefined)
+      throw new CliError(EXIT.conditionNotMet, `${old.error.message}: upgrade the config servers first`)
+    const liveness = answers[0]?.value
+    // A leader that was just elected has not decided about every server yet.
+    const isSettled =
+      liveness !== undefined &&
+      liveness.configServers.up.length + liveness.configServers.down.length >= configServers.length
+    if (liveness !== undefined && (isSettled || performance.now() > deadline)) return liveness
+    if (performance.now() > deadline)
+      throw new CliError(
+        EXIT.noQuorum,
+        'the config service has no quorum, so no host can be removed; "coppice doctor" says how to recover',
+      )
+  }
+}
+
+/** Removing a member takes two requests: the first starts an epoch without it, and the second unregisters it. */
+async function unregister(admin: AdminClient, replicas: readonly string[]): Promise<void> {
+  for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
+    const { ok, message } = await admin.unregister(replicas, requestName()).catch(REPEAT)
+    if (!ok && performance.now() > deadline) throw new CliError(EXIT.conditionNotMet, message)
+    if (ok && (await admin.getGroup()).state.servers.every(({ id }) => !replicas.includes(id))) return
+  }
+}
+
+function requestName(): string {
+  return randomBytes(16).toString('hex')
+}

@@ -1,0 +1,82 @@
+// Tokens across groups. Each group stores its own tokens, and a token covers several groups when they all
+// store the same name with the same secret.
+import type { KnownClients, TokenFingerprints } from '@coppice/lookout/words'
+import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { httpWayTo } from '../base/ask-http.js'
+import { askServers, serversOf } from '../base/ask-servers.js'
+import { withAdmin } from '../base/context.js'
+import { note } from '../base/output.js'
+import type { Settings } from '../base/settings.js'
+import { groupsNow } from '../groups/ask-groups.js'
+
+const TIMEOUT_MS = 10_000
+
+/** The fingerprints of a group's tokens, oldest token first; undefined when its primary is too old to list them. */
+export function fingerprintsIn(settings: Settings, group: string): Promise<readonly TokenFingerprints[] | undefined> {
+  return withAdmin({ ...settings, group }, TIMEOUT_MS, async (admin) => {
+    const { members, servers } = await admin.getConfig()
+    const primary = servers.filter(({ id }) => id === members[0])
+    const { answers, failures } = await askServers<TokenFingerprints[]>(primary, '/tokens', {
+      ...(await httpWayTo(settings)),
+      group,
+    })
+    if (failures[0] !== undefined && !failures[0].isTooOld) throw failures[0].error
+    return primary.length === 0 ? [] : answers[0]?.value
+  })
+}
+
+/**
+ * The other groups in which the token `name` of the selected group has one of the same secrets. A group that cannot be
+ * checked is reported on stderr, because it must not keep a token from being revoked elsewhere.
+ */
+export async function groupsSharing(settings: Settings, name: string): Promise<string[]> {
+  const secretsIn = async (group: string): Promise<readonly string[]> =>
+    (await fingerprintsIn(settings, group))?.findLast(({ id }) => id === name)?.fingerprints ?? []
+  const unchecked = (what: string, error: unknown): readonly string[] => {
+    note(`warning: cannot check whether token ${name} also covers ${what}: ${messageOf(error)}`)
+    return []
+  }
+  const own = await secretsIn(settings.group).catch((error: unknown) => {
+    if (exitCodeOf(error) === EXIT.auth) throw error
+    return unchecked('other groups', error)
+  })
+  if (own.length === 0) return []
+  const all = await groupsNow(settings, TIMEOUT_MS).then(
+    (groups) => [...groups.keys()],
+    (error: unknown) => unchecked('other groups', error),
+  )
+  const shared: string[] = []
+  for (const group of all.filter((each) => each !== settings.group)) {
+    const theirs = await secretsIn(group).catch((error: unknown) => unchecked(`group ${group}`, error))
+    if (theirs.some((fingerprint) => own.includes(fingerprint))) shared.push(group)
+  }
+  return shared
+}
+
+/** The last use of each of the group's tokens on any server, in ms since 1970, in the order of `fingerprintsIn`. */
+export async function lastUsesOf(
+  settings: Settings,
+  tokens: readonly TokenFingerprints[],
+): Promise<(number | undefined)[]> {
+  const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
+  const { answers, failures } = await askServers<KnownClients>(serversOf(state), '/clients', await httpWayTo(settings))
+  for (const { error } of failures) note(`the last uses may be incomplete: ${error.message}`)
+  return tokens.map(({ fingerprints }) => {
+    const uses = answers.flatMap(({ value }) =>
+      fingerprints.flatMap((each) => value.lastUses[`${settings.group} ${each}`] ?? []),
+    )
+    return uses.length === 0 ? undefined : Math.max(...uses)
+  })
+}
+
+/** Maps "GROUP FINGERPRINT" to the name of the token, for those of the groups whose tokens this client may list now. */
+export async function tokenNamesIn(settings: Settings, groups: Iterable<string>): Promise<ReadonlyMap<string, string>> {
+  const names = new Map<string, string>()
+  const known = await groupsNow(settings, TIMEOUT_MS).catch(() => new Map<string, unknown>())
+  for (const group of new Set(groups)) {
+    // Without a name, the caller shows the fingerprint.
+    const tokens = known.has(group) ? await fingerprintsIn(settings, group).catch(() => undefined) : undefined
+    for (const { id, fingerprints } of tokens ?? []) for (const each of fingerprints) names.set(`${group} ${each}`, id)
+  }
+  return names
+}

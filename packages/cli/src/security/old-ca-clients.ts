@@ -1,0 +1,65 @@
+// Finds the clients that would be locked out if the old CA were dropped.
+import type { KnownClient, KnownClients } from '@coppice/lookout/words'
+import type { ConfigState } from '@coppice/protocol'
+import { httpWayTo } from '../base/ask-http.js'
+import { askServers, serversOf } from '../base/ask-servers.js'
+import { onOneLine, table } from '../base/output.js'
+import type { Settings } from '../base/settings.js'
+import { tokenNamesIn } from './group-tokens.js'
+
+/** A client that has not shown that it trusts the new CA. */
+export interface OldCaClient {
+  readonly server: string
+  readonly address: string
+  readonly group: string
+  /** The name of its token, or else the fingerprint; null when it has no token. */
+  readonly token: string | null
+  /** `unknown`: an older client or an HTTP client, which does not say which CAs it trusts. */
+  readonly trusts: 'old' | 'unknown'
+  readonly connected: boolean
+  readonly lastSeen: string
+}
+
+/** `unchecked` explains each server whose clients are unknown. This command's own connections are left out. */
+export async function oldCaClients(
+  settings: Settings,
+  state: ConfigState,
+  newCa: string,
+  without: readonly string[] = [],
+): Promise<{ readonly clients: readonly OldCaClient[]; readonly unchecked: readonly string[] }> {
+  const servers = serversOf(state).filter(({ id }) => !without.includes(id))
+  const { answers, failures } = await askServers<KnownClients>(servers, '/clients', await httpWayTo(settings))
+  const { tokenHash } = await import('@coppice/runtime')
+  const ownHash = tokenHash(settings.token ?? '')
+  const isOwnRequest = ({ actor, trusts, isConnected }: KnownClient): boolean =>
+    !isConnected && trusts === null && actor.fingerprint !== undefined && ownHash.startsWith(actor.fingerprint)
+  const found = answers.flatMap(({ id, value }) =>
+    value.clients
+      .filter((client) => client.trusts?.includes(newCa) !== true && !isOwnRequest(client))
+      .map((client) => ({ id, ...client })),
+  )
+  const groups = found.map(({ group }) => group)
+  const names = found.length === 0 ? new Map<string, string>() : await tokenNamesIn(settings, groups)
+  const clients = found.map(({ id, group, actor, trusts, isConnected, lastSeenMs }) => ({
+    server: id,
+    address: actor.address,
+    group,
+    token: names.get(`${group} ${actor.fingerprint}`) ?? actor.fingerprint ?? null,
+    trusts: trusts === null ? ('unknown' as const) : ('old' as const),
+    connected: isConnected,
+    lastSeen: new Date(lastSeenMs).toISOString(),
+  }))
+  return { clients, unchecked: failures.map(({ error }) => error.message) }
+}
+
+export function oldCaTable(clients: readonly OldCaClient[]): string {
+  const rows = clients.map(({ address, token, group, server, trusts, connected, lastSeen }) => [
+    address,
+    token ?? '-',
+    onOneLine(group),
+    server,
+    trusts === 'old' ? 'only the old CA' : 'unknown',
+    connected ? 'connected' : lastSeen,
+  ])
+  return table(['client', 'token', 'group', 'server', 'trusts', 'last seen'], rows)
+}

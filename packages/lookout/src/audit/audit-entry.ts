@@ -1,0 +1,49 @@
+// The entries of the audit log. They contain no keys, values or secrets.
+import { tokenHash } from '@coppice/runtime'
+import type { Shown } from '@coppice/runtime/server'
+
+/** The identity of a caller. */
+export interface Actor {
+  /** `server`: the certificate of a server, which an operator on its host also presents. */
+  readonly kind: 'server' | 'token' | 'anonymous'
+  /** The id of the server, or the name of the token if this server knows it. */
+  readonly name?: string | undefined
+  /** Identifies the secret of a token: the first 16 hex digits of its SHA-256. */
+  readonly fingerprint?: string | undefined
+  /** The caller's network address. */
+  readonly address: string
+}
+
+/** One line of the audit log. */
+export interface AuditEntry {
+  /** ISO 8601, by the clock of `server`. */
+  readonly time: string
+  readonly server: string
+  readonly group: string
+  readonly actor: Actor
+  /** For example `token.create` or `members.change`; `request` for a refused request that changes no configuration. */
+  readonly action: string
+  /** `denied`: the caller was not authorised. `unknown`: the caller disconnected before the result was known. */
+  readonly outcome: 'ok' | 'failed' | 'denied' | 'unknown'
+  readonly details?: Readonly<Record<string, unknown>> | undefined
+  /** The number of refusals that the rate limit dropped since the previous entry. */
+  readonly suppressed?: number
+}
+
+const FINGERPRINT_CHARS = 16
+
+export function fingerprintOf(hash: string): string {
+  return hash.slice(0, FINGERPRINT_CHARS)
+}
+
+/** @internal */
+export function actorOf({ peer, token }: Pick<Shown, 'peer' | 'token'>, address: string): Actor {
+  if (peer !== undefined && peer.role !== 'client') return { kind: 'server', name: peer.id, address }
+  if (token === '') return { kind: 'anonymous', address }
+  return { kind: 'token', fingerprint: fingerprintOf(tokenHash(token)), address }
+}
+
+/** The address without its port, which changes with every connection. */
+export function hostOf({ address }: Pick<Actor, 'address'>): string {
+  return address.replace(/:\d+$/, '')
+}

@@ -1,0 +1,108 @@
+// The audit log of one server process: JSON lines in DATA/audit.log, and a copy in the server's log.
+import { appendFileSync, renameSync, statSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { monotonicMs, wallMs } from '@coppice/runtime'
+import type { Logger } from '@coppice/runtime/server'
+import { hostOf, type AuditEntry } from './audit-entry.js'
+
+/** A file is rotated at this size, and one older file is kept. */
+const MAX_FILE_BYTES = 8 * 1024 * 1024
+const WINDOW_MS = 60_000
+/** Within one window, refusals are recorded for at most this many different callers and reasons. */
+const MAX_REFUSALS = 30
+/** Refusals have files of their own, so that a stranger cannot push the record of admin actions out of the log. */
+const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
+
+export type NewAuditEntry = Omit<AuditEntry, 'time' | 'server' | 'suppressed'>
+
+/** @internal */
+export class AuditLog {
+  readonly #server: string
+  readonly #dataDir: string | undefined
+  readonly #logger: () => Logger | undefined
+  /** The refusals that were recorded in the current window. */
+  readonly #refusals = new Set<string>()
+  #windowEndsAt = 0
+  #suppressed = 0
+
+  /** Without `dataDir`, entries go only to the logger. */
+  constructor(server: string, dataDir: string | undefined, logger: () => Logger | undefined) {
+    this.#server = server
+    this.#dataDir = dataDir
+    this.#logger = logger
+  }
+
+  record(entry: NewAuditEntry): void {
+    // Any stranger can cause these two outcomes, as often as it likes.
+    const isLimited = entry.outcome === 'denied' || entry.outcome === 'unknown'
+    if (isLimited && !this.#admits(entry)) return
+    const suppressed = this.#suppressed === 0 ? {} : { suppressed: this.#suppressed }
+    this.#suppressed = 0
+    const { group, actor, action, outcome, details } = entry
+    const fields = { group, actor, action, outcome, details, ...suppressed }
+    this.#logger()?.event('audit', fields)
+    const time = new Date(wallMs()).toISOString()
+    this.#append(isLimited ? FILES.refusals : FILES.actions, { time, server: this.#server, ...fields })
+  }
+
+  /** The newest `limit` entries from `sinceMs` on, oldest first. */
+  async read(sinceMs: number, limit: number): Promise<AuditEntry[]> {
+    const dataDir = this.#dataDir
+    if (dataDir === undefined) return []
+    const names = Object.values(FILES).flatMap((name) => [`${name}.1`, name])
+    const texts = await Promise.all(names.map((name) => textOf(join(dataDir, name))))
+    return texts
+      .flatMap(entriesIn)
+      .filter(({ time }) => Date.parse(time) >= sinceMs)
+      .sort((x, y) => Date.parse(x.time) - Date.parse(y.time))
+      .slice(-limit)
+  }
+
+  #admits({ actor, group, action, outcome, details }: NewAuditEntry): boolean {
+    const now = monotonicMs()
+    if (now >= this.#windowEndsAt) {
+      this.#windowEndsAt = now + WINDOW_MS
+      this.#refusals.clear()
+    }
+    const key = [hostOf(actor), actor.fingerprint, group, action, outcome, details?.['reason']].join(' ')
+    if (this.#refusals.has(key) || this.#refusals.size >= MAX_REFUSALS) {
+      this.#suppressed++
+      return false
+    }
+    this.#refusals.add(key)
+    return true
+  }
+
+  #append(name: string, entry: AuditEntry): void {
+    if (this.#dataDir === undefined) return
+    const path = join(this.#dataDir, name)
+    try {
+      if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) >= MAX_FILE_BYTES) renameSync(path, `${path}.1`)
+      appendFileSync(path, `${JSON.stringify(entry)}\n`, { mode: 0o600 })
+    } catch (error) {
+      // A full disk must not keep an operator from repairing the cluster.
+      this.#logger()?.error(`cannot write to the audit log ${path}: ${(error as Error).message}`)
+    }
+  }
+}
+
+async function textOf(path: string): Promise<string> {
+  try {
+    return await readFile(path, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
+    throw error
+  }
+}
+
+function entriesIn(text: string): AuditEntry[] {
+  // A crash can leave a partial line, to which the next entry is appended. Every entry begins with its time.
+  return text.split(/\n|(?=\{"time":")/).flatMap((line) => {
+    try {
+      return [JSON.parse(line) as AuditEntry]
+    } catch {
+      return []
+    }
+  })
+}

@@ -1,0 +1,87 @@
+// Turns the admin requests and refusals of one client connection into audit entries.
+import { listedScopesOf, type Message } from '@coppice/protocol'
+import type { ClientObserver, ObservedClient } from '@coppice/runtime/server'
+import { actorOf, type Actor } from './audit-entry.js'
+import type { NewAuditEntry } from './audit-log.js'
+import type { ClientRegistry } from './client-registry.js'
+
+/** A connection with more unanswered admin requests than this is not a real operator. */
+const MAX_PENDING = 64
+
+type Action = Pick<NewAuditEntry, 'group' | 'action' | 'details'>
+
+export class Auditor implements ClientObserver {
+  readonly #client: ObservedClient
+  readonly #actor: Actor
+  readonly #record: (entry: NewAuditEntry) => void
+  readonly #registry: ClientRegistry
+  /** Admin requests that have no result yet, by requestId. */
+  readonly #pending = new Map<number, Action>()
+  #disconnect: (() => void) | undefined
+
+  constructor(client: ObservedClient, record: (entry: NewAuditEntry) => void, registry: ClientRegistry) {
+    this.#client = client
+    this.#actor = actorOf(client.shown, client.address)
+    this.#record = record
+    this.#registry = registry
+  }
+
+  onServed(): void {
+    const { shown, trusts = null } = this.#client
+    // The servers' own connections and plain connections depend on neither a token nor a CA.
+    if (this.#actor.kind === 'server' || !shown.secure) return
+    this.#disconnect ??= this.#registry.connect({ group: shown.group, actor: this.#actor, trusts })
+  }
+
+  onAdminRequest(message: Message): void {
+    const action = actionOf(message, this.#client.shown.group)
+    if (action === undefined || !('requestId' in message)) return
+    const earlier = this.#pending.get(message.requestId)
+    if (earlier !== undefined) this.#finish(earlier, 'unknown')
+    if (earlier === undefined && this.#pending.size >= MAX_PENDING) this.#finish(action, 'unknown')
+    else this.#pending.set(message.requestId, action)
+  }
+
+  onOutcome(message: Message): void {
+    const request = { group: this.#client.shown.group, action: 'request' }
+    if (message.kind === 'refused') return this.#finish(request, 'denied', { reason: 'not allowed', call: message.of })
+    if (message.kind === 'watchEnd') return this.#finish(request, 'denied', { reason: 'not allowed', call: 'watch' })
+    if (message.kind !== 'denied' && message.kind !== 'adminAnswer' && message.kind !== 'tokensAnswer') return
+    const action = this.#pending.get(message.requestId)
+    this.#pending.delete(message.requestId)
+    if (message.kind === 'denied') return this.#finish(action ?? request, 'denied', { reason: message.why })
+    // Without a result, the client repeats the request at the leader, which records it.
+    if (action === undefined || message.result === null) return
+    const { ok, message: error } = message.result
+    const [token] = message.kind === 'tokensAnswer' ? message.result.tokens : []
+    this.#finish(action, ok ? 'ok' : 'failed', ok ? (token === undefined ? {} : { token: token.id }) : { error })
+  }
+
+  onClose(): void {
+    this.#disconnect?.()
+    for (const action of this.#pending.values()) this.#finish(action, 'unknown')
+    this.#pending.clear()
+  }
+
+  #finish(action: Action, outcome: NewAuditEntry['outcome'], more: Readonly<Record<string, unknown>> = {}): void {
+    this.#record({ ...action, actor: this.#actor, outcome, details: { ...action.details, ...more } })
+  }
+}
+
+/** Undefined for a request that changes nothing. */
+function actionOf(message: Message, ownGroup: string): Action | undefined {
+  if (message.kind === 'changeConfigServers')
+    return { group: ownGroup, action: 'config-servers.change', details: message.change }
+  if (message.kind === 'admin') {
+    const { group, to, affinity, unregister } = message
+    if (message.remove === true) return { group, action: 'group.remove' }
+    if (unregister !== undefined) return { group, action: 'replicas.remove', details: { replicas: unregister } }
+    if (affinity !== undefined) return { group, action: 'affinity.set', details: { affinity } }
+    return { group, action: message.handover === true ? 'primary.handover' : 'members.change', details: { to } }
+  }
+  if (message.kind !== 'tokens' || message.change === null) return undefined
+  const { change } = message
+  if (change.kind === 'use') return { group: ownGroup, action: 'host.join' }
+  const rights = change.kind === 'create' ? { scopes: listedScopesOf(change).scopes, ttlMs: change.ttlMs } : {}
+  return { group: ownGroup, action: `token.${change.kind}`, details: { token: change.id, ...rights } }
+}

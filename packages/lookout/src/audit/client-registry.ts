@@ -1,0 +1,120 @@
+// Remembers which clients a server process has served: when each token was last used, and which CAs each
+// client trusts. It is updated when a connection is first served and when it closes, never per request.
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { monotonicMs, wallMs } from '@coppice/runtime'
+import { hostOf, type Actor } from './audit-entry.js'
+
+const FILE = 'token-uses.json'
+/** Token uses are saved at most this often, and at shutdown. */
+const SAVE_EVERY_MS = 60_000
+/** The least recently seen clients and tokens are forgotten beyond this number. */
+const MAX_REMEMBERED = 4_096
+
+/** A client that is connected, or was served since this process started. */
+export interface KnownClient {
+  readonly group: string
+  readonly actor: Actor
+  /** The fingerprints of the CAs that it trusts; null when it does not say, as older clients and HTTP clients do not. */
+  readonly trusts: readonly string[] | null
+  readonly isConnected: boolean
+  readonly lastSeenMs: number
+}
+
+/** The response of `/clients`. */
+export interface KnownClients {
+  readonly clients: readonly KnownClient[]
+  /** The last use of each token secret in ms since 1970, by "GROUP FINGERPRINT". */
+  readonly lastUses: Readonly<Record<string, number>>
+}
+
+type Client = Pick<KnownClient, 'group' | 'actor' | 'trusts'>
+
+export class ClientRegistry {
+  readonly #path: string | undefined
+  readonly #warn: (message: string) => void
+  readonly #connected = new Set<Client>()
+  /** The most recent past connection of each combination of group, token and host. */
+  readonly #past = new Map<string, KnownClient>()
+  /** Loaded from the file on first use. */
+  #uses: Map<string, number> | undefined
+  #saveAt = 0
+
+  constructor(dataDir: string | undefined, warn: (message: string) => void) {
+    this.#path = dataDir === undefined ? undefined : join(dataDir, FILE)
+    this.#warn = warn
+  }
+
+  /** Registers a connection that was served. Returns the function to call when it closes. */
+  connect(client: Client): () => void {
+    this.#connected.add(client)
+    this.visit(client)
+    return () => {
+      this.#connected.delete(client)
+      this.visit(client)
+    }
+  }
+
+  /** Registers a request that was served just now. */
+  visit(client: Client): void {
+    const { group, actor } = client
+    const lastSeenMs = wallMs()
+    remember(this.#past, keyOf(client), { ...client, isConnected: false, lastSeenMs })
+    if (actor.fingerprint === undefined) return
+    remember(this.#loadedUses, `${group} ${actor.fingerprint}`, lastSeenMs)
+    if (monotonicMs() >= this.#saveAt) this.save()
+  }
+
+  get known(): KnownClients {
+    const lastSeenMs = wallMs()
+    const connected = [...this.#connected].map((client) => ({ ...client, isConnected: true, lastSeenMs }))
+    const present = new Set(connected.map(keyOf))
+    const past = [...this.#past].filter(([key]) => !present.has(key)).map(([, client]) => client)
+    return { clients: [...connected, ...past], lastUses: this.#lastUses }
+  }
+
+  save(): void {
+    if (this.#path === undefined || this.#uses === undefined || this.#uses.size === 0) return
+    this.#saveAt = monotonicMs() + SAVE_EVERY_MS
+    try {
+      writeFileSync(`${this.#path}.new`, JSON.stringify(this.#lastUses), { mode: 0o600 })
+      renameSync(`${this.#path}.new`, this.#path)
+    } catch (error) {
+      this.#warn(`cannot save the last use of tokens in ${this.#path}: ${(error as Error).message}`)
+    }
+  }
+
+  /** A token counts as in use for as long as one of its connections is open. */
+  get #lastUses(): Record<string, number> {
+    const uses = Object.fromEntries(this.#loadedUses)
+    const now = wallMs()
+    for (const { group, actor } of this.#connected)
+      if (actor.fingerprint !== undefined) uses[`${group} ${actor.fingerprint}`] = now
+    return uses
+  }
+
+  get #loadedUses(): Map<string, number> {
+    return (this.#uses ??= this.#load())
+  }
+
+  #load(): Map<string, number> {
+    if (this.#path === undefined) return new Map()
+    try {
+      return new Map(Object.entries(JSON.parse(readFileSync(this.#path, 'utf8')) as Record<string, number>))
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+        this.#warn(`cannot read the last use of tokens from ${this.#path}: ${(error as Error).message}`)
+      return new Map()
+    }
+  }
+}
+
+function keyOf({ group, actor }: Client): string {
+  return `${group} ${actor.fingerprint ?? actor.kind} ${hostOf(actor)}`
+}
+
+function remember<T>(map: Map<string, T>, key: string, value: T): void {
+  map.delete(key)
+  map.set(key, value)
+  if (map.size > MAX_REMEMBERED) map.delete(map.keys().next().value!)
+}

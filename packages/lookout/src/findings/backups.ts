@@ -1,0 +1,27 @@
+// Finds scheduled backups that fail or are overdue.
+import type { Finding } from './finding.js'
+import type { LookedAt } from './looked.js'
+
+const NAME = 'backup'
+/** A backup is overdue after two intervals and this much time to write it. */
+const GRACE_MS = 10 * 60_000
+
+export function backupFindings({ state, servers }: LookedAt): Finding[] {
+  return servers.flatMap(({ id, vitals }) => {
+    if (vitals?.backups === undefined) return []
+    const { failing, lastError, lastSuccessAtMs, sinceMs, everyMs, nowMs } = vitals.backups
+    const effect =
+      lastSuccessAtMs === undefined
+        ? `${id} has no backup file from which the cluster could be restored`
+        : `Its newest backup file is from ${new Date(lastSuccessAtMs).toISOString()}`
+    if (failing) {
+      const next = `Repair the destination that --backup-to names on ${id}; the backup is retried automatically`
+      return [{ name: NAME, cause: `the scheduled backups of ${id} fail: ${lastError ?? 'see its log'}`, effect, next }]
+    }
+    // A spare has no data to back up.
+    const isOverdue = nowMs - Math.max(lastSuccessAtMs ?? 0, sinceMs) > 2 * everyMs + GRACE_MS
+    if (!isOverdue || state?.members.includes(id) !== true) return []
+    const next = `Check the log of ${id}, and whether the destination of --backup-to responds`
+    return [{ name: NAME, cause: `the scheduled backup of ${id} is overdue`, effect, next }]
+  })
+}

@@ -1,0 +1,80 @@
+// The condition of each group, from the servers' own status and the config leader's view of them.
+import { shortageOf, type ConfigState, type GroupName, type Liveness, type NodeId } from '@coppice/protocol'
+import { countOf, reconciled, type Count, type Seen } from './seen.js'
+
+/** A group's register, and its replicas as the observer saw them. */
+export interface SeenGroup {
+  readonly state: ConfigState
+  readonly seen: readonly Seen[]
+}
+
+export interface GroupHealth {
+  readonly group: GroupName
+  readonly wanted: number
+  /** The fewest members that an automatic change may leave. */
+  readonly minReplicas: number
+  readonly members: Count
+  readonly spares: Count
+  /** The spares that could become members now. */
+  readonly eligible: readonly NodeId[]
+  /** The group's replicas, corrected by the config leader's view. */
+  readonly seen: readonly Seen[]
+}
+
+/** The fewest members that an automatic change may leave in a group that should have `wanted` members. */
+export function minReplicasOf({ params }: Pick<ConfigState, 'params'>, wanted: number): number {
+  return params.minReplicas ?? Math.floor(wanted / 2) + 1
+}
+
+/** The inspected groups, followed by those that are known only from the config leader. */
+export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Liveness | undefined): GroupHealth[] {
+  const [first] = inspected
+  if (first === undefined) return []
+  const others = Object.entries(liveness?.groups ?? {}).filter(([name]) =>
+    inspected.every(({ state }) => state.group !== name),
+  )
+  return [
+    ...inspected.map(({ state, seen }) => {
+      const ids = state.servers.map(({ id }) => id)
+      return healthOf(state, ids, seen, liveness)
+    }),
+    ...others.map(([group, { members, wanted, up, down }]) => {
+      const ids = [...new Set([...members, ...up, ...down])]
+      // The status of a process in one group says nothing about its role in another.
+      const seen = ids.map((id): Seen => {
+        const process = first.seen.find((each) => each.id === id)
+        if (process?.role === 'unreachable') return process
+        return { id, kind: 'replica', role: process === undefined && down.includes(id) ? 'unreachable' : 'up' }
+      })
+      return healthOf({ group, members, wanted, params: first.state.params }, ids, seen, liveness)
+    }),
+  ]
+}
+
+function healthOf(
+  state: Pick<ConfigState, 'group' | 'wanted' | 'params'> & { readonly members: readonly NodeId[] },
+  ids: readonly NodeId[],
+  observed: readonly Seen[],
+  liveness: Liveness | undefined,
+): GroupHealth {
+  const { group, members, wanted } = state
+  const leaderView = liveness?.groups[group]
+  const seen = reconciled(observed, leaderView)
+  const empty = members.filter((id) =>
+    observed.some((each) => each.id === id && each.role === 'spare' && each.epoch === 0),
+  )
+  const others = ids.filter((id) => !members.includes(id))
+  const spares = countOf(others, seen)
+  const hasSpace = (id: NodeId): boolean => {
+    const { freeDiskBytes, memory } = seen.find((each) => each.id === id)!
+    return shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity, memory: memory ?? undefined }) === undefined
+  }
+  const eligible = spares.up.filter((id) => hasSpace(id) && (leaderView?.eligible.includes(id) ?? true))
+  const minReplicas = minReplicasOf(state, wanted)
+  return { group, wanted, minReplicas, members: countOf(members, seen, empty), spares, eligible, seen }
+}
+
+/** A write needs every member of the epoch, so a group with a failed member accepts none until its failover. */
+export function acceptsWrites({ members }: GroupHealth): boolean {
+  return members.ids.length > 0 && members.up.length === members.ids.length
+}

@@ -1,0 +1,98 @@
+// Builds the advice of findings. A command is offered only in a state in which it can succeed, and it
+// carries the options that select the inspected cluster and group.
+import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/protocol'
+import type { Finding } from './finding.js'
+import type { Seen, StartedBy } from './seen.js'
+
+/** What every finding needs to know to word its advice. */
+export interface Context {
+  readonly by: StartedBy
+  /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */
+  readonly options: string
+  /** False when the config service cannot change any membership. */
+  readonly hasQuorum: boolean
+}
+
+/** The advice of a finding. */
+export type Remedy = Required<Pick<Finding, 'next' | 'commands'>>
+
+/** A complete `coppice` command line. */
+export function commandOf(
+  { options }: Pick<Context, 'options'>,
+  args: string,
+  group: GroupName = DEFAULT_GROUP,
+): string {
+  const parts = ['coppice', args, group === DEFAULT_GROUP ? '' : `--group ${group}`, options]
+  return parts.filter((part) => part !== '').join(' ')
+}
+
+/** Advice that ends with commands to run, in this order. */
+export function run(introduction: string, ...commands: readonly string[]): Remedy {
+  return { next: `${introduction}: ${commands.map((command) => `"${command}"`).join(', then ')}`, commands }
+}
+
+/** Advice without a command that can be run as printed. */
+export function manually(next: string): Remedy {
+  return { next, commands: [] }
+}
+
+/** Joins alternatives or steps; those that do not apply are undefined. */
+export function together(...remedies: readonly (Remedy | undefined)[]): Remedy {
+  const all = remedies.filter((remedy) => remedy !== undefined)
+  return {
+    next: [...new Set(all.map(({ next }) => next).filter((next) => next !== ''))].join('. '),
+    commands: [...new Set(all.flatMap(({ commands }) => commands))],
+  }
+}
+
+/** Splits failed servers by remedy: those that only need a restart stay together, and each other one stands alone. */
+export function byRemedy(gone: readonly NodeId[], seen: readonly Seen[]): NodeId[][] {
+  const needsRestart = (id: NodeId): boolean => seen.find((each) => each.id === id)?.diagnosis?.next === undefined
+  const dead = gone.filter(needsRestart)
+  return [...(dead.length === 0 ? [] : [dead]), ...gone.filter((id) => !needsRestart(id)).map((id) => [id])]
+}
+
+/** How to bring back at least `atLeast` of the failed servers. */
+export function bringBack(
+  gone: readonly NodeId[],
+  atLeast: number,
+  kind: 'configsvc' | 'replica',
+  context: Context,
+  seen: readonly Seen[],
+): Remedy {
+  const diagnosed = gone.map((id) => ({ id, ...seen.find((each) => each.id === id)?.diagnosis }))
+  const cures = diagnosed.flatMap(({ next, command }) =>
+    next === undefined ? [] : [{ next, commands: command === undefined ? [] : [command] }],
+  )
+  const dead = diagnosed.filter(({ next }) => next === undefined)
+  if (dead.length === 0) return together(...cures)
+  const which = dead.length === 1 ? 'it' : atLeast < dead.length ? `at least ${atLeast} of them` : 'them'
+  const start = `Start ${which} again`
+  const known = dead.flatMap(({ id, startWith }) => {
+    if (startWith !== undefined) return [startWith]
+    // A server that has never answered is known only by its address.
+    return context.by === 'dev' && isName(id) ? [commandOf(context, `chaos resume ${id}`)] : []
+  })
+  if (known.length === dead.length) return together(...cures, run(start, ...new Set(known)))
+  const ids = dead.map(({ id }) => id)
+  const id = ids.length === 1 && isName(ids[0]!) ? ids[0]! : 'ID'
+  const how =
+    context.by === 'run'
+      ? `coppice run, on the host of ${ids.join(', ')}`
+      : `coppice server ${kind} --id ${id} …, with its previous data directory`
+  return together(...cures, manually(`${start}: ${how}`))
+}
+
+/** Diagnoses of a server whose process still exists, or is about to: removing its host would be wrong or refused. */
+const STILL_THERE = new Set(['paused', 'blocked', 'starting', 'refuses', 'isolated', 'group-stopped'])
+
+/** How to give up on failed servers; undefined when that is impossible or makes no sense. */
+export function removeHosts(gone: readonly NodeId[], context: Context, seen: readonly Seen[]): Remedy | undefined {
+  const isLost = (id: NodeId): boolean => !STILL_THERE.has(seen.find((each) => each.id === id)?.diagnosis?.name ?? '')
+  if (!context.hasQuorum || context.by === 'dev' || gone.length === 0 || !gone.every(isLost)) return undefined
+  const command = commandOf(context, `host remove ${gone.join(' ')}`)
+  return run(
+    gone.length === 1 ? 'If it is lost for good, remove it' : 'If they are lost for good, remove them',
+    command,
+  )
+}

@@ -1,0 +1,53 @@
+// /audit, /clients and /tokens: the audit log, the clients of this process, and the fingerprints of a group's tokens.
+import { fingerprintOf } from '../audit/audit-entry.js'
+import type { AuditLog } from '../audit/audit-log.js'
+import type { ClientRegistry } from '../audit/client-registry.js'
+import { sendJson, sendText, type Route } from '../route.js'
+import type { ServerToLookAt } from '../server-to-look-at.js'
+import { isServer } from '../who-asks.js'
+
+const DEFAULT_LIMIT = 1_000
+
+/** One element of the response of `/tokens`. */
+export interface TokenFingerprints {
+  readonly id: string
+  /** The fingerprints of the token's current and former secrets. */
+  readonly fingerprints: readonly string[]
+}
+
+/** `?since=MS&limit=N`. Only the primary can verify the scope `admin`, so a secured cluster requires a server's certificate. */
+export function auditRoute(server: ServerToLookAt, log: AuditLog): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response, who, url: { searchParams } }) => {
+      if (server.door() === 'closed' && !isServer(who))
+        return sendText(response, 'the audit log can be read only on a host of the cluster, with --data', 403)
+      const since = Number(searchParams.get('since') ?? 0)
+      const limit = Number(searchParams.get('limit') ?? DEFAULT_LIMIT)
+      if (!(since >= 0) || !Number.isSafeInteger(limit) || limit < 1)
+        return sendText(response, 'since must be a time in milliseconds, and limit a positive integer', 400)
+      sendJson(response, await log.read(since, limit))
+    },
+  }
+}
+
+export function clientsRoute(registry: ClientRegistry): Route {
+  return { for: 'readers', answer: ({ response }) => sendJson(response, registry.known) }
+}
+
+/** Lists the tokens in the same order as the admin client does, for callers that may list them. */
+export function tokensRoute(server: ServerToLookAt): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response, who }) => {
+      if (server.tokens === undefined) return sendText(response, `${server.id} keeps no tokens`, 404)
+      const refusal = await server.tokens.refusalOf(who)
+      if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
+      const tokens = [...server.tokens.all()].map(({ id, hashes }): TokenFingerprints => ({
+        id,
+        fingerprints: hashes.map(fingerprintOf),
+      }))
+      sendJson(response, tokens)
+    },
+  }
+}

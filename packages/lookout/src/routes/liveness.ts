@@ -1,0 +1,36 @@
+// /liveness: the config leader's view of all servers. Any server answers, by asking the leader if necessary,
+// so a client that cannot reach the leader can still tell its own network problem from the cluster's.
+import type { ConfigFigures, Liveness } from '@coppice/protocol'
+import { askHttp } from '@coppice/runtime'
+import { sendJson, sendText, type Route } from '../route.js'
+import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+
+const TIMEOUT_MS = 1_000
+
+export function livenessRoute(server: ServerToLookAt): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response }) => {
+      const liveness = await livenessOf(server)
+      if (liveness === undefined) sendText(response, `${server.id} cannot reach a config leader`, 503)
+      else sendJson(response, liveness)
+    },
+  }
+}
+
+/** Undefined when this server cannot reach a config leader. */
+export async function livenessOf(server: ServerToLookAt): Promise<Liveness | undefined> {
+  const own = server.figures().config?.liveness
+  const { connect } = server
+  if (own !== undefined || connect === undefined) return own
+  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
+  const known = answer.kind === 'config' ? answer.configuration?.configServers : undefined
+  const addresses = known?.filter(({ id }) => id !== server.id).map(({ address }) => address) ?? server.configServers()
+  const asked = addresses.map(async (address) => {
+    const { status, body } = await askHttp(address, '/stats', connect, { withinMs: TIMEOUT_MS })
+    const liveness = status === 200 ? (JSON.parse(body) as { config?: ConfigFigures }).config?.liveness : undefined
+    if (liveness === undefined) throw new Error(`${address} is not the config leader`)
+    return liveness
+  })
+  return Promise.any(asked).catch(() => undefined)
+}

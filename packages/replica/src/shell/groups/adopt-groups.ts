@@ -1,0 +1,93 @@
+// Lets a starting replica host the additional groups that its peers host, so that a new host, or one that
+// was down when a group was created, can replace a member of every group. It stops once nothing is missing.
+import type { GroupHere, GroupName, GroupSpec, Liveness, ServerEntry } from '@coppice/protocol'
+import { askHttp, clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
+import type { Logger } from '@coppice/runtime/server'
+
+const FIRST_RETRY_MS = 250
+const MAX_RETRY_MS = 30_000
+const ASK_TIMEOUT_MS = 5_000
+
+export interface AdoptionPorts {
+  /** The config leader's view; undefined while no leader can be reached. */
+  liveness(): Promise<Liveness | undefined>
+  /** The other replicas of this process's first group; undefined until this replica has registered there. */
+  peers(): Promise<readonly ServerEntry[] | undefined>
+  hosted(): readonly GroupName[]
+  host(group: GroupName, spec: GroupSpec): Promise<void>
+  readonly connect: Connect
+  readonly logger: Logger
+}
+
+export class GroupAdoption {
+  readonly #ports: AdoptionPorts
+  /** The last failure of each group, so that a failure that repeats is logged once. */
+  readonly #failures = new Map<GroupName, string>()
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(ports: AdoptionPorts) {
+    this.#ports = ports
+    this.#schedule(FIRST_RETRY_MS)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  #schedule(delayMs: number): void {
+    const attempt = async (): Promise<void> => {
+      const isDone = await this.#adoptMissing().catch((error: Error) => {
+        this.#ports.logger.debug('cannot look for additional groups yet', { reason: error.message })
+        return false
+      })
+      if (!isDone && !this.#isStopped) this.#schedule(Math.min(delayMs * 2, MAX_RETRY_MS))
+    }
+    this.#timer = setTimeout(() => void attempt(), delayMs).unref()
+  }
+
+  /** Resolves with true when no group is left to adopt. */
+  async #adoptMissing(): Promise<boolean> {
+    const peers = await this.#ports.peers()
+    const liveness = peers === undefined ? undefined : await this.#ports.liveness()
+    if (peers === undefined || liveness === undefined) return false
+    const hosted = this.#ports.hosted()
+    const missing = Object.entries(liveness.groups).filter(([group]) => !hosted.includes(group))
+    // Groups on servers of their own are none of this replica's business.
+    const shared = missing.filter(([, { up, down, members }]) =>
+      peers.some(({ id }) => [...up, ...down, ...members].includes(id)),
+    )
+    if (shared.length === 0) return true
+    const answers = await Promise.allSettled(peers.map((peer) => this.#additionalGroupsOf(peer)))
+    const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    let isDone = true
+    for (const [group] of shared) {
+      // A peer that cannot start the group may not know its state machine.
+      const spec = known.find((each) => each.group === group && each.problem === undefined)
+      if (this.#isStopped) break
+      if (spec === undefined || !(await this.#adopt(spec))) isDone = false
+    }
+    return isDone
+  }
+
+  async #additionalGroupsOf({ id, address }: ServerEntry): Promise<readonly GroupHere[]> {
+    const { status, body } = await askHttp(address, '/groups', this.#ports.connect, { withinMs: ASK_TIMEOUT_MS })
+    if (status !== 200) throw new Error(`${id} responded with status ${status}`)
+    return (JSON.parse(body) as GroupHere[]).slice(1)
+  }
+
+  async #adopt(hosted: GroupHere): Promise<boolean> {
+    const { group, problem: _, ...spec } = hosted
+    try {
+      await this.#ports.host(group, spec)
+      return true
+    } catch (error) {
+      const { message } = error as Error
+      if (!this.#isStopped && this.#failures.get(group) !== message)
+        this.#ports.logger.warn(`cannot host group ${group} yet, and will keep trying: ${message}`)
+      this.#failures.set(group, message)
+      return false
+    }
+  }
+}

@@ -1,0 +1,41 @@
+// The hooks through which a server audits its client connections. Reads and writes that succeed never reach them.
+import type { Message } from '@coppice/protocol'
+import type { Shown } from './caller.js'
+
+/** A client that has completed its handshake. */
+export interface ObservedClient {
+  readonly shown: Shown
+  /** The remote host:port. */
+  readonly address: string
+  /** The fingerprints of the CAs that the client says it trusts; older clients do not say. */
+  readonly trusts: readonly string[] | undefined
+}
+
+/** Receives the security-relevant events of one client connection. */
+export interface ClientObserver {
+  /** The client was admitted: it needs no token, or its token was accepted. */
+  onServed(): void
+  /** The client sent a request that may change the cluster's configuration or its tokens. */
+  onAdminRequest(message: Message): void
+  /** The server sent the result of such a request, or refused a request for lack of authorisation. */
+  onOutcome(message: Message): void
+  onClose(): void
+}
+
+export function isAdminRequest({ kind }: Message): boolean {
+  return kind === 'tokens' || kind === 'admin' || kind === 'changeConfigServers'
+}
+
+export function isAuditedOutcome(message: Message): boolean {
+  switch (message.kind) {
+    case 'denied':
+    case 'adminAnswer':
+    case 'tokensAnswer':
+      return true
+    case 'refused':
+    case 'watchEnd':
+      return message.reason === 'denied'
+    default:
+      return false
+  }
+}

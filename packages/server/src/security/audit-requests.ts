@@ -1,0 +1,41 @@
+// Audits the HTTP requests that change a server's certificates or its authentication mode.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { actorOf, AuditLog } from '@coppice/lookout'
+import type { CertificateName } from '@coppice/runtime'
+import type { Logger } from '@coppice/runtime/server'
+
+const ACTIONS: ReadonlyMap<string, string> = new Map([
+  ['/certificate', 'tls.enable'],
+  ['/close', 'tls.enforce'],
+  // Each step of a CA rotation asks every server to renew its certificate.
+  ['/renew-now', 'ca.rotate'],
+])
+/** Servers use these paths routinely, so only refusals are recorded. The primary records a successful join. */
+const ROUTINE: ReadonlyMap<string, string> = new Map([
+  ['/join', 'host.join'],
+  ['/renew', 'certificate.renew'],
+  ['/authority', 'ca.replicate'],
+])
+
+type Audit = (request: IncomingMessage, response: ServerResponse, peer: CertificateName | undefined) => void
+
+/** `trustedCas` returns the fingerprints of the CAs that the server trusts now. */
+export function certificateAudit(
+  id: string,
+  dataDir: string,
+  logger: Logger,
+  trustedCas: () => readonly string[],
+): Audit {
+  const log = new AuditLog(id, dataDir, () => logger)
+  return ({ url = '', socket }, response, peer) => {
+    const action = ACTIONS.get(url) ?? ROUTINE.get(url)
+    if (action === undefined) return
+    const actor = actorOf({ peer, token: '' }, `${socket.remoteAddress}:${socket.remotePort}`)
+    response.once('finish', () => {
+      const { statusCode } = response
+      if (statusCode === 200 && ACTIONS.has(url))
+        log.record({ group: 'main', actor, action, outcome: 'ok', details: { cas: trustedCas() } })
+      else if (statusCode === 403) log.record({ group: 'main', actor, action, outcome: 'denied' })
+    })
+  }
+}
