@@ -115,7 +115,7 @@ test('door_changedByAnotherProcess_isFollowed', async () => {
   await changed
   expect(credentials.door).toBe('closed')
   appendFileSync(join(dataDir, 'tls/door'), 'ajar')
-  expect(() => Credentials.open(dataDir)).toThrow('door says neither both nor closed')
+  expect(() => Credentials.open(dataDir)).toThrow('door must contain "both" or "closed"')
 })
 
 test('certificateName_ofAnythingElse_isNone', () => {

@@ -218,8 +218,8 @@ async function writtenStore(): Promise<{ path: string; older: string }> {
 
 test.each<[string, (path: string, older: string) => void, RegExp]>([
   ['missing', (path) => rmSync(path), /it is missing, though transactions were written to it/],
-  ['emptied', (path) => truncateSync(path, 0), /nothing is in it, though/],
-  ['cutInItsHeader', (path) => truncateSync(path, 4_096), /nothing is in it, though/],
+  ['emptied', (path) => truncateSync(path, 0), /it is empty, though/],
+  ['cutInItsHeader', (path) => truncateSync(path, 4_096), /it is empty, though/],
   [
     'withoutItsFirstPage',
     (path) => writeFileSync(path, readFileSync(path).fill(0, 0, 4_096)),
@@ -255,7 +255,7 @@ test('open_withoutTheMarkBesideIt_asOtherVersionsLeaveIt_isWhole_andAMissingFile
   expect([...store.table('log').keys()]).toEqual([1, 2])
   await store.close()
   rmSync(path)
-  expect(openStore).toThrow(/it is missing, though its lock file knows of transactions/)
+  expect(openStore).toThrow(/it is missing, though its lock file records committed transactions/)
 })
 
 test.each([0, 100, 4_096, 8_192])('open_afterAFirstStartThatLeft_%i_zeros_beginsAnew', async (size) => {

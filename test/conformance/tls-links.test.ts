@@ -56,7 +56,7 @@ test('servers_ofOneCluster_speak', async () => {
 test('server_withTheCertificateOfAClient_isRefused', async () => {
   const a = await start('a', await ca.credentials('one/client/app'))
   const b = await start('b', await ca.credentials('one/replica/b'))
-  const refusal = 'NOT_PROVED: who says to be replica a has the certificate of client app'
+  const refusal = 'NOT_PROVED: the peer claims to be replica a but has the certificate of client app'
   expect(await refusalsBetween(a, b)).toEqual([refusal, refusal])
 })
 
@@ -132,14 +132,14 @@ test('client_whoseServerHasTheCertificateOfAClient_isNotFooled', async () => {
 test('plainClient_ofAClosedCluster_isToldWhatItLacks', async () => {
   const a = await start('a', await ca.credentials('one/replica/a'))
   const { how } = await connect(a.address)
-  expect(how).toMatch(/^NOT_PROVED: this cluster is closed and takes TLS only: connect with its URL/)
+  expect(how).toMatch(/^NOT_PROVED: this cluster is secured and accepts TLS only: connect with its URL/)
   expect(await refusalIn(a)).toBe(how)
 })
 
 test('secureClient_ofAnOpenServer_isToldSo', async () => {
   const a = await startReplicaWire('a')
   const { how } = await connect(a.address, secureDial({ ca: ca.pem }))
-  expect(how).toBe(`NOT_PROVED: ${a.address} speaks no TLS: leave out ca, or secure its cluster`)
+  expect(how).toBe(`NOT_PROVED: ${a.address} does not use TLS: omit ca, or secure the cluster`)
 })
 
 test('door_both_takesEverybody_andCountsWhatTheyLack_untilItCloses', async () => {
@@ -155,7 +155,7 @@ test('door_both_takesEverybody_andCountsWhatTheyLack_untilItCloses', async () =>
 
   const cut = new Promise((resolve) => (plain.link.onClose = resolve))
   credentials.setDoor('closed')
-  expect(await cut).toBe('the cluster is closed now and takes TLS only')
+  expect(await cut).toBe('the cluster is secured now and accepts TLS only')
   const now = a.callers.all.slice(3).map(({ caller }) => caller)
   expect(now).toEqual([
     { kind: 'token', hash: '', group: 'main' },
@@ -177,7 +177,7 @@ test('door_both_reachesServersWithoutTls_andIsReachedByThem', async () => {
   // Closed, it neither keeps that link nor makes another.
   credentials.setDoor('closed')
   const again = setInterval(() => a.wire.send('b', commit), 10)
-  expect(await refusalIn(a).finally(() => clearInterval(again))).toContain('speaks no TLS')
+  expect(await refusalIn(a).finally(() => clearInterval(again))).toContain('does not use TLS')
 })
 
 test('serverWithoutACertificate_isCutOffWhenTheDoorCloses_andStaysOut', async () => {
@@ -190,7 +190,7 @@ test('serverWithoutACertificate_isCutOffWhenTheDoorCloses_andStaysOut', async ()
   credentials.setDoor('closed')
   const again = setInterval(() => b.wire.send('a', commit), 10)
   const refusals = await Promise.all([refusalIn(a), refusalIn(b)]).finally(() => clearInterval(again))
-  const refusal = 'NOT_PROVED: replica b shows no certificate, and this cluster is closed'
+  const refusal = 'NOT_PROVED: replica b presents no certificate, and this cluster is secured'
   expect(refusals).toEqual([refusal, refusal])
 })
 
@@ -217,6 +217,6 @@ test('page_ofASite_isRefused_butNotTheServersOwn_norOneThatIsNamed', async () =>
   // A name that its owner made lead here.
   expect(await answerTo(`http://evil.example:${port}`, `evil.example:${port}`)).toBe(403)
   expect(await refusalIn(a)).toBe(
-    'NOT_PROVED: pages of http://shop.example may not speak with this server, unless --allow-origin names them',
+    'NOT_PROVED: the origin http://shop.example may not connect to this server unless --allow-origin lists it',
   )
 })

@@ -84,7 +84,7 @@ test('messageBeforeHello_closesNamingIt', async () => {
 
 test('malformedHello_closesNamingTheField', async () => {
   const closed = await refusedWith((raw) => void raw.hello({ group: 7 }), false)
-  expect(closed).toEqual({ code: 1002, reason: 'bad frame: hello with a malformed group' })
+  expect(closed).toEqual({ code: 1002, reason: 'bad frame: invalid handshake: malformed group' })
 })
 
 test('wrongProtocolVersion_isRefusedByName', async () => {

@@ -63,5 +63,7 @@ test('helloWithAMalformedVersion_isRefused', async () => {
   const server = await startReplicaWire('r1')
   const raw = new RawClient(server.address)
   await raw.hello({ speaks: 'four' })
-  expect((await raw.closed).reason).toBe('bad frame: hello with a malformed speaks')
+  expect((await raw.closed).reason).toBe(
+    'bad frame: invalid handshake: "speaks" must be a protocol version of at least 3',
+  )
 })

@@ -95,7 +95,7 @@ test('newReplica_noConfigServerAnswers_saysWhomItWaitsFor_butFirstWhatIsWrong', 
   ]
   expect(await runCommand([...args, '--advertise', '*:7111'])).toMatchObject({
     code: 2,
-    err: expect.stringContaining('--advertise: *:7111 names no single machine'),
+    err: expect.stringContaining('--advertise: *:7111 is a multicast or broadcast address'),
   })
   const { err } = await runCommand(args, { onStarted: (child) => child.stderr!.once('data', () => child.kill()) })
   expect(err).toContain(`no config server answers at ${nobody}`)

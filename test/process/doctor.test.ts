@@ -170,7 +170,7 @@ test('closedCluster_tokenMissingOrRevoked_certificateThatEnds', async () => {
   const ca = await TestCa.create()
   const [c1] = await closedCluster('shop', ca, { toMs: Date.now() + HOUR_MS })
   const url = `coppice://${c1!.address}?ca=${ca.fingerprint}`
-  expect(await doctor('--config', url)).toContainEqual(finding('token', 'wants a token', 'coppice token create'))
+  expect(await doctor('--config', url)).toContainEqual(finding('token', 'requires a token', 'coppice token create'))
   const files = { ca: join(dir, 'shop-c1.ca'), cert: join(dir, 'shop-c1.cert'), key: join(dir, 'shop-c1.key') }
   const admin = connectAdmin([c1!.address], { timeout: '30s' }, secureDial({ credentials: Credentials.ofFiles(files) }))
   const { secret } = await until('a token', () => admin.tokens.create({ id: 'app', scopes: ['read'] }))

@@ -47,13 +47,13 @@ export async function askServer<T extends z.ZodType>(
   const timer = setTimeout(() => socket.destroy(new Error('no answer within 30 s')), PATIENCE_MS)
   try {
     const certificate = socket instanceof TLSSocket ? certificateFrom(socket) : undefined
-    if (certificate === undefined) throw new Error('it speaks no TLS')
+    if (certificate === undefined) throw new Error('the server does not use TLS')
     if (OF_CONFIG_SERVERS.includes(path) && nameIn(certificate)?.role !== 'config')
-      throw new Error('it has no certificate of a config server')
+      throw new Error('the server does not have a config server certificate')
     const { status, body } = await post(socket, path, JSON.stringify(question)).catch(({ message }: Error) => {
       throw new Unanswered(message)
     })
-    if (status !== 200) throw new Refused(status, refusalIn(body) ?? `it answers with HTTP status ${status}`)
+    if (status !== 200) throw new Refused(status, refusalIn(body) ?? `the server responded with HTTP status ${status}`)
     return answer.parse(JSON.parse(body))
   } catch (error) {
     throw new Error(`${address}: ${(error as Error).message}`, { cause: error })

@@ -33,9 +33,10 @@ const SUBJECT = /^O=(.+)\nCN=Coppice CA (\d+)$/
 export async function readAuthorityTexts({ key, certificates, leftOut }: AuthorityTexts): Promise<ReadAuthority> {
   const [own, ...others] = certificatesIn(certificates)
   const [, cluster, number] = SUBJECT.exec(own?.subject ?? '') ?? []
-  if (own === undefined || cluster === undefined) throw new Error('it has no certificate of a cluster’s CA')
+  if (own === undefined || cluster === undefined)
+    throw new Error('the file does not contain the certificate of a cluster CA')
   const fitting = keyFor(own, key)
-  if (fitting === undefined) throw new Error('its key does not belong to its certificate')
+  if (fitting === undefined) throw new Error('the key does not match the certificate')
   const signer = {
     subject: subjectOf(cluster, Number(number)),
     key: await keyOfPem(fitting),

@@ -92,14 +92,15 @@ export class Authority {
     const theirs = await readAuthorityTexts(texts)
     const mine = this.#read
     if (mine !== undefined && mine.cluster !== theirs.cluster)
-      throw new Error(`that is the CA of cluster ${theirs.cluster}, not of ${mine.cluster}`)
+      throw new Error(`this CA belongs to cluster ${theirs.cluster}, not to ${mine.cluster}`)
     if (mine !== undefined && isNewer(mine, theirs)) return
     writeAuthority(this.#dataDir, theirs.texts)
     this.#read = theirs
   }
 
   get #known(): ReadAuthority {
-    if (this.#read === undefined) throw new Error('this config server has not got the CA from another one yet')
+    if (this.#read === undefined)
+      throw new Error('this config server has not received the CA from another config server yet')
     return this.#read
   }
 }

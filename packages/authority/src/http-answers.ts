@@ -41,8 +41,8 @@ export async function answerHttp(
   let said: object
   try {
     const answer = Object.hasOwn(answers, request.url ?? '') ? answers[request.url!]! : undefined
-    if (answer === undefined) throw new Refusal(404, 'there is nothing here')
-    if (request.method !== 'POST') throw new Refusal(405, 'only POST is answered here')
+    if (answer === undefined) throw new Refusal(404, 'not found')
+    if (request.method !== 'POST') throw new Refusal(405, 'only POST is allowed')
     said = await answer(await bodyOf(request), peer)
   } catch (error) {
     status = error instanceof Refusal ? error.status : 500
@@ -53,10 +53,10 @@ export async function answerHttp(
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
   const text = await readBody(request, MAX_BODY)
-  if (text === undefined) throw new Refusal(413, `a request has at most ${MAX_BODY} bytes`)
+  if (text === undefined) throw new Refusal(413, `the request exceeds the limit of ${MAX_BODY} bytes`)
   try {
     return JSON.parse(text)
   } catch {
-    throw new Refusal(400, 'the request is no JSON')
+    throw new Refusal(400, 'the request is not valid JSON')
   }
 }

@@ -84,13 +84,14 @@ function answersOfConfigServers(
 }
 
 function checkReady(authority: Authority): void {
-  if (!authority.ready) throw new Refusal(503, 'this config server has not got the CA yet: ask another one')
+  if (!authority.ready)
+    throw new Refusal(503, 'this config server has not received the CA yet; ask another config server')
 }
 
 /** Machines in reserve have such a certificate, too: the register says who is one. */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
-  if (peer?.role !== 'config') throw new Refusal(403, 'only config servers may ask for that')
+  if (peer?.role !== 'config') throw new Refusal(403, 'only config servers may make this request')
   const { state } = await cluster.getGroup()
   if (!state.configServers.some(({ id }) => id === peer.id))
-    throw new Refusal(403, `${peer.id} is none of the config servers`)
+    throw new Refusal(403, `${peer.id} is not one of the config servers`)
 }

@@ -15,11 +15,11 @@ export async function answerRenew(
   const shown = certificateOf(certificate)
   const name = shown && nameIn(shown)
   if (shown === undefined || name === undefined || name.role === 'client')
-    throw new Refusal(403, 'that is no certificate of a server')
+    throw new Refusal(403, 'the certificate is not a server certificate')
   if (name.cluster !== authority.cluster || !authority.hasIssued(shown))
     throw new Refusal(
       403,
-      `the certificate of ${name.id} is not from the CA of this cluster: the machine has to join it`,
+      `the certificate of ${name.id} is not from the CA of this cluster; its host must join the cluster`,
     )
   if (authority.leavesOut(name.id)) throw new Refusal(403, `${name.id} was left out when the CA was replaced`)
   if (!verify('sha256', Buffer.from(request), shown.publicKey, Buffer.from(signature, 'base64')))

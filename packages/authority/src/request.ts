@@ -21,7 +21,7 @@ export async function newRequest(): Promise<CertificateRequest> {
 export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey> {
   const parsed = readRequest(request)
   if (parsed === undefined || !(await parsed.verify().catch(() => false)))
-    throw new Error('that is no request for a certificate, or its signature is wrong')
+    throw new Error('the certificate signing request is malformed or has an invalid signature')
   return parsed.publicKey.export(ALGORITHM, ['verify'])
 }
 

@@ -20,7 +20,7 @@ export async function shownCertificate(address: string, trust: Trust): Promise<S
   const socket = await secureConnect(address, trust)
   try {
     const leaf = socket instanceof TLSSocket ? certificateFrom(socket) : undefined
-    if (leaf === undefined) throw new Error(`${address} shows no certificate`)
+    if (leaf === undefined) throw new Error(`${address} presents no certificate`)
     const above: X509Certificate[] = []
     for (let each = leaf.issuerCertificate; each !== undefined; each = each.issuerCertificate) above.push(each)
     return {

@@ -39,10 +39,10 @@ export function isEveryInterface(host: string): boolean {
 export function dialProblem(address: string): string | undefined {
   const at = parseHostPort(address)
   if (at === undefined) return `${JSON.stringify(address)} is not host:port`
-  if (isEveryInterface(at.host)) return `${address} leads each machine to itself`
-  if (at.host.includes('*') || isGroupAddress(at.host)) return `${address} names no single machine`
+  if (isEveryInterface(at.host)) return `${address} is a wildcard address, which other hosts cannot connect to`
+  if (at.host.includes('*') || isGroupAddress(at.host)) return `${address} is a multicast or broadcast address`
   if (at.port === 0) return `${address} has no port`
-  if (at.host.includes('%')) return `${address} means something on one machine only`
+  if (at.host.includes('%')) return `${address} is valid on one host only`
   return undefined
 }
 

@@ -159,6 +159,6 @@ export class Reader {
   }
   /** Throws unless everything was consumed: an unknown tail is a malformed message. */
   finish(): void {
-    if (this.at !== this.end) throw new DecodeError(`${this.end - this.at} bytes too many`)
+    if (this.at !== this.end) throw new DecodeError(`${this.end - this.at} unexpected trailing bytes`)
   }
 }

@@ -61,7 +61,7 @@ export function changeTopicEnd(b: Uint8Array, at: number): number {
 export function checkChanges(b: Uint8Array, start: number, end: number): void {
   let last = 0
   for (let at = start; at < end;) {
-    if (at + CHANGE_HEADER_BYTES > end) throw new DecodeError('a change is cut off')
+    if (at + CHANGE_HEADER_BYTES > end) throw new DecodeError('a change is truncated')
     const to = changeEnd(b, at)
     const topicBytes = readU32(b, at + 14)
     if (to > end || topicBytes > MAX_TOPIC_BYTES || at + CHANGE_HEADER_BYTES + topicBytes > to)

@@ -24,7 +24,7 @@ export interface ClusterAddress {
 /** Throws INVALID_ARGUMENT naming the part that is wrong. */
 export function parseClusterUrl(url: string): ClusterAddress {
   refuseUser(url)
-  if (!url.startsWith(SCHEME)) throw wrong(`a cluster's address begins with ${SCHEME}: ${FORM}`)
+  if (!url.startsWith(SCHEME)) throw wrong(`a cluster URL must start with ${SCHEME}: ${FORM}`)
   const [, list = '', path = '', query, join] = /^([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?(?:#(.*))?$/s.exec(
     url.slice(SCHEME.length),
   )!
@@ -41,7 +41,7 @@ export function parseClusterUrl(url: string): ClusterAddress {
 /** Checks a list of host:port and returns it without duplicates. */
 export function parseAddresses(list: readonly string[]): readonly string[] {
   if (!Array.isArray(list) || !list.every((each) => typeof each === 'string'))
-    throw wrong("a cluster's address is wanted: 'coppice://host:port,host:port', or a list of host:port")
+    throw wrong("expected a cluster URL ('coppice://host:port,host:port') or a list of host:port")
   const addresses = list.map((each) => each.trim()).filter((each) => each !== '')
   if (addresses.length === 0) throw wrong('no address of a config server is given')
   return [...new Set(addresses.map(dialable))]
@@ -52,21 +52,23 @@ export function parseFingerprint(text: string): string {
   const [, digits = ''] = /^sha256:([\da-f:]*)$/.exec(text.trim().toLowerCase()) ?? []
   const hex = digits.replaceAll(':', '')
   if (hex.length === 64) return `sha256:${hex}`
-  throw wrong(`${quoted(text)} is no fingerprint of a CA: sha256: and 64 hex digits, as "coppice init" printed it`)
+  throw wrong(
+    `${quoted(text)} is not a CA fingerprint: expected sha256: and 64 hex digits, as printed by "coppice init"`,
+  )
 }
 
 function caIn(query: string): readonly string[] {
   const parts = query.split('&').map((part) => part.split('=', 2) as [string, string?])
   const stranger = parts.find(([name]) => name !== 'ca')
   // Its value may be anything.
-  if (stranger !== undefined) throw wrong(`a cluster's address has nothing but "ca" behind its "?": ${FORM}`)
+  if (stranger !== undefined) throw wrong(`"ca" is the only query parameter of a cluster URL: ${FORM}`)
   const fingerprints = parts.flatMap(([, value = '']) => value.replaceAll(/%3a/gi, ':').split(/,|%2c/i))
   return [...new Set(fingerprints.map(parseFingerprint))]
 }
 
 function joinSecret(text: string): string {
   if (/^join-[\w-]+$/.test(text)) return text
-  throw wrong('what stands behind "#" is no secret for joining: it begins with join-')
+  throw wrong('the text after "#" is not a join secret, which starts with join-')
 }
 
 /** With the brackets that an IPv6 address may have been written without. */
@@ -81,7 +83,9 @@ function dialable(address: string): string {
 
 function refuseUser(text: string): void {
   if (text.includes('@'))
-    throw wrong(`a cluster's address has no user and no password ("…@"): give a token instead, as COPPICE_TOKEN`)
+    throw wrong(
+      `a cluster URL cannot contain a user or a password ("…@"); pass an access token instead, for example as COPPICE_TOKEN`,
+    )
 }
 
 function quoted(text: string): string {

@@ -128,7 +128,7 @@ export class CompactedError extends CoppiceError {
     const message =
       typeof wanted === 'string'
         ? wanted
-        : `changes from index ${wanted} on are wanted, but only those from ${floor} on are kept`
+        : `changes from index ${wanted} were requested, but those before index ${floor} have been compacted`
     super(message, { code: 'COMPACTED', outcome: 'not-applied' })
     this.name = 'CompactedError'
     this.floor = floor

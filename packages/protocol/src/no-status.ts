@@ -23,7 +23,7 @@ export const NO_STATUS: ProcessStatus = {
   base: 0,
   logBytes: 0,
   fullBytes: 0,
-  note: 'no member of the group can tell now whether the token is good; ask again',
+  note: 'no member of the group can validate the token at the moment; try again',
   version: '',
   protocol: NEWEST_PROTOCOL,
 }

@@ -13,7 +13,7 @@ export function problemOfText(text: string): string | undefined {
   // Node 20 has it, the types of ES2023 have not.
   if ((text as unknown as { isWellFormed(): boolean }).isWellFormed()) return undefined
   const at = text.search(SURROGATE)
-  return `it has half a character (\\u${text.charCodeAt(at).toString(16)} at ${at}), for which there are no bytes`
+  return `it contains an unpaired surrogate (\\u${text.charCodeAt(at).toString(16)} at ${at}), which UTF-8 cannot encode`
 }
 
 /**

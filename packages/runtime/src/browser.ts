@@ -16,6 +16,6 @@ export function certificatesIn(pem: string): readonly string[] {
 
 /** What goes into a table of tokens is made by an operator. */
 export function tokenHash(): string {
-  const message = 'no page makes tokens: use "coppice token create"'
+  const message = 'tokens cannot be created in a browser; use "coppice token create"'
   throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
 }

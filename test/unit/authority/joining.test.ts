@@ -42,7 +42,7 @@ test('enrol_whereAReplicaPosesAsAConfigServer_saysNothing', async () => {
   const authority = await Authority.open(cluster.configServers[0]!.dataDir)
   const { listener } = await cluster.run(await equip(authority, { role: 'replica', id: 'r9' }))
   const line = { ...cluster.line, configServers: [listener.address] }
-  await expect(enrol(line, BOTH, newDataDir)).rejects.toThrow('it has no certificate of a config server')
+  await expect(enrol(line, BOTH, newDataDir)).rejects.toThrow('does not have a config server certificate')
 })
 
 test('enrol_withAWrongSecret_isToldSo', async () => {

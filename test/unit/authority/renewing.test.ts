@@ -59,8 +59,8 @@ test('authority_isHandedToConfigServersAlone', async () => {
   const { credentials } = await cluster.run(await equip(first, { role: 'config', id: 'c9' }), false)
   const ask = (by: Credentials) =>
     askServer(cluster.addresses[0]!, { credentials: by }, '/authority', { authority: null }, z.object({}))
-  await expect(ask(credentials)).rejects.toThrow('c9 is none of the config servers')
-  await expect(ask(replica.credentials)).rejects.toThrow('only config servers may ask for that')
+  await expect(ask(credentials)).rejects.toThrow('c9 is not one of the config servers')
+  await expect(ask(replica.credentials)).rejects.toThrow('only config servers may make this request')
 })
 
 test('authority_isReplaced_inTwoSteps', async () => {

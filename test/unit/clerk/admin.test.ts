@@ -187,7 +187,7 @@ test.each(CALLS)('%s_over_before_it_began_asks_nobody', async (_name, _outcome, 
   const details = { outcome: 'not-applied', attempts: 0 }
   expect(await errorOf(ask(admin, { signal }))).toMatchObject({ ...details, name: 'AbortError', cause: 'before' })
   expect(await errorOf(ask(admin, { timeout: 0 }))).toMatchObject({ ...details, code: 'TIMEOUT', retryable: true })
-  const words = `timeout: "soon" is no duration (use milliseconds, or '10s', '5m')`
+  const words = `timeout: "soon" is not a valid duration (use milliseconds, or '10s', '5m')`
   const wrong = await errorOf(ask(admin, { timeout: 'soon' }))
   expect(wrong).toMatchObject({ ...details, code: 'INVALID_ARGUMENT', message: words })
   expect(await errorOf(ask(admin, { signal: {} as never }))).toMatchObject({ ...details, code: 'INVALID_ARGUMENT' })
@@ -276,7 +276,7 @@ test('mistakes_areNamed_andNothingIsSent', async () => {
   const misspelt = await errorOf(admin.getGroup({ timeOut: 1 } as never))
   expect(misspelt).toMatchObject({
     code: 'INVALID_ARGUMENT',
-    message: 'there is no option "timeOut"; there are signal, timeout',
+    message: 'unknown option "timeOut"; the options are signal and timeout',
   })
   for (const options of [5_000, 'soon', [], { timeout: null }, { timeout: {} }, { signal: null }] as never[]) {
     expect(await errorOf(admin.status('r1:1', 'replica', options))).toMatchObject({ code: 'INVALID_ARGUMENT' })

@@ -39,10 +39,10 @@ test.each([
   ['coppice://a', '"a" is not host:port'],
   ['coppice://a:1,b:99999', '"b:99999" is not host:port'],
   ['coppice://a:1/Not Good', '"Not Good" is not the name of a group'],
-  ['coppice://a:1?ca=sha256:12', '"sha256:12" is no fingerprint'],
-  ['coppice://a:1?ca=', 'is no fingerprint'],
-  ['coppice://a:1?tls=1', 'has nothing but "ca"'],
-  ['coppice://a:1#x', 'it begins with join-'],
+  ['coppice://a:1?ca=sha256:12', '"sha256:12" is not a CA fingerprint'],
+  ['coppice://a:1?ca=', 'is not a CA fingerprint'],
+  ['coppice://a:1?tls=1', '"ca" is the only query parameter'],
+  ['coppice://a:1#x', 'which starts with join-'],
 ])('parseClusterUrl_names_what_is_wrong_in_%s', (url, words) => {
   expect(() => parseClusterUrl(url)).toThrow(words)
 })
@@ -89,8 +89,10 @@ test('targetOf_ca_asksForTls_andWhatIsNoneIsNamed', () => {
   const fingerprint = `sha256:${HEX}`
   expect(targetOf(`coppice://a:1?ca=${fingerprint}`, {}, undefined, {}).dial).toBeTypeOf('function')
   expect(targetOf(['a:1'], { ca: fingerprint }, undefined, {}).dial).toBeTypeOf('function')
-  expect(() => targetOf(['a:1'], { ca: 'ca.pem' }, undefined, {})).toThrow('"ca.pem" is no fingerprint')
-  expect(() => targetOf(['a:1'], { ca: '-----BEGIN CERTIFICATE-----\nx' }, undefined, {})).toThrow('has no certificate')
+  expect(() => targetOf(['a:1'], { ca: 'ca.pem' }, undefined, {})).toThrow('"ca.pem" is not a CA fingerprint')
+  expect(() => targetOf(['a:1'], { ca: '-----BEGIN CERTIFICATE-----\nx' }, undefined, {})).toThrow(
+    'no readable certificate',
+  )
   expect(() => targetOf('coppice://a:1#join-abc', {}, undefined, {})).toThrow('"coppice join"')
 })
 

@@ -153,10 +153,10 @@ test('reconfigure_deniedByOneConfigServer_endsThere', async () => {
 })
 
 test.each([
-  ['id', { id: 'Orders!', scopes: ['read'] }, 'id: a name of 1–64'],
+  ['id', { id: 'Orders!', scopes: ['read'] }, 'id: must be a name of 1–64'],
   ['scope', { scopes: ['everything'] }, 'scopes: some of read, write'],
   ['no scope', { scopes: [] }, 'scopes: some of read, write'],
-  ['expiresIn', { scopes: ['read'], expiresIn: 'soon' }, 'expiresIn: "soon" is no duration'],
+  ['expiresIn', { scopes: ['read'], expiresIn: 'soon' }, 'expiresIn: "soon" is not a valid duration'],
 ])('create_wrong_%s_isNamedBeforeAnythingIsSent', async (_, wanted, words) => {
   const { admin, heard } = setUp(() => undefined)
   const error = await errorOf(admin.tokens.create(wanted as never))

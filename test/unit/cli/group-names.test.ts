@@ -19,6 +19,6 @@ test('nameOfAnotherGroup_alsoOfOneThatHasEnded_isRefused', () => {
 test('groupsThatHaveEnded_countAmongThoseThatAClusterCanHave', () => {
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 3) })).toBeUndefined()
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 2) })).toBe(
-    'a cluster has at most 1024 groups in its life, and 1022 of them were removed; use one that is there, or begin another cluster',
+    'a cluster has at most 1024 groups over its lifetime, and 1022 of them were removed; use one that is there, or begin another cluster',
   )
 })

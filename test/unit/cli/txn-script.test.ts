@@ -47,7 +47,7 @@ test.each([
   ['a ttl of nothing', '{"then":[{"put":"a","value":"x","ttl":0}]}', /"ttl" such as "5m"[\s\S]*then\[0\]/],
   ['a session that is none', '{"then":[{"put":"a","value":"x","session":"me"}]}', /then\[0\]/],
   ['a ttl of a delete', '{"then":[{"delete":"a","ttl":5}]}', /then\[0\]/],
-  ['half a character', '{"then":[{"put":"a","value":"\\ud800"}]}', /has half a character[\s\S]*then/],
+  ['half a character', '{"then":[{"put":"a","value":"\\ud800"}]}', /contains an unpaired surrogate[\s\S]*then/],
   ['an idempotencyTtl that is none', '{"idempotencyTtl":"soon"}', /a duration such as[\s\S]*idempotencyTtl/],
   ['an empty idempotency key', '{"idempotencyKey":""}', /idempotencyKey/],
   ['a put with two values', '{"then":[{"put":"a","value":"x","valueBase64":""}]}', /then\[0\]/],

@@ -101,8 +101,10 @@ describe('refusals', () => {
   it('problems_areNamed', () => {
     const s = changed(state('c1', 'c2', 'c3', 'c9'), null, 'c9')
     const to = (id: string, address = `${id}:1`) => ({ id, address })
-    expect(changeProblem(s, { add: null, remove: null }, [])).toMatch('nothing is asked')
-    expect(changeProblem(s, { add: to('c4'), remove: 'c7' }, [])).toBe('c7 is no config server; they are c1, c2, c3')
+    expect(changeProblem(s, { add: null, remove: null }, [])).toMatch('the request is empty')
+    expect(changeProblem(s, { add: to('c4'), remove: 'c7' }, [])).toBe(
+      'c7 is not a config server; the config servers are c1, c2, c3',
+    )
     expect(changeProblem(s, { add: to('c1'), remove: 'c1' }, [])).toMatch('c1 was used before')
     expect(changeProblem(s, { add: to('c9'), remove: null }, [])).toMatch('c9 was used before')
     expect(changeProblem(s, { add: to('r1'), remove: null }, ['r1'])).toBe('r1 is the name of a replica')

@@ -141,7 +141,7 @@ test('mistakes_areNamed', async () => {
   const cluster = await started({ replicas: 1 })
   expect(await codeOf(cluster.crash('r9'))).toBe('NOT_FOUND: there is no server r9; the cluster has c1, r1')
   expect(await codeOf(cluster.restart('r1'))).toBe('CONFLICT: r1 is running; crash it before it is started again')
-  expect(await codeOf(cluster.partition(['r1']))).toMatch('INVALID_ARGUMENT: partition: name two sides')
+  expect(await codeOf(cluster.partition(['r1']))).toMatch('INVALID_ARGUMENT: partition: specify at least two sides')
   expect(await codeOf(cluster.partition(['r1'], ['x']))).toMatch('NOT_FOUND: there is no server x')
   expect(await codeOf(cluster.partition(['r1'], ['c1', 'r1']))).toBe('INVALID_ARGUMENT: partition: r1 is on two sides')
   expect(await codeOf(cluster.reconfigure(['c1']))).toBe('INVALID_ARGUMENT: c1 is a config server, not a replica')
@@ -312,7 +312,7 @@ test('signalAndTimeout_areObeyed_andNoListenerStays', async () => {
 test('withLock_withoutWork_isRefusedBeforeTheLockIsTaken', async () => {
   const cluster = await started({ replicas: 1 })
   const db = await cluster.connect()
-  const words = 'INVALID_ARGUMENT: withLock: a function is wanted, not undefined'
+  const words = 'INVALID_ARGUMENT: withLock: expected a function, not undefined'
   expect(await codeOf(db.withLock('l', undefined as never))).toBe(words)
   expect(await codeOf(db.withLock('l', { ttl: '1s' }, undefined as never))).toBe(words)
   expect(await db.withLock('l', { wait: 0 }, async (lock) => (await lock.kv.put('k', 'v')).key)).toBe('k')
@@ -320,8 +320,8 @@ test('withLock_withoutWork_isRefusedBeforeTheLockIsTaken', async () => {
 
 test('connect_withoutAnAddress_saysWhatIsWanted', async () => {
   for (const address of [[7101], {}] as never[])
-    expect(await codeOf(connect(address))).toMatch(/^INVALID_ARGUMENT: a cluster's address is wanted: 'coppice:/)
+    expect(await codeOf(connect(address))).toMatch(/^INVALID_ARGUMENT: expected a cluster URL \('coppice:/)
   expect(await codeOf(connect())).toMatch(
-    /^INVALID_ARGUMENT: no cluster is named: give its address, or set COPPICE_URL/,
+    /^INVALID_ARGUMENT: no cluster is specified: pass its URL, or set COPPICE_URL/,
   )
 })

@@ -106,7 +106,7 @@ test('store_ofAChangedGroup_isRefusedByAnOlderProgram_whichNamesTheVersion', asy
   await add(first.cluster, 5)
   await first.cluster.close()
   const older = startEmbedded({ storage, replicas: 1, machine: () => new Adder('adder/1') })
-  await expect(older).rejects.toThrow('the group goes by version adder/2, and this program has only adder/1')
+  await expect(older).rejects.toThrow('the group runs version adder/2, and this program has only adder/1')
   const again = await started({ storage, replicas: 1, machine: both })
   expect(await add(again.cluster, 5)).toBe(20)
 })

@@ -53,12 +53,12 @@ describe('parseHostPort', () => {
 describe('dialProblem', () => {
   it('namesWhatLeadsNobodyAnywhere', () => {
     expect(dialProblem('10.0.0.1:7101')).toBeUndefined()
-    expect(dialProblem('0.0.0.0:7101')).toContain('leads each machine to itself')
-    expect(dialProblem('[::]:7101')).toContain('leads each machine to itself')
+    expect(dialProblem('0.0.0.0:7101')).toContain('is a wildcard address')
+    expect(dialProblem('[::]:7101')).toContain('is a wildcard address')
     expect(dialProblem('10.0.0.1:0')).toContain('has no port')
-    expect(dialProblem('[fe80::1%eth0]:7101')).toContain('one machine only')
+    expect(dialProblem('[fe80::1%eth0]:7101')).toContain('one host only')
     for (const host of ['*', '224.0.0.1', '239.1.2.3', '255.255.255.255', '[FF02::1]'])
-      expect(dialProblem(`${host}:7101`)).toContain('names no single machine')
+      expect(dialProblem(`${host}:7101`)).toContain('is a multicast or broadcast address')
     for (const host of ['223.0.0.1', '224.example', 'ff02', '[ff::1]'])
       expect(dialProblem(`${host}:7101`)).toBeUndefined()
     expect(dialProblem('x')).toContain('is not host:port')

@@ -52,7 +52,7 @@ describe('Versions', () => {
     versions.use('counter-2 log/3')
     expect([machine.digest, versions.logFormat, versions.next]).toEqual(['counter-2', 3, undefined])
     expect(() => versions.use('counter-3')).toThrow(
-      'the group goes by version counter-3, and this program has only counter-1',
+      'the group runs version counter-3, and this program has only counter-1',
     )
   })
 

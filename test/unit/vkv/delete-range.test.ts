@@ -56,7 +56,7 @@ test('deleteRange_noBound_refused_emptyPrefixIsAll', async () => {
   await expect(world.run(kv.deleteRange({ prefix: undefined }))).rejects.toThrow(
     'a prefix, start, after, end or through is needed',
   )
-  await expect(world.run(kv.deleteRange({ prefx: 'a' } as never))).rejects.toThrow('there is no option "prefx"')
+  await expect(world.run(kv.deleteRange({ prefx: 'a' } as never))).rejects.toThrow('unknown option "prefx"')
   expect(await world.run(kv.deleteRange({ prefix: '' }))).toMatchObject({ deleted: 1 })
   expect(await world.run(kv.deleteRange({ prefix: '' }))).toMatchObject({ deleted: 0 })
 })

@@ -46,7 +46,8 @@ test('halfACharacter_refusedByName_whereverTextBecomesBytes', async () => {
       () => undefined,
       (reason: unknown) => reason,
     )
-    if (!/has half a character \(\\ud[8c]00 at \d+\)/.test(String(error))) taken.push(`${what}: ${String(error)}`)
+    if (!/contains an unpaired surrogate \(\\ud[8c]00 at \d+\)/.test(String(error)))
+      taken.push(`${what}: ${String(error)}`)
   }
   expect(taken).toEqual([])
   expect(world.driven.machine.counts).toMatchObject({ keys: 0, locks: 0, sessions: 0 })

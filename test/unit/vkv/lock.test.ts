@@ -242,10 +242,10 @@ test('withLock_workThrows_releasedAndErrorGoesOn', async () => {
 })
 
 test.each([
-  [{ ttl: 'ten' }, /ttl: "ten" is no duration/],
+  [{ ttl: 'ten' }, /ttl: "ten" is not a valid duration/],
   [{ ttl: '10' }, /ttl of 10 ms/],
   [{ ttl: 10 }, /ttl of 10 ms/],
-  [{ wait: -1 }, /wait: -1 is no duration/],
+  [{ wait: -1 }, /wait: -1 is not a valid duration/],
 ])('lock_options_%j_refused', async (options, message) => {
   const world = new World(7)
   const error = await failed(acquireLock(world.client(), world.ports, 'l', options))

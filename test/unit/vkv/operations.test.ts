@@ -67,7 +67,7 @@ test('operation_anyBytes_neverThrows', () => {
 test('lockOperation_cutAnywhereOrLonger_refused', () => {
   const op = encodeRenew(bytes('name'), bytes('owner'), 7, 1_000)
   for (let n = 0; n < op.length; n++) expect(operationProblem(op.subarray(0, n))).toBeTypeOf('string')
-  expect(operationProblem(new Uint8Array([...op, 0]))).toBe('renew: 1 bytes too many')
+  expect(operationProblem(new Uint8Array([...op, 0]))).toBe('renew: 1 unexpected trailing bytes')
 })
 
 test('query_cutAnywhereOrLonger_refused', () => {
@@ -77,7 +77,7 @@ test('query_cutAnywhereOrLonger_refused', () => {
   for (const query of [encodeGet(bytes('key')), many, range, count]) {
     expect(queryProblem(query)).toBeUndefined()
     for (let n = 0; n < query.length; n++) expect(queryProblem(query.subarray(0, n))).toBeTypeOf('string')
-    expect(queryProblem(new Uint8Array([...query, 0]))).toMatch(/1 bytes too many/)
+    expect(queryProblem(new Uint8Array([...query, 0]))).toMatch(/1 unexpected trailing bytes/)
   }
 })
 
@@ -91,7 +91,7 @@ test.each([
     encodePut(bytes('k'), new Uint8Array(MAX_VALUE_BYTES + 1)),
     'put: value of 16777217 bytes is above the limit of 16777216',
   ],
-  ['delete with a tail', new Uint8Array([...encodeDelete(bytes('k')), 1]), 'delete: 1 bytes too many'],
+  ['delete with a tail', new Uint8Array([...encodeDelete(bytes('k')), 1]), 'delete: 1 unexpected trailing bytes'],
   [
     'owner too long',
     encodeRelease(bytes('l'), new Uint8Array(65), 1),

@@ -161,7 +161,7 @@ test('parse_lifetimes_boundsAreThoseOfAPut', () => {
   // The highest byte of the session, and that of the ttl.
   const valueBytes = 4 + 1
   for (const [before, why] of [
-    [1, /session is no id/],
+    [1, /session is not a valid id/],
     [9, /ttl of -1 ms/],
   ] as const) {
     const b = of(lasting('a', 5, 5))

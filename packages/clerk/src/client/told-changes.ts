@@ -79,7 +79,7 @@ export class ToldChanges<Event> {
     }
     const cancel = clerk.clock.after(timeoutMs, () =>
       this.#finish(
-        new CoppiceError(`watch: no replica took it within ${Math.round(timeoutMs)} ms`, {
+        new CoppiceError(`watch: no replica accepted the watch within ${Math.round(timeoutMs)} ms`, {
           code: 'TIMEOUT',
           outcome: 'not-applied',
           retryable: true,
@@ -174,7 +174,7 @@ export class ToldChanges<Event> {
     this.#over = true
     this.#error = error
     if (!this.#begun) {
-      this.#failure = error ?? new CoppiceError('watch: it was ended before it had begun', ENDED)
+      this.#failure = error ?? new CoppiceError('watch: the watch was closed before it started', ENDED)
       this.#settleReady()
     }
     this.#batches = []

@@ -195,7 +195,7 @@ export class Watches {
     if (reason === 'denied') return this.#end(watch, refusedCall('UNAUTHORIZED', DENIED))
     if (reason === 'compacted') return this.#end(watch, new CompactedError(watch.next, floor))
     if (reason === 'overloaded' && ++watch.refusals > this.#mostRefusals)
-      return this.#end(watch, refusedCall('OVERLOADED', 'every replica has as many watches as it takes'))
+      return this.#end(watch, refusedCall('OVERLOADED', 'every replica has reached its limit of watches'))
     this.#avoided.add(member.id, AVOID_BASE_MS)
     // It may know of nobody else: there may be a newer configuration.
     if (reason === 'moved') this.#ports.routing.onSilent(member, false)

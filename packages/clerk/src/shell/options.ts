@@ -13,7 +13,10 @@ import { isSignal } from '../client/calls/failures.js'
 
 const duration = z
   .union([z.number(), z.string()])
-  .refine((value) => positiveDuration(value) !== undefined, 'must be a positive number of ms, or text such as "10s"')
+  .refine(
+    (value) => positiveDuration(value) !== undefined,
+    'must be a positive number of ms, or a string such as "10s"',
+  )
 
 const optionsSchema = z.strictObject({
   group: z.string().refine(isName, 'must be 1–64 of a–z 0–9 . _ -').optional(),

@@ -29,11 +29,11 @@ export function targetOf(
   checkOptions(options)
   const named = env['COPPICE_URL'] === '' ? undefined : env['COPPICE_URL']
   const meant = url ?? named
-  if (meant === undefined) throw wrong('no cluster is named: give its address, or set COPPICE_URL')
+  if (meant === undefined) throw wrong('no cluster is specified: pass its URL, or set COPPICE_URL')
   const address = typeof meant === 'string' ? parseClusterUrl(meant) : { configServers: parseAddresses(meant) }
   const { configServers, group, ca, join } = { group: undefined, ca: undefined, join: undefined, ...address }
   if (join !== undefined)
-    throw wrong('this address lets a machine join ("coppice join"); a client needs it without "#" and what follows')
+    throw wrong('this URL is a join line for "coppice join"; for a client, remove "#" and everything after it')
   // The environment's token is for the environment's cluster: no other one is to see it.
   const token = options.token ?? (meant === named ? env['COPPICE_TOKEN'] : undefined)
   if (token !== options.token) checkOptions({ token })
@@ -57,7 +57,7 @@ function dialByPem(ca: string): Dial {
   } catch {
     // Said below: what is wrong inside a certificate helps nobody.
   }
-  throw wrong('ca: this PEM has no certificate that can be read')
+  throw wrong('ca: this PEM contains no readable certificate')
 }
 
 function wrong(message: string): Error {

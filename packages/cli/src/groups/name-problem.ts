@@ -10,5 +10,5 @@ export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' 
   if (ended.includes(group)) return `there was a group ${group}, and a name is used once; choose another one`
   if (here.size + ended.length < MAX_GROUPS) return undefined
   const removed = ended.length === 0 ? '' : `, and ${ended.length} of them were removed`
-  return `a cluster has at most ${MAX_GROUPS} groups in its life${removed}; use one that is there, or begin another cluster`
+  return `a cluster has at most ${MAX_GROUPS} groups over its lifetime${removed}; use one that is there, or begin another cluster`
 }

@@ -37,7 +37,9 @@ export function movedTo(place: Place, machine: Machine): Machine {
 export function withPeers(peers: readonly MachineServer[], machine: Machine): Machine {
   const ids = machine.configServers.map(({ id }) => id)
   for (const { id, address } of peers) {
-    const problem = ids.includes(id) ? dialProblem(address) : `${id} is no config server; they are ${ids.join(', ')}`
+    const problem = ids.includes(id)
+      ? dialProblem(address)
+      : `${id} is not a config server; the config servers are ${ids.join(', ')}`
     if (problem !== undefined) throw new CliError(EXIT.usage, `--peers: ${problem}`)
   }
   // Where its own one is, the machine knows best.

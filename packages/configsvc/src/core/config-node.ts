@@ -198,7 +198,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       case 'report':
         this.#out.newAddress(message.server.id, message.server.address)
         if (this.#leadership === undefined)
-          return this.#answerReport(from.id, message, 'this config server does not lead')
+          return this.#answerReport(from.id, message, 'this config server is not the leader')
         return this.#leadership.onReplica(from, message)
       case 'sealReply':
       case 'learnReply':

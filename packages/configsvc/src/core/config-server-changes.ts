@@ -299,9 +299,9 @@ export function changeProblem(
 ): string | undefined {
   const has = (id: NodeId): boolean => s.configServers.some((c) => c.id === id)
   const present = s.configServers.map((c) => c.id).join(', ')
-  if (add === null && remove === null) return 'nothing is asked for: name a config server to add or to remove'
+  if (add === null && remove === null) return 'the request is empty: name a config server to add or to remove'
   if (remove !== null && !has(remove) && !s.formerConfigServers.includes(remove))
-    return `${remove} is no config server; they are ${present}`
+    return `${remove} is not a config server; the config servers are ${present}`
   if (add !== null) {
     // Ballots name their server: another store under a former id could use one of them again.
     if (add.id === remove || s.formerConfigServers.includes(add.id))

@@ -281,7 +281,7 @@ export class Leadership {
     this.#maybeAddGroup(message.group)
     const isFull = this.#proposerByGroup.size >= MAX_GROUPS && !this.#proposerByGroup.has(message.group)
     // P3: nothing before the recommit.
-    const reason = isFull ? `a cluster has at most ${MAX_GROUPS} groups in its life` : 'the group is being set up'
+    const reason = isFull ? `a cluster has at most ${MAX_GROUPS} groups over its lifetime` : 'the group is being set up'
     this.#host.answerReport(from.id, message, reason)
   }
 

@@ -132,7 +132,8 @@ export class EmbeddedCluster {
    */
   async partition(...sides: readonly (readonly string[])[]): Promise<void> {
     this.#refuseClosed()
-    if (sides.length < 2) throw wrong('INVALID_ARGUMENT', "partition: name two sides at least: ['r1'], ['r2', 'r3']")
+    if (sides.length < 2)
+      throw wrong('INVALID_ARGUMENT', "partition: specify at least two sides, for example ['r1'], ['r2', 'r3']")
     for (const side of sides) for (const id of side) if (!this.#clientNames.has(id)) this.#server(id)
     const twice = sides.flat().find((id, i, all) => all.indexOf(id) !== i)
     if (twice !== undefined) throw wrong('INVALID_ARGUMENT', `partition: ${twice} is on two sides`)
@@ -188,7 +189,7 @@ export class EmbeddedCluster {
     await Promise.all(this.#servers.map((server) => server.stop()))
     const failed = this.#servers.filter(({ failure }) => failure !== undefined)
     if (failed.length === 0) return
-    const words = failed.map(({ id, failure }) => `${id} stopped by itself: ${failure}`).join('; ')
+    const words = failed.map(({ id, failure }) => `${id} stopped unexpectedly: ${failure}`).join('; ')
     throw new CoppiceError(words, { code: 'INTERNAL', outcome: 'unknown' })
   }
 

@@ -117,7 +117,7 @@ const schema = z.strictObject({
       z
         .string()
         .max(MAX_GROUP_CHARS)
-        .refine((name) => isName(name) && name !== DEFAULT_GROUP, 'no name for a further group'),
+        .refine((name) => isName(name) && name !== DEFAULT_GROUP, 'not a valid name for an additional group'),
       z.function(),
     )
     .optional(),

@@ -88,7 +88,7 @@ class Launcher {
     if (awaited.some((each) => this.#toldOf.has(each))) return Promise.resolve()
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        const message = `the cluster did not form within ${FORM_MS} ms (no ${name}); its servers said: ${this.#lines.join('; ')}`
+        const message = `the cluster did not form within ${FORM_MS} ms (no ${name} event); its servers logged: ${this.#lines.join('; ')}`
         reject(new CoppiceError(message, { code: 'UNAVAILABLE', outcome: 'not-applied' }))
       }, FORM_MS)
       for (const each of awaited)

@@ -97,7 +97,7 @@ export function decodeWatchEnd(r: Reader): Message {
   const reason = WATCH_ENDS[r.u8()]
   const floor = r.u53()
   r.finish()
-  if (reason === undefined) throw new DecodeError('unknown end of a watch')
+  if (reason === undefined) throw new DecodeError('unknown reason for the end of a watch')
   return { kind: 'watchEnd', watchId, epoch, reason, floor }
 }
 

@@ -96,7 +96,7 @@ export const DENIALS = ['missing', 'unknown', 'expired', 'revoked', 'scope', 'pr
 export type Denial = (typeof DENIALS)[number]
 /** What is said to a client that brought no token. */
 export const NO_TOKEN =
-  'this cluster is closed and wants a token, which "coppice token create" makes: set COPPICE_TOKEN or give --token-file'
+  'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
  * Any server -> client: the answer to a control request that its token does not allow; operations,
  * reads and watches have refusals of their own. Since protocol 5.

@@ -93,6 +93,6 @@ export class Lease {
     const jumpedMs = doubtMs - this.#doubtMs
     this.#doubtMs = doubtMs
     if (sleptMs > this.#s.params.leaseMs / 2) this.drop(`the process was stopped for ${Math.round(sleptMs)} ms`)
-    if (jumpedMs > JUMP_MS) this.drop(`a clock of this machine has jumped by ${Math.round(jumpedMs)} ms`)
+    if (jumpedMs > JUMP_MS) this.drop(`a clock of this host jumped by ${Math.round(jumpedMs)} ms`)
   }
 }

@@ -120,7 +120,7 @@ export class Shared extends EpochState {
 
   /** The machine's state after all entries of the log. */
   get machine(): StateMachine {
-    assert(!this.stateless, 'a state that was given up is not looked at')
+    assert(!this.stateless, 'a discarded state must not be read')
     this.due.settle()
     return this.#machine
   }
@@ -168,7 +168,7 @@ export class Shared extends EpochState {
 
   /** The exactly-once table after all entries of the log. */
   get table(): ClerkTable {
-    assert(!this.stateless, 'a table that was given up is not looked at')
+    assert(!this.stateless, 'a discarded exactly-once table must not be read')
     this.due.settle()
     return this.recovered.table
   }
@@ -180,7 +180,7 @@ export class Shared extends EpochState {
 
   /** What the newest entries changed, up to the last entry of the log. */
   get changes(): ChangeLog {
-    assert(!this.stateless, 'a state that was given up is not looked at')
+    assert(!this.stateless, 'a discarded state must not be read')
     this.due.settle()
     return this.recovered.changes
   }

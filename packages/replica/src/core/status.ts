@@ -57,7 +57,7 @@ function conditionsNow(s: Shared): StatusCondition[] {
 function phaseOf(s: Shared): StatusCondition | undefined {
   if (s.reloading) return { code: 'rebuilding', message: 'rebuilding its state from disk' }
   if (s.stateless) return { code: 'rebuilding', message: 'rebuilding its state from a snapshot on its way here' }
-  if (s.leaving) return { code: 'leaving', message: 'waits until the group goes on without it' }
+  if (s.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
   if (s.sealed) return { code: 'sealed', message: `sealed for epoch ${s.meta.sealedFor}` }
   if (s.draining)
     return { code: 'draining', message: `draining for epoch ${s.drain!.epoch}, whose primary is ${s.drain!.target}` }

@@ -136,7 +136,7 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
   const { clusterId, within } = identity
   if (within !== undefined && firstStoreOf(meta.storeId) !== within)
     refuse(
-      `was made beside other data of ${identity.id}, which was replaced since: move it away, and the group brings its state anew`,
+      `belongs to earlier data of ${identity.id} that has since been replaced: move it away, and the replica copies the state from the group`,
     )
   // '' : formatted, but no config service has told it its cluster yet.
   if (clusterId !== undefined && clusterId !== '' && meta.clusterId !== '' && meta.clusterId !== clusterId) {

@@ -14,9 +14,9 @@ const NO_READS: ReadsMessage = {
 }
 
 const WORDS: Partial<Record<RefusalReason, string>> = {
-  moved: 'it is no member of the running epoch',
+  moved: 'it is not a member of the current epoch',
   retry: 'it has no lease, and the other members do not answer',
-  overloaded: 'too many reads wait already',
+  overloaded: 'too many reads are waiting',
 }
 
 /** Why it cannot; undefined: it can. Rejects when the replica does not answer. */

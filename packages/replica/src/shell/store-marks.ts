@@ -44,7 +44,7 @@ export function putMark<N extends MarkName>(t: StoreTables, name: N, value: Mark
 /** What to do about a damaged store. */
 export const REMEDY =
   'This store cannot be trusted and is not used. If the group has other members, remove this data ' +
-  'directory: the server then registers as a new one and its peers fill it.'
+  'directory: the server then registers as a new one and copies the state from its peers.'
 
 /** What is on the disk cannot be trusted: names the place and says what to do. */
 export function damaged(path: string, what: string): StartupError {

@@ -107,7 +107,9 @@ export class TimeFile implements TimeNotes {
   #report(error: Error): void {
     if (this.#reported) return
     this.#reported = true
-    this.#logger.warn(`time stands still in an outage of all members: ${this.#path} cannot be used (${error.message})`)
+    this.#logger.warn(
+      `${this.#path} cannot be used (${error.message}), so time-to-live clocks will pause while all members are down`,
+    )
   }
 }
 

@@ -101,7 +101,7 @@ class PageChannel implements Channel {
 
 function wayIn(secure: boolean): string {
   const origin = `the servers need --allow-origin ${page.location?.origin ?? 'for it'}`
-  return secure ? `${origin}, and certificates that this browser believes` : origin
+  return secure ? `${origin}, and certificates that this browser trusts` : origin
 }
 
 function channelTo(address: string, secure: boolean): Channel {

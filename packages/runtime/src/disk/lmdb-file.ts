@@ -70,7 +70,7 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
   try {
     const { size } = fstatSync(fd)
     if (!isUnmade(fd, size)) return checkPages(fd, size, readWritten(written))
-    if (there !== undefined) refuseLost('nothing is in it')
+    if (there !== undefined) refuseLost('it is empty')
     // Where the disk has no room for the first pages lmdb ends the process with a signal.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
     ftruncateSync(fd, 0)

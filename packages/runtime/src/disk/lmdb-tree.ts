@@ -33,7 +33,7 @@ export function treeProblem(pages: LmdbPages, root: bigint): string | undefined 
   // More pages than there are can only be a circle.
   for (let seen = 0; waiting.length > 0; seen++) {
     const number = waiting.pop()!
-    if (number > BigInt(pages.lastPage) || seen > pages.lastPage) return `page ${number} cannot be a part of it`
+    if (number > BigInt(pages.lastPage) || seen > pages.lastPage) return `page ${number} is outside the file`
     readSync(pages.fd, bytes, 0, pages.pageSize, Number(number) * pages.pageSize)
     if (bytes.readBigUInt64LE(0) !== number || !follow(pages, bytes, waiting)) return `page ${number} is damaged`
   }

@@ -94,7 +94,7 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
     // Other systems lock the part of the file that would be written, or the whole directory.
     if (process.platform === 'linux') lockFile = new LmdbLockFile(paths.lock)
     const lockKnows = (): string | undefined =>
-      lockFile?.wasUsed === true ? 'its lock file knows of transactions' : undefined
+      lockFile?.wasUsed === true ? 'its lock file records committed transactions' : undefined
     checkLmdbFile(path, () => options.used?.() ?? lockKnows())
     lockFile?.mark()
     const lmdb = new LmdbEnvironment(path, options, wasWritten, () => lockFile?.close())

@@ -84,7 +84,7 @@ export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
 export function certificateRefusal(peer: CertificateName | undefined, theirs: Hello): Refusal | undefined {
   if (peer === undefined || theirs.role === 'client') return undefined
   if (peer.role === theirs.role && peer.id === theirs.id) return undefined
-  const reason = `who says to be ${theirs.role} ${theirs.id} has the certificate of ${peer.role} ${peer.id}`
+  const reason = `the peer claims to be ${theirs.role} ${theirs.id} but has the certificate of ${peer.role} ${peer.id}`
   return { code: 'NOT_PROVED', reason }
 }
 
@@ -117,18 +117,19 @@ const LONGEST_FIELD = 255
 export function decodeHello(body: Uint8Array): Hello {
   const json = jsonOf(body, 'hello')
   const version = json['version']
-  if (typeof version !== 'number') throw new DecodeError('hello without a protocol version')
+  if (typeof version !== 'number') throw new DecodeError('invalid handshake: the protocol version is missing')
   const known = version === PROTOCOL_VERSION
   const role = known ? json['role'] : 'client'
-  if (role !== 'client' && role !== 'config' && role !== 'replica') throw new DecodeError('hello with an unknown role')
+  if (role !== 'client' && role !== 'config' && role !== 'replica')
+    throw new DecodeError('invalid handshake: unknown role')
   const text = (name: string): string => {
     const value = known ? (json[name] ?? '') : ''
     if (typeof value === 'string' && value.length <= LONGEST_FIELD) return value
-    throw new DecodeError(`hello with a malformed ${name}`)
+    throw new DecodeError(`invalid handshake: malformed ${name}`)
   }
   const speaks = json['speaks'] ?? PROTOCOL_VERSION
   if (typeof speaks !== 'number' || !(speaks >= PROTOCOL_VERSION))
-    throw new DecodeError('hello with a malformed speaks')
+    throw new DecodeError('invalid handshake: "speaks" must be a protocol version of at least 3')
   const address = text('address')
   const trusts = Array.isArray(json['trusts'])
     ? json['trusts'].filter(isFingerprint).slice(0, MAX_TRUSTED_CAS)

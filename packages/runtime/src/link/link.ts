@@ -105,7 +105,9 @@ export class Link {
     this.#owner = owner
     this.#pendingLimit = pendingLimit
     this.dialed = dialed
-    this.#queue = new SendQueue(channel, () => this.close('does not take what is sent to it', CLOSE_TOO_SLOW))
+    this.#queue = new SendQueue(channel, () =>
+      this.close('the peer does not read the data that is sent to it', CLOSE_TOO_SLOW),
+    )
     channel.owner = {
       onOpen: () => {
         if (this.#state === 'hello') this.#sendHello({ ...owner.hello(), trusts: channel.trusts })
@@ -253,7 +255,7 @@ export class Link {
     if (this.#state === 'closed') return
     this.#heard = true
     this.receivedBytes += frame.length
-    if (!isBinary) return this.close('text frame; only binary frames are spoken here', CLOSE_NOT_BINARY)
+    if (!isBinary) return this.close('text frame; only binary frames are supported', CLOSE_NOT_BINARY)
     let said: Said | undefined
     try {
       said = this.#messageOf(frame)
@@ -289,7 +291,9 @@ export class Link {
     const message = decodeMessage(length === 0 ? bytes : bytes.subarray(length), this.#kind!, nodeText)
     const speaker = length === 0 ? undefined : speakerIn(bytes, length)
     if (asKnownBy(message, this.version) === message) return { message, speaker }
-    throw new DecodeError(`${message.kind} as it is since a later version than ${this.version}, which is spoken here`)
+    throw new DecodeError(
+      `this form of ${message.kind} requires a later protocol version than the negotiated version ${this.version}`,
+    )
   }
 
   #onHandshake(kind: number, body: Uint8Array): void {
@@ -354,4 +358,4 @@ export class Link {
   }
 }
 
-const NOTHING_TO_SAY: Refusal = { code: 'BAD_HELLO', reason: 'two clients have nothing to say to each other' }
+const NOTHING_TO_SAY: Refusal = { code: 'BAD_HELLO', reason: 'a client cannot connect to another client' }

@@ -73,6 +73,6 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
     if (this.#closed) return
     this.#closed = true
     this.#leave()
-    this.#seat.clients.close(`group ${this.#seat.group} ends here`, CLOSE_GOING_AWAY)
+    this.#seat.clients.close(`group ${this.#seat.group} has stopped on this server`, CLOSE_GOING_AWAY)
   }
 }

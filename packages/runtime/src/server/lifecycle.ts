@@ -142,8 +142,8 @@ export class ServerLife {
     const name = dataDir === undefined ? undefined : await remoteFileSystem(dataDir)
     if (name === undefined) return
     logger.warn(
-      `data directory ${dataDir} is on a remote file system (${name}): nothing keeps a server on another machine from using it too, and ` +
-        'writes wait for the network. Give each server a disk of its machine',
+      `data directory ${dataDir} is on a remote file system (${name}): nothing prevents a server on another host from using it too, and ` +
+        'writes wait for the network. Give each server a local disk',
     )
   }
 

@@ -23,7 +23,7 @@ export async function reachableAddress(bound: string, others: readonly string[])
   if (hosts.length === 0) {
     const [own = '127.0.0.1', another] = ownAddresses()
     if (another === undefined) return textOfHostPort({ host: own, port })
-    throw unknown(bound, `this machine has several addresses (${own}, ${another}, …)`)
+    throw unknown(bound, `this host has several addresses (${own}, ${another}, …)`)
   }
   const deadline = monotonicMs() + PATIENCE_MS
   for (;;) {
@@ -32,13 +32,13 @@ export async function reachableAddress(bound: string, others: readonly string[])
       if (own !== undefined) return textOfHostPort({ host: own, port })
     }
     // A machine that has just started may not have its network yet.
-    if (monotonicMs() > deadline) throw unknown(bound, `there is no way to ${others.join(', ')}`)
+    if (monotonicMs() > deadline) throw unknown(bound, `there is no route to ${others.join(', ')}`)
     await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))
   }
 }
 
 function unknown(bound: string, why: string): StartupError {
-  const what = `listening on ${bound} does not say where others reach this server, and ${why}`
+  const what = `the listen address ${bound} does not determine where others reach this server, and ${why}`
   return new StartupError('ADDRESS_UNUSABLE', `${what}; name it with --advertise HOST:PORT`)
 }
 

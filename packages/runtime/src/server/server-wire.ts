@@ -286,7 +286,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     if (this.#door !== 'closed' || link.peer !== undefined) return undefined
     return {
       code: 'NOT_PROVED',
-      reason: `${theirs.role} ${theirs.id} shows no certificate, and this cluster is closed`,
+      reason: `${theirs.role} ${theirs.id} presents no certificate, and this cluster is secured`,
     }
   }
 
@@ -301,7 +301,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   }
 
   #refuseServer(theirs: Hello): Refusal | undefined {
-    if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must say its id' }
+    if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must send its id' }
     // Two processes under one name; the newcomer must not be taken for this one.
     if (theirs.id === this.#options.id)
       return { code: 'WRONG_SERVER', reason: `${theirs.id} is the name of this server` }
@@ -322,7 +322,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 }
 
 const STOPPING = 'the server is stopping'
-const TLS_ONLY = 'the cluster is closed now and takes TLS only'
+const TLS_ONLY = 'the cluster is secured now and accepts TLS only'
 
 function senderOf(link: Link): Sender {
   const { id, storeId, address } = link.theirs!

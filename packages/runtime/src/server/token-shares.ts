@@ -23,7 +23,7 @@ export class TokenShares {
     const most = Math.floor(accepted.limits.clients * CONNECTIONS_PART)
     return connections < most
       ? undefined
-      : `clients with this token have ${most} connections, and the rest is for others`
+      : `clients with this token have ${most} connections; the remaining connections are reserved for other tokens`
   }
 
   /** A client has come; answers the bound that it shares. */

@@ -16,7 +16,8 @@ const URI = /^coppice:\/\/([^/]+)\/(config|replica|client)\/([^/]+)$/
 /** The URI in a certificate. Throws a RangeError for parts that are no names. */
 export function textOfCertificateName({ cluster, role, id }: CertificateName): string {
   const text = `coppice://${cluster}/${role}/${id}`
-  if (parseCertificateName(text) === undefined) throw new RangeError(`${JSON.stringify(text)} is no certificate name`)
+  if (parseCertificateName(text) === undefined)
+    throw new RangeError(`${JSON.stringify(text)} is not a valid certificate name`)
   return text
 }
 

@@ -191,7 +191,7 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
     throw unusable(`the certificate in ${paths.chain} has no URI name coppice://CLUSTER/ROLE/ID, or several`)
   const key = inWords(paths.key, () => keyFor(leaf, texts.key))
   if (key === undefined) throw unusable(`${paths.key} has no key for the certificate in ${paths.chain}`)
-  if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} says neither both nor closed`)
+  if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)
   const contextOptions = { key, cert: texts.chain, ca: texts.roots, minVersion: 'TLSv1.3' } as const
   return {
     texts,

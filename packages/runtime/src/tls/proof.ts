@@ -34,13 +34,13 @@ export function certificateFrom(socket: TLSSocket): X509Certificate | undefined 
  */
 export function prove(socket: TLSSocket, who: string, cluster?: string): string | undefined {
   const leaf = certificateFrom(socket)
-  if (leaf === undefined) return `${who} shows no certificate`
+  if (leaf === undefined) return `${who} presents no certificate`
   const name = nameIn(leaf)
   const titled = name === undefined ? who : `${name.id} (${who})`
   const code = String(socket.authorizationError)
-  if (code === 'CERT_HAS_EXPIRED') return `the certificate of ${titled} ended on ${leaf.validTo}`
+  if (code === 'CERT_HAS_EXPIRED') return `the certificate of ${titled} expired on ${leaf.validTo}`
   if (code === 'CERT_NOT_YET_VALID')
-    return `the certificate of ${titled} begins on ${leaf.validFrom}: look at the clocks`
+    return `the certificate of ${titled} is not valid before ${leaf.validFrom}; check the clocks of both hosts`
   if (!socket.authorized) {
     const issuer = leaf.issuerCertificate
     const which = issuer === undefined ? '' : ` (${fingerprintOf(issuer)})`

@@ -7,7 +7,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 export function originRefusal(headers: IncomingHttpHeaders, allowed: readonly string[] = []): string | undefined {
   const { origin, host } = headers
   if (origin === undefined || allowed.includes(origin) || isOwn(origin, host)) return undefined
-  return `pages of ${origin.slice(0, 100)} may not speak with this server, unless --allow-origin names them`
+  return `the origin ${origin.slice(0, 100)} may not connect to this server unless --allow-origin lists it`
 }
 
 /** Whether the server is called by an address, or by a name whose pages may speak with it. */

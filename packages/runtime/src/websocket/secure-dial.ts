@@ -71,7 +71,7 @@ async function secureSocket(address: string, belief: () => Belief): Promise<Sock
     const socket = await shakeHands(at, context)
     if (socket === undefined) {
       if (alsoPlain === true) return connectPlain(at).on('error', () => undefined)
-      throw new NotProved(`${address} speaks no TLS: leave out ca, or secure its cluster`)
+      throw new NotProved(`${address} does not use TLS: omit ca, or secure the cluster`)
     }
     if (!socket.authorized && learn?.(socket) === true) {
       socket.destroy()

@@ -26,7 +26,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
   }
 }
 
-const TLS_ONLY = 'this cluster is closed and takes TLS only: connect with its URL, which has ?ca=sha256:...'
+const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its URL, which contains ?ca=sha256:...'
 
 function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused = () => undefined): Entrance {
   /** Who is not believed, and why. */
@@ -62,7 +62,7 @@ function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused
 
 function ownProblem({ name, notAfterMs }: Credentials): string | undefined {
   if (wallMs() <= notAfterMs) return undefined
-  return `the certificate of this server, ${name.id}, ended on ${new Date(notAfterMs).toUTCString()}`
+  return `the certificate of this server, ${name.id}, expired on ${new Date(notAfterMs).toUTCString()}`
 }
 
 /** `run` gets the first byte, which stays to be read; nothing happens when none comes. */

@@ -25,8 +25,8 @@ export function refuseSecondSetup(dataDir: string): void {
   const { configServer, replica } = machine
   throw new CliError(
     EXIT.conditionNotMet,
-    `this machine has its place already, as ${configServer.id} and ${replica.id}: start it with "coppice run". ` +
-      `For another cluster name another --data than ${dataDir}, or delete ${MACHINE_FILE} and all that lies beside it`,
+    `this host is already set up, as ${configServer.id} and ${replica.id}: start it with "coppice run". ` +
+      `For another cluster, use a --data other than ${dataDir}, or delete ${MACHINE_FILE} and the directories next to it`,
   )
 }
 
@@ -36,7 +36,7 @@ export function refuseUsed(dataDir: string): void {
   if (id === undefined) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `${join(dataDir, id)} has the data of a server already: name another --data, or close its cluster with "coppice secure"`,
+    `${join(dataDir, id)} has the data of a server already: use another --data, or secure its cluster with "coppice secure"`,
   )
 }
 

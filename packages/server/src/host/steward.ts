@@ -35,7 +35,7 @@ export class Steward {
   /** Looks now, and again and again until `stop`. */
   start(): void {
     this.#look()
-      .catch((error: unknown) => this.#say(`cannot look after the cluster now: ${messageOf(error)}`))
+      .catch((error: unknown) => this.#say(`cannot check the state of the cluster: ${messageOf(error)}`))
       .finally(() => {
         if (this.#stopped) return
         this.#timer = setTimeout(() => this.start(), this.#machine.settled ? SETTLED_MS : GROWING_MS)

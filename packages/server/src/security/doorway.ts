@@ -116,7 +116,7 @@ export class Doorway {
     let got: Credentials | undefined
     const answers = {
       '/request': async () => {
-        if (this.#credentials !== undefined) throw new Refusal(409, `${this.#options.id} has a certificate already`)
+        if (this.#credentials !== undefined) throw new Refusal(409, `${this.#options.id} already has a certificate`)
         this.#pending ??= PendingRequest.make(this.#options.dataDir)
         return { request: (await this.#pending).text }
       },
@@ -127,7 +127,7 @@ export class Doorway {
       }),
       '/close': answering(closeSchema, async () => {
         if (peer === undefined || peer.role === 'client')
-          throw new Refusal(403, 'a server of this cluster must ask for that, by its certificate')
+          throw new Refusal(403, 'this request requires the certificate of a server of this cluster')
         this.#credentials?.setDoor('closed')
         return this.#state
       }),

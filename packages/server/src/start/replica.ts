@@ -45,7 +45,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   if (options.backups !== undefined && options.certificates !== undefined)
     throw new CliError(
       EXIT.usage,
-      '--backup-to does not go with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
+      '--backup-to cannot be combined with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
     )
   const loggerOf = options.groupLogger ?? ((of) => createLogger({ id, role: 'replica', level: 'info', group: of }))
   const logger = options.logger ?? loggerOf(group)

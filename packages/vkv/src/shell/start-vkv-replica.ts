@@ -36,7 +36,7 @@ export function vkvParts({
   historyBytes,
 }: Pick<StartVkvReplicaOptions, 'mergeables' | 'historyBytes'>): Pick<GroupParts, 'machine' | 'shows'> {
   if (historyBytes !== undefined && !(Number.isSafeInteger(historyBytes) && historyBytes >= 0))
-    throw new RangeError(`history: ${historyBytes} is no number of bytes`)
+    throw new RangeError(`history: ${historyBytes} is not a valid number of bytes`)
   const machine = (bytes: BytesPort): KvMachine => new KvMachine(bytes, mergeables, historyBytes)
   return { machine, shows: shownTables }
 }

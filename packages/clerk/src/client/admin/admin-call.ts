@@ -74,15 +74,15 @@ export class AdminCall {
   constructor(host: AdminCallHost, options: AdminCallOptions) {
     const epoch = host.epoch()
     if (typeof options !== 'object' || Array.isArray(options))
-      throw refusedCall('INVALID_ARGUMENT', 'options are an object with a signal or a timeout', epoch)
+      throw refusedCall('INVALID_ARGUMENT', 'options must be an object with a signal or a timeout', epoch)
     const { signal, timeout, ...others } = options
     const [unknown] = Object.keys(others)
     if (unknown !== undefined)
-      throw refusedCall('INVALID_ARGUMENT', `there is no option "${unknown}"; there are signal, timeout`, epoch)
+      throw refusedCall('INVALID_ARGUMENT', `unknown option "${unknown}"; the options are signal and timeout`, epoch)
     if (host.closed()) throw refusedCall('CLOSED', 'the client is closed', epoch)
     // A call whose signal cannot be heard could not be ended by it.
     if (signal !== undefined && !isSignal(signal))
-      throw refusedCall('INVALID_ARGUMENT', 'signal is no AbortSignal', epoch)
+      throw refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal?.aborted === true) throw refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
     this.#host = host
     this.#signal = signal
@@ -201,7 +201,7 @@ export class AdminCall {
 }
 
 const TOO_OLD: Silence = {
-  said: 'runs an older version that does not know this question: upgrade it first',
+  said: 'runs an older version that does not support this request: upgrade it first',
   refused: 'PROTOCOL_VERSION',
   owed: false,
 }
@@ -216,10 +216,10 @@ function timeoutMsOf(timeout: Duration | undefined, host: AdminCallHost): Millis
   const epoch = host.epoch()
   if (timeout === 0) {
     const details = { code: 'TIMEOUT', outcome: 'not-applied', retryable: true, epoch } as const
-    throw new CoppiceError('the time is up', details)
+    throw new CoppiceError('the timeout has expired', details)
   }
   const ms = positiveDuration(timeout)
   if (ms !== undefined) return ms
-  const words = `timeout: ${JSON.stringify(timeout)} is no duration (use milliseconds, or '10s', '5m')`
+  const words = `timeout: ${JSON.stringify(timeout)} is not a valid duration (use milliseconds, or '10s', '5m')`
   throw refusedCall('INVALID_ARGUMENT', words, epoch)
 }

@@ -267,7 +267,7 @@ export class AdminClient {
     if (typeof adminId !== 'string' || adminId === '' || adminId.length > MAX_ADMIN_ID)
       throw refusedCall(
         'INVALID_ARGUMENT',
-        `adminId: a name of this change is wanted, of 1 to ${MAX_ADMIN_ID} characters`,
+        `adminId must be a string of 1 to ${MAX_ADMIN_ID} characters that identifies this change`,
       )
     return this.#calling(options, (call) =>
       this.#askConfig(call, ADMIN_PATIENCE_MS, question, (answer) => {

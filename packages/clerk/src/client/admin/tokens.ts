@@ -103,7 +103,7 @@ export class Tokens {
     const { secret: given, ...call } = options ?? {}
     const known = (await this.list(call)).find((token) => token.id === id)
     if (known?.scopes.includes('join') === true)
-      throw refusedCall('CONFLICT', `${id} lets machines join: make another one instead of rotating it`)
+      throw refusedCall('CONFLICT', `${id} is a join token and cannot be rotated; create a new one instead`)
     const secret = reusable(given) ?? this.#newSecret('cop_')
     return { secret, token: await this.#change({ kind: 'rotate', id, hash: this.#secrets.hash(secret) }, call) }
   }
@@ -132,7 +132,7 @@ export class Tokens {
 
   get #secrets(): SecretPort {
     const { secrets } = this.#ports
-    if (secrets === undefined) throw refusedCall('INVALID_ARGUMENT', 'this client was given no way to make secrets')
+    if (secrets === undefined) throw refusedCall('INVALID_ARGUMENT', 'this client was created without a source of secrets')
     return secrets
   }
 
@@ -159,8 +159,8 @@ function reusable(secret: string | undefined): string | undefined {
 }
 
 const WANTED: Readonly<Record<string, string>> = {
-  id: 'a name of 1–64 of a–z 0–9 . _ - is wanted',
-  scopes: `some of ${SCOPES.join(', ')} are wanted`,
+  id: 'must be a name of 1–64 characters from a–z 0–9 . _ -',
+  scopes: `must be one or more of ${SCOPES.join(', ')}`,
 }
 
 /** A server would not say which part is wrong. */
@@ -177,6 +177,6 @@ function ttlOf(expiresIn: Duration): number {
   if (ms !== undefined && ms <= MAX_TTL_MS) return Math.ceil(ms)
   throw refusedCall(
     'INVALID_ARGUMENT',
-    `expiresIn: ${JSON.stringify(expiresIn)} is no duration up to ten years ('90d')`,
+    `expiresIn: ${JSON.stringify(expiresIn)} is not a valid duration of at most ten years (for example '90d')`,
   )
 }

@@ -43,7 +43,7 @@ export function refusalAtOnce(
   if (closed) return refusedCall('CLOSED', 'the clerk is closed', epoch)
   if (signal !== undefined) {
     // A call whose signal cannot be heard could not be ended by it.
-    if (!isSignal(signal)) return refusedCall('INVALID_ARGUMENT', 'signal is no AbortSignal', epoch)
+    if (!isSignal(signal)) return refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal.aborted) return refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
   }
   if (call.size > MAX_OPERATION_BYTES) {

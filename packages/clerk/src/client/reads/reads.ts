@@ -132,11 +132,11 @@ export class Reads implements CallOwner {
     const { buffer, end } = replies
     let at = replies.start
     for (let i = 0; i < message.count; i++) {
-      if (at + 8 > end) throw new DecodeError('an answer is cut off')
+      if (at + 8 > end) throw new DecodeError('a read reply is truncated')
       const id = message.firstReadId + readU32(buffer, at)
       const start = at + 8
       at = start + readU32(buffer, at + 4)
-      if (at > end) throw new DecodeError('an answer is cut off')
+      if (at > end) throw new DecodeError('a read reply is truncated')
       const call = this.#sent.get(id)
       if (call === undefined) continue
       this.#forget(call)
@@ -145,7 +145,7 @@ export class Reads implements CallOwner {
       if (call.detailed) calls.succeed(call, { bytes: copyOut(buffer, start, at), ageMs, epoch, minIndex })
       else calls.answer(call, buffer, start, at)
     }
-    if (at !== end) throw new DecodeError(`${end - at} bytes too many`)
+    if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
     this.#lastRefusal = ''
     if (this.#waiting) this.#ports.schedule()
   }

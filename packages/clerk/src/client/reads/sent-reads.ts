@@ -27,7 +27,7 @@ export class SentReads {
 
   /** `call` will get another id; an answer to its present one is still welcome. */
   keepEarlier(call: Call): void {
-    assert(this.get(call.id) === call, 'only what was sent is sent again')
+    assert(this.get(call.id) === call, 'only a read that was sent can be resent')
     this.delete(call.id)
     this.#others.set(call.id, call)
   }

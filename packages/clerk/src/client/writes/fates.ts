@@ -68,7 +68,7 @@ export class Fates implements CallOwner {
   }
 
   lastWord(): string {
-    return 'the fate of the request is not known yet'
+    return 'the outcome of the request is not known yet'
   }
 
   #remember(clerkId: ClerkId, requestId: RequestId, resolution: Resolution): void {
@@ -94,7 +94,7 @@ export class Fates implements CallOwner {
 /** The error for a requestId that two sessions have used. */
 export function ambiguous(requestId: RequestId): CoppiceError {
   return new CoppiceError(
-    `request ${requestId} was used by two sessions of this clerk: give the error, or its clerkId too`,
+    `request ${requestId} was used by two client sessions of this clerk; pass the error, or also pass its clerkId`,
     {
       code: 'INVALID_ARGUMENT',
       outcome: 'not-applied',

@@ -70,16 +70,16 @@ export class SessionAnswers {
     const { buffer, end } = replies
     let at = replies.start
     for (let i = 0; i < message.count; i++) {
-      if (at + 5 > end) throw new DecodeError('a reply is cut off')
+      if (at + 5 > end) throw new DecodeError('a reply is truncated')
       const status = buffer[at]!
       const start = at + 5
       at = start + readU32(buffer, at + 1)
-      if (at > end) throw new DecodeError('a reply is cut off')
+      if (at > end) throw new DecodeError('a reply is truncated')
       const call = this.#window.get(message.firstRequestId + i)
       // Answered before: a repeated reply tells nothing new.
       if (call !== undefined) this.#complete(call, status, buffer, start, at)
     }
-    if (at !== end) throw new DecodeError(`${end - at} bytes too many`)
+    if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
     if (this.#moments.any) this.#moments.onReplies(message)
     if (this.#queue.size > 0) this.#ports.schedule()
   }
@@ -239,7 +239,7 @@ export class SessionAnswers {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
       if (call === undefined) continue
-      this.#fate(call, 'unknown', 'INTERNAL', 'the cluster holds this request for complete')
+      this.#fate(call, 'unknown', 'INTERNAL', 'the cluster has already discarded the reply to this request')
     }
   }
 
@@ -323,9 +323,9 @@ function codeOf(reason: RefusalReason): ErrorCode {
 /** Of a call whose user still waits: it has no reply to get. */
 function whyNoReply({ noSpace }: Call, outcome: 'applied' | 'not-applied'): [ErrorCode, string] {
   if (outcome === 'applied')
-    return ['TOO_LARGE', 'applied, but its reply was too large to be kept for a repetition of the request']
+    return ['TOO_LARGE', 'the operation was applied, but its reply was too large to be kept for a retry']
   if (noSpace !== '') return ['NO_SPACE', noSpace]
-  return ['UNAUTHORIZED', 'nothing of it was done: the token had ended or was revoked when its turn came']
+  return ['UNAUTHORIZED', 'the operation was not applied: the access token expired or was revoked before it ran']
 }
 
 function fateOf(status: number): 'applied' | 'not-applied' {

@@ -83,7 +83,7 @@ export function groupIsFull(s: ConfigState, detector: Detector): string | undefi
   const canLead = lackOfRoom(detector, s.members[0]!) === undefined || s.members.some((id) => isRoomy(detector, id))
   if (enough && canLead) return undefined
   const words = full.map(([id, why]) => `${id} ${why}`).join(', ')
-  return `the servers of group ${s.group} have no room: ${words}. Deletes are taken, and all else as soon as there is room`
+  return `the servers of group ${s.group} have no room: ${words}. Deletes are accepted; other writes resume when there is free space`
 }
 
 function isRoomy(detector: Detector, id: NodeId): boolean {

@@ -70,8 +70,9 @@ export class Operators {
     if (unregister !== undefined && (remove || handover || affinity !== undefined || request.to.length > 0))
       return refuse('the removal of replicas cannot be combined with another change')
     if (remove && (handover || affinity !== undefined || request.to.length > 0))
-      return refuse('that a group ends is asked for by itself')
-    if (affinity !== undefined && (handover || request.to.length > 0)) return refuse('affinity is asked for by itself')
+      return refuse('a request to remove a group cannot be combined with another change')
+    if (affinity !== undefined && (handover || request.to.length > 0))
+      return refuse('a change of affinity cannot be combined with another change')
     if (handover && request.to.length > 1) return refuse('a hand-over names one server')
     if (this.#waiting.length >= MAX_WAITING_ADMINS) return refuse(`${MAX_WAITING_ADMINS} requests are waiting already`)
     const { adminId, to } = request

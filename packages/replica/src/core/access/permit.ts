@@ -51,5 +51,5 @@ export function refusalOfWatch(
 function withoutRules(scope: 'read' | 'write', allowed: Allowed): Refusal | undefined {
   if (!allowed[scope]) return { why: 'scope', message: `this needs a token with the scope ${scope}` }
   if (allowed.prefixes.length === 0) return undefined
-  return { why: 'prefix', message: 'the token is bound to prefixes, and this state machine knows none' }
+  return { why: 'prefix', message: 'the token is restricted to prefixes, which this state machine does not support' }
 }

@@ -20,9 +20,9 @@ const PATIENCE_MS = 3_000
 const OPEN: Refusal = {
   why: 'missing',
   message:
-    'this cluster is open and cannot know who asks: tokens are made on its machines, once "coppice secure" was given there',
+    'this cluster is not secured and cannot authenticate callers: run "coppice secure" on one of its hosts, then create tokens there',
 }
-const SERVERS_ONLY: Refusal = { why: 'scope', message: 'only servers of this cluster use up what lets machines join' }
+const SERVERS_ONLY: Refusal = { why: 'scope', message: 'only servers of this cluster may redeem a join token' }
 
 interface Held {
   readonly connection: ConnectionId

@@ -119,7 +119,7 @@ export class TokenTable {
     const before = this.uses.find(({ name, serial }) => name === use && serial === token.serial)
     if (before !== undefined && !token.revoked) return { problem: '', token, ordinal: before.ordinal }
     if (isOver(token, elapsedMs)) return { problem: `this secret ${whyOver(token)}` }
-    if (token.usesLeft === 0) return { problem: 'this secret was used as often as it may be' }
+    if (token.usesLeft === 0) return { problem: 'this secret has reached its limit of uses' }
     const ordinal = ++this.used
     this.uses = [...this.uses, { name: use, serial: token.serial, ordinal }].slice(-REMEMBERED_USES)
     const usesLeft = token.usesLeft === null ? null : token.usesLeft - 1
@@ -144,7 +144,9 @@ export class TokenTable {
     }
     let chars = charsOf(prefixes)
     for (const token of this.#bySerial.values()) chars += charsOf(token.prefixes)
-    return chars > MAX_TOKEN_PREFIX_CHARS ? 'the prefixes of all tokens are too long together' : undefined
+    return chars > MAX_TOKEN_PREFIX_CHARS
+      ? 'the total length of the prefixes of all tokens exceeds the limit'
+      : undefined
   }
 
   #forget({ id, serial, hashes }: Token): void {
@@ -161,8 +163,8 @@ const TAKEN_SECRET = 'another token has this secret'
 /** What no token can be. */
 function problemOf({ scopes, prefixes, uses }: Create): string | undefined {
   const joins = scopes.includes('join')
-  if (joins && scopes.length > 1) return 'a token for joining has no other scope'
-  if (!joins && uses !== null) return 'only a token for joining can be used up'
+  if (joins && scopes.length > 1) return 'a join token cannot have other scopes'
+  if (!joins && uses !== null) return 'only a join token can have a limit of uses'
   // Whoever changes tokens could give itself one without prefixes.
   if (scopes.includes('admin') && prefixes.length > 0) return 'the scope admin cannot be bound to prefixes'
   return undefined

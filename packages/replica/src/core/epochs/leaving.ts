@@ -25,7 +25,7 @@ export class Leaving {
   }
 
   onMayLeave(): void {
-    if (this.#s.leaving) this.#end('the group needs nothing more of it')
+    if (this.#s.leaving) this.#end('the group no longer needs it')
   }
 
   /** After each step. */
@@ -33,7 +33,7 @@ export class Leaving {
     const s = this.#s
     if (!s.leaving || this.#ended) return
     const isMember = s.configuration?.members.includes(s.options.id) === true
-    if (!isMember) this.#end('it is no member')
+    if (!isMember) this.#end('it is not a member')
     else if (this.#reporter.unanswered > MAX_UNANSWERED) this.#end('no config server answers')
   }
 

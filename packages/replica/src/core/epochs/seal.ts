@@ -39,7 +39,7 @@ export class Sealing {
     }
     // Amnesia: it does not remember an epoch it was a member of.
     if (epoch < m.prev)
-      return this.#answer(from, m.epoch, `own epoch ${epoch} is below ${m.prev}: it has lost its memory`)
+      return this.#answer(from, m.epoch, `own epoch ${epoch} is below ${m.prev}: it has lost its data`)
     // Late: it is in that epoch, or beyond it.
     if (m.epoch <= epoch) return this.#answer(from, m.epoch, `own epoch is ${epoch} already`)
     // Another attempt got further.

@@ -30,7 +30,7 @@ interface Version {
 /** The program is older than its group. */
 export class UnknownVersionError extends InvariantError {
   constructor(name: string, has: readonly string[]) {
-    super(`the group goes by version ${name}, and this program has only ${has.join(', ')}`)
+    super(`the group runs version ${name}, and this program has only ${has.join(', ')}`)
   }
 }
 
@@ -49,7 +49,7 @@ export class Versions {
     this.#machine = machine
     this.#all = versions.flatMap((each) => pairsOf(each, newestLogFormat))
     const current = this.#all.find((each) => each.machine === digest)
-    assert(current !== undefined, `the machine goes by ${digest}, which is none of its versions`)
+    assert(current !== undefined, `the state machine reports the digest ${digest}, which is not one of its versions`)
     this.#current = current
     this.#needsMachine = machine.needsNewer === undefined
     this.#newer = this.#findNewer()

@@ -178,7 +178,7 @@ export class Fetch {
     if (isFirst) {
       // Beyond what is wanted, of other entries, or of no use: a delta is shorter.
       if (m.index > goal.to || (m.index <= s.log.nextIndex && goal.lineage === undefined)) {
-        return this.#fail('noSnapshot', `snapshot at ${m.index} does not help`)
+        return this.#fail('noSnapshot', `snapshot at ${m.index} is too old to be useful`)
       }
       if (goal.lineage !== undefined && !agreeBelow(m.lineage, goal.lineage, m.index)) {
         return this.#fail('mismatch', `snapshot at ${m.index} is of another history`)
@@ -233,7 +233,7 @@ export class Fetch {
       this.#incoming.found(resumed.have)
       s.event('transferResumed', { chunks: resumed.have.length, of: chunks })
     } else if (goal.rebuild) {
-      this.#snapshots.discard('the state is given up for another')
+      this.#snapshots.discard('the state was discarded to load a snapshot')
       const { changeLogBytes, newestLogFormat } = s.options
       this.#rebuild = new Rebuild(s.giveUpState(), version, s.bytes, changeLogBytes, newestLogFormat)
     }

@@ -51,9 +51,9 @@ export class VersionSwitch {
   /** Why the group still goes by an older version than something needs, in plain words. */
   get whyNot(): string {
     const { next } = this.#s.versions
-    if (next === undefined) return 'this program, or the digest of its state machine, cannot keep tokens'
+    if (next === undefined) return 'this program, or the digest of its state machine, does not support tokens'
     const lacking = this.#lacking(next)
-    if (lacking.length === 0) return 'the group is about to keep tokens: try again in a moment'
+    if (lacking.length === 0) return 'the group is enabling tokens; try again in a moment'
     return `the group cannot keep tokens yet: ${lacking.join(', ')} must be upgraded first, or does not answer`
   }
 

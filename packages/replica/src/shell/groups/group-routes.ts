@@ -30,14 +30,14 @@ export function groupRoutes(
       const { response, who } = call
       // A page in somebody's browser would have to ask first for this type of content.
       if (call.request.headers['content-type'] !== 'application/json')
-        return sendText(response, 'the question must be of the type application/json', 415)
+        return sendText(response, 'the request must have the content type application/json', 415)
       const refusal = await refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
       let question: T
       try {
         question = questionIn((await readBody(call.request, MOST_BYTES)) ?? '')
       } catch (error) {
-        return sendText(response, `what was asked cannot be understood: ${(error as Error).message}`, 400)
+        return sendText(response, `invalid request: ${(error as Error).message}`, 400)
       }
       Object.assign(call.auditDetails ?? {}, typeof question === 'string' ? { group: question } : question)
       try {

@@ -66,7 +66,9 @@ export class HostedGroup {
   #failed(reason: string): void {
     this.problem = reason
     if (this.#ended.signal.aborted) return
-    this.#logger.error(`group ${this.group} does not run, and is tried again in ${this.#pauseMs / 1_000} s: ${reason}`)
+    this.#logger.error(
+      `group ${this.group} is not running and will be retried in ${this.#pauseMs / 1_000} s: ${reason}`,
+    )
     this.#timer = setTimeout(() => void this.keepUp(), this.#pauseMs)
     this.#timer.unref()
     this.#pauseMs = backoffMs(1, this.#pauseMs, LONGEST_PAUSE_MS)

@@ -25,7 +25,7 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
       if (number < first || number > marks.prepared) {
         // Nothing is written to a segment before the marks say that it is ready.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
-          throw damaged(path, `it is older than its log, which goes on in ${files.pathOf(number)}`)
+          throw damaged(path, `it is older than its log, which continues in ${files.pathOf(number)}`)
         files.remove(number)
         continue
       }

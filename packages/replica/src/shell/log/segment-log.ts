@@ -123,7 +123,8 @@ export class SegmentLog {
         if (walked >= end) break
         const header = check(segment.path, record, walked)
         walked += header.entries
-        if (walked > end) throw damaged(segment.path, `log record ${header.firstIndex} reaches over the cut at ${end}`)
+        if (walked > end)
+          throw damaged(segment.path, `log record ${header.firstIndex} extends past the truncation point ${end}`)
         if (walked <= from) continue
         yield { header, record }
       }

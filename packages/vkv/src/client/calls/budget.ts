@@ -106,7 +106,7 @@ export class Budget {
   /** How the call ends when its time is up before anything of it may have been applied. */
   timedOut(what: string): CoppiceError {
     const details = { code: 'TIMEOUT', outcome: 'not-applied', retryable: true, ...this.tried } as const
-    return new CoppiceError(`${what}: the time is up`, details)
+    return new CoppiceError(`${what}: the timeout has expired`, details)
   }
 }
 

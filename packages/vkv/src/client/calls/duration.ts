@@ -5,8 +5,11 @@ import { CoppiceError, parseDuration, type Duration } from '@coppice/protocol'
 export function durationMs(duration: Duration, what: string): number {
   const ms = parseDuration(duration)
   if (ms !== undefined) return ms
-  throw new CoppiceError(`${what}: ${JSON.stringify(duration)} is no duration (use milliseconds, or '10s', '5m')`, {
-    code: 'INVALID_ARGUMENT',
-    outcome: 'not-applied',
-  })
+  throw new CoppiceError(
+    `${what}: ${JSON.stringify(duration)} is not a valid duration (use milliseconds, or '10s', '5m')`,
+    {
+      code: 'INVALID_ARGUMENT',
+      outcome: 'not-applied',
+    },
+  )
 }

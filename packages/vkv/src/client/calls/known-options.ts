@@ -43,8 +43,8 @@ export const KNOWN = {
 export function checkOptions(options: object | undefined, known: ReadonlySet<string>, what: string): void {
   if (options === undefined) return
   if (typeof options !== 'object' || options === null || Array.isArray(options))
-    throw invalid(`${what}: options are an object, not ${kindOf(options)}`)
+    throw invalid(`${what}: options must be an object, not ${kindOf(options)}`)
   for (const name in options) {
-    if (!known.has(name)) throw invalid(`${what}: there is no option "${name}"; there are ${[...known].join(', ')}`)
+    if (!known.has(name)) throw invalid(`${what}: unknown option "${name}"; the options are ${[...known].join(', ')}`)
   }
 }

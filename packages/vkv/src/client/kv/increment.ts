@@ -30,7 +30,7 @@ export async function increment(
   options: IncrementOptions,
   budget: Budget,
 ): Promise<Counted> {
-  if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is no whole number below 2^53`)
+  if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is not an integer below 2^53`)
   const ttlMs = options.ttl === undefined || options.ttl === null ? undefined : ttlMsOf(options.ttl, 'ttl')
   const operation = underKey(encodeIncrement(key, by, ttlMs, guards), options, text)
   const held = new HeldUp(budget)
@@ -51,7 +51,7 @@ export async function increment(
       case 'outOfRange': {
         const why =
           reply.kind === 'noNumber'
-            ? 'has a value that is no whole number; write one, or delete the key'
+            ? 'has a value that is not an integer; write one, or delete the key'
             : `would leave the whole numbers below 2^53 by ${by}; it stays as it was`
         const details = { code: 'CONFLICT', outcome: 'not-applied', ...budget.tried } as const
         throw new CoppiceError(`increment: key ${shown(key, text)} ${why}`, details)

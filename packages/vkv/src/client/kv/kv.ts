@@ -188,7 +188,7 @@ export class Kv<K = string, V = string> {
   }
 
   #readMany(keys: readonly (K | KeyLike)[], options: ReadOptions = {}, ttls: boolean, take: Take): Promise<void> {
-    if (!Array.isArray(keys)) throw invalid(`getMany: a list of keys is wanted, not ${kindOf(keys)}`)
+    if (!Array.isArray(keys)) throw invalid(`getMany: expected a list of keys, not ${kindOf(keys)}`)
     checkOptions(options, KNOWN.read, 'getMany')
     const budget = this.#budget(options)
     const encoded = keys.map((key) => this.#view.key(key))
@@ -391,7 +391,7 @@ export class Kv<K = string, V = string> {
     edits: readonly MergeEdit<K | KeyLike>[],
     options: Options & OnceOptions = {},
   ): Promise<readonly MergeAnswer[]> {
-    if (!Array.isArray(edits)) throw invalid(`merge: a list of edits is wanted, not ${kindOf(edits)}`)
+    if (!Array.isArray(edits)) throw invalid(`merge: expected a list of edits, not ${kindOf(edits)}`)
     checkOptions(options, KNOWN.merge, 'merge')
     const encoded = edits.map((edit) => ({ ...edit, key: this.#view.key(edit.key) }))
     return merge(this.#writing, encoded, options, this.#budget(options))

@@ -133,7 +133,8 @@ function atIndex(at: Index): string {
 
 /** Throws INVALID_ARGUMENT. */
 export function checkIndex(at: unknown, what: string): asserts at is Index {
-  if (!Number.isSafeInteger(at) || (at as number) < 0) throw invalid(`${what}: ${JSON.stringify(at)} is no index`)
+  if (!Number.isSafeInteger(at) || (at as number) < 0)
+    throw invalid(`${what}: ${JSON.stringify(at)} is not a valid index`)
 }
 
 /** For how long after `now` its ttl lasts; 0: it is over; undefined: it has none. */

@@ -118,7 +118,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
    */
   in<K2, V2>(kv: { readonly part: TxnPart<K2, V2> }): Txn<K2, V2, Then, Else> {
     const { clerk, view, guards } = kv.part
-    if (clerk !== this.#clerk) throw invalid('txn: a view of another connection')
+    if (clerk !== this.#clerk) throw invalid('txn: the view belongs to another connection')
     for (const guard of guards) if (!this.#guards.includes(guard)) this.#guards.push(guard)
     const other = this as unknown as Txn<K2, V2, Then, Else>
     other.#view = view
@@ -150,7 +150,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       this.#comparisons.push(comparison)
       this.#means.push(meansOf(this.#view, comparison, given))
     }
-    if (this.#comparisons.length === before) throw invalid('txn: a condition says nothing')
+    if (this.#comparisons.length === before)
+      throw invalid('txn: a condition must compare a version, a value or existence')
     return this
   }
 

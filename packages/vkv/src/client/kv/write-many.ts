@@ -62,5 +62,5 @@ export async function deleteMany<K, V>(
 function listOf<T>(items: Iterable<T>, wanted: string): Iterable<T> {
   const isList = items instanceof Object && typeof items[Symbol.iterator] === 'function'
   if (isList && !(items instanceof Uint8Array)) return items
-  throw invalid(`${wanted} is wanted, not ${kindOf(items)}`)
+  throw invalid(`${wanted} is required, not ${kindOf(items)}`)
 }

@@ -42,7 +42,7 @@ export function lifetimeOf(options: LifetimeOptions): Lifetime | undefined {
   const ttl = options.ttl ?? undefined
   if (ttl === undefined && session === undefined) return undefined
   const id: unknown = session instanceof Object ? session.id : session
-  if (session !== undefined && !isSessionId(id)) throw invalid(`session ${String(id)} is no session's id`)
+  if (session !== undefined && !isSessionId(id)) throw invalid(`session ${String(id)} is not a valid session id`)
   const bound = isSessionId(id) ? id : undefined
   if (ttl === 'keep') return { keep: true, session: bound }
   return { ttlMs: ttl === undefined ? undefined : ttlMsOf(ttl, 'ttl'), session: bound }
@@ -92,7 +92,7 @@ export function refusal(
 export function full(of: number, what: string, tried: Tried): CoppiceError {
   const names =
     of === FULL_SESSIONS ? 'sessions' : of === FULL_SESSION_KEYS ? 'keys of this session' : 'idempotency keys'
-  return notApplied(`${what}: the store holds as many ${names} as it may`, 'LIMIT_REACHED', tried)
+  return notApplied(`${what}: the store has reached its limit of ${names}`, 'LIMIT_REACHED', tried)
 }
 
 function notApplied(

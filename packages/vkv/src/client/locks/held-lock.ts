@@ -160,9 +160,9 @@ export class HeldLock {
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
     // It may have been given back behind the renewal.
-    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'it ended before it could be left')
+    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'it expired before it could be detached')
     this.#detached = true
-    this.#end(lost(this.#holding.what, 'it was left to another process'))
+    this.#end(lost(this.#holding.what, 'it was detached for another process'))
     return this.token
   }
 
@@ -177,8 +177,8 @@ export class HeldLock {
       if (isPermanent(error)) this.#fail(error)
       throw error
     }
-    this.#lose('another has taken it')
-    throw lost(what, 'another has taken it')
+    this.#lose('another client has acquired it')
+    throw lost(what, 'another client has acquired it')
   }
 
   /** Gives the lock back. After it was lost, left by `detach` or given back by `db.close()`, this changes nothing. */
@@ -230,7 +230,7 @@ export class HeldLock {
     try {
       const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs) }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
-      if (!held) return this.#lose('another has taken it')
+      if (!held) return this.#lose('another client has acquired it')
       // For as long as was asked for: it may have been extended meanwhile.
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
     } catch (error) {

@@ -186,7 +186,7 @@ class Attempt {
         return undefined
       case 'full':
         this.#unsure = false
-        throw new CoppiceError(`${what}: too many wait for locks`, {
+        throw new CoppiceError(`${what}: too many callers are waiting for locks`, {
           code: 'LIMIT_REACHED',
           outcome: 'not-applied',
           retryable: true,
@@ -217,7 +217,7 @@ class Attempt {
   }
 
   #busy(): CoppiceError {
-    const message = `${this.#holding.what} is another's`
+    const message = `${this.#holding.what} is held by another client`
     return new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
   }
 }

@@ -66,5 +66,6 @@ export async function releaseLock(
 }
 
 function checkToken(token: unknown): void {
-  if (!Number.isSafeInteger(token) || (token as number) < 1) throw invalid(`token ${String(token)} is no lock's token`)
+  if (!Number.isSafeInteger(token) || (token as number) < 1)
+    throw invalid(`token ${String(token)} is not a valid fencing token`)
 }

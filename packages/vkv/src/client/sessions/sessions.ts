@@ -148,7 +148,7 @@ export class Sessions {
 
   /** Ends anybody's session by its id; answers whether there was one. */
   revoke(id: Index, options?: Options): Promise<boolean> {
-    if (!Number.isSafeInteger(id) || id < 1) throw invalid(`${id} is no session's id`)
+    if (!Number.isSafeInteger(id) || id < 1) throw invalid(`${id} is not a valid session id`)
     return endSession(this.#clerk, id, END_REVOKED, new Budget(this.#clerk, this.#ports, options))
   }
 

@@ -37,7 +37,7 @@ export interface PlaceCodec<T> extends Codec<T>, Comparing {
 
 export function textCodec(text: TextPort): PlaceCodec<string> {
   const toText = (value: string): string => {
-    if (typeof value !== 'string') throw invalid(`a string is wanted, not ${kindOf(value)}`)
+    if (typeof value !== 'string') throw invalid(`expected a string, not ${kindOf(value)}`)
     return value
   }
   return {
@@ -107,7 +107,7 @@ export function asBytes(bytes: Uint8Array): Uint8Array {
   if (bytes instanceof Uint8Array) return bytes
   // Those of another realm are as good.
   if (Object.prototype.toString.call(bytes) === '[object Uint8Array]') return bytes
-  throw invalid(`bytes (a Uint8Array) are wanted, not ${kindOf(bytes)}`)
+  throw invalid(`expected bytes (a Uint8Array), not ${kindOf(bytes)}`)
 }
 
 /** What it is, for an error message. */
@@ -134,7 +134,7 @@ export function checkValue(key: Uint8Array, value: Uint8Array, what: string, tex
 /** The name of a lock or an election as bytes. Throws INVALID_ARGUMENT and TOO_LARGE. */
 export function nameBytes(name: string | Uint8Array, what: string, text: TextPort): Uint8Array {
   if (typeof name !== 'string' && !(name instanceof Uint8Array))
-    throw invalid(`${what}: a string or bytes are wanted, not ${kindOf(name)}`)
+    throw invalid(`${what}: expected a string or bytes, not ${kindOf(name)}`)
   const bytes = typeof name === 'string' ? utf8Of(name, what, text) : name
   checkKey(bytes, what, text)
   return bytes
@@ -145,13 +145,13 @@ export function nameBytes(name: string | Uint8Array, what: string, text: TextPor
  * of its own.
  */
 export function textBytes(value: string, what: string, text: TextPort): Uint8Array {
-  if (typeof value !== 'string') throw invalid(`${what}: a string is wanted, not ${kindOf(value)}`)
+  if (typeof value !== 'string') throw invalid(`${what}: expected a string, not ${kindOf(value)}`)
   return utf8Of(value, what, text)
 }
 
 /** Throws INVALID_ARGUMENT unless it can be called. */
 export function checkFunction(value: unknown, what: string): void {
-  if (typeof value !== 'function') throw invalid(`${what}: a function is wanted, not ${kindOf(value)}`)
+  if (typeof value !== 'function') throw invalid(`${what}: expected a function, not ${kindOf(value)}`)
 }
 
 export function invalid(message: string): CoppiceError {

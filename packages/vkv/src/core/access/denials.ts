@@ -60,7 +60,7 @@ export function unbound({ prefixes }: Allowed, what: string): NotAllowed | undef
 
 /** What is not judged here is nobody's. */
 export function unknown(what: string): NotAllowed {
-  return { why: 'scope', message: `${what} is not known here, so no token allows it` }
+  return { why: 'scope', message: `${what} is unknown to this server, so no token allows it` }
 }
 
 function outside(prefixes: readonly Uint8Array[], what: string): NotAllowed {

@@ -135,7 +135,7 @@ export function cacheOperationProblem(b: Uint8Array, start: number, end: number)
     if (problem !== undefined) return problem
     at += 8
   } else if (kind === OP_CACHE_FORGET) {
-    if (at + 2 > end) return 'cache forget is cut off'
+    if (at + 2 > end) return 'cache forget is truncated'
     const count = readU16(b, at)
     if (count > MAX_FORGET) return `cache forget has ${count} keys, above the limit of ${MAX_FORGET}`
     at += 2
@@ -147,11 +147,11 @@ export function cacheOperationProblem(b: Uint8Array, start: number, end: number)
       at = afterKey
     }
   }
-  return at === end ? undefined : `cache operation: ${end - at} bytes too many`
+  return at === end ? undefined : `cache operation: ${end - at} unexpected trailing bytes`
 }
 
 function indexProblem(b: Uint8Array, at: number, end: number, what: string): string | undefined {
-  if (at + 8 > end) return `${what} is cut off`
+  if (at + 8 > end) return `${what} is truncated`
   return readU32(b, at + 4) > 0x1f_ffff ? `${what} is above 2^53` : undefined
 }
 

@@ -37,14 +37,14 @@ export class ParsedDeleteRange {
 
   /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
-    if (start + 2 > end) return 'deleteRange is cut off'
+    if (start + 2 > end) return 'deleteRange is truncated'
     this.guards = b[start + 1]!
     this.guardsAt = start + 2
     const at = guardsEnd(b, start + 2, end, this.guards, 'deleteRange')
     if (typeof at === 'string') return at
     this.before = wholeNumber(b, at, end)
-    if (this.before < 0) return 'deleteRange: before is no index'
-    if (at + 9 > end) return 'deleteRange is cut off'
+    if (this.before < 0) return 'deleteRange: before is not a valid index'
+    if (at + 9 > end) return 'deleteRange is truncated'
     if (b[at + 8]! > 1) return `deleteRange has unknown flags ${b[at + 8]}`
     this.behindStart = b[at + 8] === 1
     this.boundsAt = at + 9

@@ -57,7 +57,7 @@ export function encodeOnce(once: Once, operation: Uint8Array): Uint8Array {
 
 /** Takes apart what stands before the operation: answers where that begins, or what is wrong. */
 export function parseOnce(op: OnceFields, b: Uint8Array, start: number, end: number): number | string {
-  if (start + HEAD_BYTES > end) return 'idempotency key is cut off'
+  if (start + HEAD_BYTES > end) return 'idempotency key is truncated'
   const flags = b[start + 1]!
   if ((flags & ~FLAG_ANY_VALUE) !== 0) return `idempotency key has unknown flags ${flags}`
   op.anyValue = flags !== 0

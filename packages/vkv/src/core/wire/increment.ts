@@ -48,7 +48,7 @@ export interface IncrementFields {
 
 /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
 export function parseIncrement(op: IncrementFields, b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 3 > end) return 'increment is cut off'
+  if (start + 3 > end) return 'increment is truncated'
   const flags = b[start + 1]!
   if ((flags & ~(FLAG_TTL | FLAG_NEGATIVE)) !== 0) return `increment has unknown flags ${flags}`
   op.guards = b[start + 2]!
@@ -60,13 +60,14 @@ export function parseIncrement(op: IncrementFields, b: Uint8Array, start: number
   op.keyStart = keyAt + 2
   op.keyEnd = at
   const by = wholeNumber(b, at, end)
-  if (by < 0) return 'increment: its number is cut off or above 2^53'
+  if (by < 0) return 'increment: its number is truncated or above 2^53'
   op.by = (flags & FLAG_NEGATIVE) === 0 ? by : -by
   op.ttlMs = 0
-  if ((flags & FLAG_TTL) === 0) return at + 8 === end ? undefined : `increment: ${end - at - 8} bytes too many`
+  if ((flags & FLAG_TTL) === 0)
+    return at + 8 === end ? undefined : `increment: ${end - at - 8} unexpected trailing bytes`
   op.ttlMs = wholeNumber(b, at + 8, end)
   if (op.ttlMs < 1 || op.ttlMs > MAX_TTL_MS) return `increment: ttl of ${op.ttlMs} ms is not between 1 ms and ten years`
-  return at + 16 === end ? undefined : `increment: ${end - at - 16} bytes too many`
+  return at + 16 === end ? undefined : `increment: ${end - at - 16} unexpected trailing bytes`
 }
 
 /** Whether it has a ttl, so that it depends on the log's time. */

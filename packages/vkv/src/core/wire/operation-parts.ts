@@ -34,11 +34,11 @@ export function readU16(b: Uint8Array, at: number): number {
 
 /** End of the key that begins with its length at `at`, or what is wrong with it. */
 export function keyEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
-  if (at + 2 > end) return `${what} is cut off`
+  if (at + 2 > end) return `${what} is truncated`
   const length = readU16(b, at)
   if (length === 0) return `${what} is empty`
   if (length > MAX_KEY_BYTES) return `${what} of ${length} bytes is above the limit of ${MAX_KEY_BYTES}`
-  if (at + 2 + length > end) return `${what} is cut off`
+  if (at + 2 + length > end) return `${what} is truncated`
   return at + 2 + length
 }
 
@@ -49,7 +49,7 @@ export function guardsEnd(b: Uint8Array, at: number, end: number, guards: number
     const nameEnd = keyEnd(b, at, end, `${what}: lock name`)
     if (typeof nameEnd === 'string') return nameEnd
     at = nameEnd + 8
-    if (at > end) return `${what}: fence is cut off`
+    if (at > end) return `${what}: fence is truncated`
     if (readU32(b, at - 4) > 0x1f_ffff) return `${what}: fence is above 2^53`
   }
   return at

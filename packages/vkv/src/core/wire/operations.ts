@@ -235,7 +235,7 @@ export class ParsedOperation {
 
   #parseWrite(b: Uint8Array, start: number, end: number): string | undefined {
     const name = OP_NAMES[this.kind]!
-    if (start + 3 > end) return `${name} is cut off`
+    if (start + 3 > end) return `${name} is truncated`
     const flags = b[start + 1]!
     if ((flags & ~KNOWN_FLAGS) !== 0) return `${name} has unknown flags ${flags}`
     this.guards = b[start + 2]!
@@ -255,7 +255,7 @@ export class ParsedOperation {
     if ((flags & FLAG_IF_VERSION) !== 0) {
       // A condPut compares the value; a second condition would need a second answer.
       if (this.kind === OP_COND_PUT) return 'condPut: ifVersion is not known here'
-      if (at + 8 > end) return `${name}: ifVersion is cut off`
+      if (at + 8 > end) return `${name}: ifVersion is truncated`
       if (readU32(b, at + 4) > 0x1f_ffff) return `${name}: ifVersion is above 2^53`
       this.ifVersion = readU53(b, at)
       at += 8
@@ -270,10 +270,10 @@ export class ParsedOperation {
     this.hasExpected = (flags & FLAG_EXPECTED) !== 0
     if (this.hasExpected) {
       if (this.kind !== OP_COND_PUT) return `${name}: an expected value is not known here`
-      if (at + 4 > end) return `${name}: expected value is cut off`
+      if (at + 4 > end) return `${name}: expected value is truncated`
       const length = readU32(b, at)
       if (length > MAX_VALUE_BYTES) return tooLong(`${name}: expected value`, length)
-      if (at + 4 + length > end) return `${name}: expected value is cut off`
+      if (at + 4 + length > end) return `${name}: expected value is truncated`
       this.expectedStart = at + 4
       at += 4 + length
       this.expectedEnd = at
@@ -282,7 +282,7 @@ export class ParsedOperation {
     if (this.hasNext !== (this.kind === OP_PUT) && this.kind !== OP_COND_PUT) {
       return this.kind === OP_PUT ? 'put: value is missing' : `${name}: a value is not known here`
     }
-    if (!this.hasNext && at !== end) return `${name}: ${end - at} bytes too many`
+    if (!this.hasNext && at !== end) return `${name}: ${end - at} unexpected trailing bytes`
     if (end - at > MAX_VALUE_BYTES) return tooLong(`${name}: value`, end - at)
     this.nextStart = at
     this.nextEnd = end
@@ -306,7 +306,7 @@ export class ParsedOperation {
     }
     if ((flags & FLAG_SESSION) !== 0) {
       const session = wholeNumber(b, at, end)
-      if (session < 1) return 'session is no id'
+      if (session < 1) return 'session is not a valid id'
       this.session = session
       at += 8
     }
@@ -320,7 +320,7 @@ export class ParsedOperation {
     this.keyStart = start + 3
     this.keyEnd = afterKey
     let at = afterKey
-    if (at + 1 > end) return `${name}: owner is cut off`
+    if (at + 1 > end) return `${name}: owner is truncated`
     const ownerLength = b[at]!
     if (ownerLength === 0) return `${name}: owner is empty`
     if (ownerLength > MAX_OWNER_BYTES) {
@@ -330,14 +330,14 @@ export class ParsedOperation {
     at += 1 + ownerLength
     this.ownerEnd = at
     const rest = this.kind === OP_RELEASE ? 16 : 13
-    if (at + rest > end) return `${name} is cut off`
+    if (at + rest > end) return `${name} is truncated`
     if (readU32(b, at + 4) > 0x1f_ffff) {
       return `${name}: ${this.kind === OP_ACQUIRE ? 'session' : 'fence'} is above 2^53`
     }
     if (this.kind === OP_ACQUIRE) this.session = readU53(b, at)
     else this.fence = readU53(b, at)
     if (this.kind === OP_RELEASE) {
-      if (at + rest < end) return `${name}: ${end - at - rest} bytes too many`
+      if (at + rest < end) return `${name}: ${end - at - rest} unexpected trailing bytes`
       if (readU32(b, at + 12) > 0x1f_ffff) return `${name}: session is above 2^53`
       this.session = readU53(b, at + 8)
       return undefined
@@ -349,7 +349,7 @@ export class ParsedOperation {
     this.hasNext = b[at + 12] === 1
     this.nextStart = at + rest
     this.nextEnd = end
-    if (!this.hasNext && at + rest < end) return `${name}: ${end - at - rest} bytes too many`
+    if (!this.hasNext && at + rest < end) return `${name}: ${end - at - rest} unexpected trailing bytes`
     if (end - at - rest > MAX_LOCK_VALUE_BYTES) {
       return `${name}: value of ${end - at - rest} bytes is above the limit of ${MAX_LOCK_VALUE_BYTES}`
     }

@@ -81,13 +81,14 @@ export function pastProblem(b: Uint8Array, start: number, end: number): string |
   const what = ['getAt', 'rangeAt', 'changed', 'versions', 'indexAgo'][kind - QUERY_GET_AT]!
   const number = wholeNumber(b, start + 1, end)
   if (number < 0) return `${what}: ${kind === QUERY_INDEX_AGO ? 'the time' : 'the index'} is none`
-  if (kind === QUERY_INDEX_AGO) return start + 9 === end ? undefined : `${what} has ${end - start - 9} bytes too many`
+  if (kind === QUERY_INDEX_AGO)
+    return start + 9 === end ? undefined : `${what} has ${end - start - 9} unexpected trailing bytes`
   if (kind === QUERY_GET_AT || kind === QUERY_VERSIONS) {
     const at = keyEnd(b, start + 9, end, `${what}: key`)
     if (typeof at === 'string') return at
-    return at === end ? undefined : `${what}: ${end - at} bytes too many`
+    return at === end ? undefined : `${what}: ${end - at} unexpected trailing bytes`
   }
-  if (start + 14 > end) return `${what} is cut off`
+  if (start + 14 > end) return `${what} is truncated`
   if ((b[start + 9]! & ~KNOWN_RANGE_FLAGS) !== 0) return `${what} has unknown flags ${b[start + 9]}`
   const limit = readU32(b, start + 10)
   if (limit === 0 || limit > MAX_RANGE_LIMIT) return `${what}: limit ${limit} is not between 1 and ${MAX_RANGE_LIMIT}`

@@ -209,7 +209,7 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
       return typeof at === 'string' ? at : trailing('get', at, end)
     }
     case QUERY_ENTRY: {
-      if (start + 2 > end || b[start + 1]! > 1) return 'entry is cut off, or has unknown flags'
+      if (start + 2 > end || b[start + 1]! > 1) return 'entry is truncated, or has unknown flags'
       const at = keyEnd(b, start + 2, end, 'entry: key')
       return typeof at === 'string' ? at : trailing('entry', at, end)
     }
@@ -228,7 +228,7 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
 function manyProblem(b: Uint8Array, start: number, end: number): string | undefined {
   let at = start
   for (const [what, fixed] of [['guards', 8] as const, ['keys', 0] as const]) {
-    if (at + 2 > end) return 'getMany is cut off'
+    if (at + 2 > end) return 'getMany is truncated'
     const count = readU16(b, at)
     if (count > MAX_MANY) return `getMany has ${count} ${what}, above the limit of ${MAX_MANY}`
     at += 2
@@ -236,7 +236,7 @@ function manyProblem(b: Uint8Array, start: number, end: number): string | undefi
       const next = keyEnd(b, at, end, fixed === 0 ? 'getMany: key' : 'getMany: lock name')
       if (typeof next === 'string') return next
       at = next + fixed
-      if (at > end) return 'getMany: fence is cut off'
+      if (at > end) return 'getMany: fence is truncated'
       if (fixed !== 0 && readU32(b, at - 4) > 0x1f_ffff) return 'getMany: fence is above 2^53'
     }
   }
@@ -244,7 +244,7 @@ function manyProblem(b: Uint8Array, start: number, end: number): string | undefi
 }
 
 function rangeProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 7 > end) return 'range is cut off'
+  if (start + 7 > end) return 'range is truncated'
   if (b[start + 1]! > TABLE_SESSIONS) return `range over unknown table ${b[start + 1]}`
   const known = b[start + 1] === TABLE_KEYS ? KNOWN_RANGE_FLAGS | RANGE_TTL : KNOWN_RANGE_FLAGS
   if ((b[start + 2]! & ~known) !== 0) return `range has unknown flags ${b[start + 2]}`
@@ -254,7 +254,7 @@ function rangeProblem(b: Uint8Array, start: number, end: number): string | undef
 }
 
 function countProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 3 > end) return 'count is cut off'
+  if (start + 3 > end) return 'count is truncated'
   if (b[start + 1]! > TABLE_SESSIONS) return `count over unknown table ${b[start + 1]}`
   if ((b[start + 2]! & ~RANGE_BEHIND_START) !== 0) return `count has unknown flags ${b[start + 2]}`
   return boundsProblem('count', b, start + 3, end)
@@ -269,12 +269,12 @@ export function boundsProblem(query: string, b: Uint8Array, start: number, end: 
 
 /** End of the bound that begins with its length at `at`, or what is wrong with it. It may be empty. */
 export function boundEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
-  if (at + 2 > end) return `${what} is cut off`
+  if (at + 2 > end) return `${what} is truncated`
   const length = readU16(b, at)
   if (length > MAX_KEY_BYTES) return `${what} of ${length} bytes is above the limit of ${MAX_KEY_BYTES}`
-  return at + 2 + length > end ? `${what} is cut off` : at + 2 + length
+  return at + 2 + length > end ? `${what} is truncated` : at + 2 + length
 }
 
 function trailing(what: string, at: number, end: number): string | undefined {
-  return at === end ? undefined : `${what}: ${end - at} bytes too many`
+  return at === end ? undefined : `${what}: ${end - at} unexpected trailing bytes`
 }

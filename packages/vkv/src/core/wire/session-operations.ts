@@ -78,14 +78,14 @@ export function parseSessionOperation(
       op.ttlMs = ttlMs
       op.ownerStart = start + 10
       op.ownerEnd = end
-      if (end < start + 10 || end - start - 10 !== b[start + 9]) return 'open session: name is cut off or too long'
+      if (end < start + 10 || end - start - 10 !== b[start + 9]) return 'open session: name is truncated or too long'
       const nameBytes = end - start - 10
       return nameBytes <= MAX_SESSION_NAME_BYTES
         ? undefined
         : `open session: name of ${nameBytes} bytes is above the limit of ${MAX_SESSION_NAME_BYTES}`
     }
     case OP_KEEP_ALIVE: {
-      if (start + 5 > end) return 'keep alive is cut off'
+      if (start + 5 > end) return 'keep alive is truncated'
       op.ids = readU32(b, start + 1)
       op.idsAt = start + 5
       if (op.ids > MAX_KEPT_ALIVE) return `keep alive names ${op.ids} sessions, above the limit of ${MAX_KEPT_ALIVE}`

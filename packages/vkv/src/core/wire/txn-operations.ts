@@ -193,7 +193,7 @@ export class ParsedTxn {
   /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (end - start > MAX_TXN_BYTES) return `txn of ${end - start} bytes is above the limit of ${MAX_TXN_BYTES}`
-    if (start + 2 > end) return 'txn is cut off'
+    if (start + 2 > end) return 'txn is truncated'
     const timed = b[start] === OP_TXN_TIMED
     this.bindsKeys = false
     this.since = SINCE_FIRST
@@ -201,7 +201,7 @@ export class ParsedTxn {
     this.guardsAt = start + 2
     let at = guardsEnd(b, start + 2, end, this.guards, 'txn')
     if (typeof at === 'string') return at
-    if (at + 2 > end) return 'txn is cut off'
+    if (at + 2 > end) return 'txn is truncated'
     this.comparisons = readU16(b, at)
     this.comparisonsAt = at + 2
     let parts = this.comparisons
@@ -218,14 +218,14 @@ export class ParsedTxn {
       if (inRanges > MAX_UNCHANGED_KEYS)
         return `txn: ranges of ${inRanges} keys are above the limit of ${MAX_UNCHANGED_KEYS}`
     }
-    if (at + 2 > end) return 'txn is cut off'
+    if (at + 2 > end) return 'txn is truncated'
     this.success = readU16(b, at)
     this.successAt = at + 2
     parts += this.success
     if (parts > MAX_TXN_PARTS) return tooManyParts(parts)
     at = this.#stepsEnd(b, at + 2, end, this.success, timed)
     if (typeof at === 'string') return at
-    if (at + 2 > end) return 'txn is cut off'
+    if (at + 2 > end) return 'txn is truncated'
     this.failure = readU16(b, at)
     this.failureAt = at + 2
     parts += this.failure
@@ -233,7 +233,7 @@ export class ParsedTxn {
     at = this.#stepsEnd(b, at + 2, end, this.failure, timed)
     if (typeof at === 'string') return at
     if (parts > FIRST_TXN_PARTS) this.since = SINCE_INCREMENTS
-    return at === end ? undefined : `txn: ${end - at} bytes too many`
+    return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
   /** Before the first step of a branch. It is the same cursor every time: one walk at a time. */
@@ -246,7 +246,7 @@ export class ParsedTxn {
   #stepsEnd(b: Uint8Array, at: number, end: number, count: number, timed: boolean): number | string {
     let writes = 0
     for (let i = 0; i < count; i++) {
-      if (at >= end) return 'txn: step is cut off'
+      if (at >= end) return 'txn: step is truncated'
       const kind = b[at]!
       if (kind < STEP_PUT || kind > STEP_PUT_KEEPING) return `txn: unknown step ${kind}`
       const afterKey = keyEnd(b, at + 1, end, 'txn: key of a step')
@@ -262,7 +262,7 @@ export class ParsedTxn {
         at += LIFETIME_BYTES
       } else if (kind === STEP_PUT_KEEPING) {
         const session = wholeNumber(b, at, end)
-        if (session < 0) return 'txn: session is no id'
+        if (session < 0) return 'txn: session is not a valid id'
         if (session > 0) this.bindsKeys = true
         this.since = SINCE_INCREMENTS
         at += 8
@@ -281,7 +281,7 @@ export class ParsedTxn {
     // Its record would not be stamped with the time at which it arrived.
     if (ttlMs > 0 && !timed) return 'txn: a ttl in a transaction that does not depend on the time'
     const session = wholeNumber(b, at + 8, end)
-    if (session < 0) return 'txn: session is no id'
+    if (session < 0) return 'txn: session is not a valid id'
     if (ttlMs === 0 && session === 0) return 'txn: a step with a lifetime has neither a ttl nor a session'
     if (session > 0) this.bindsKeys = true
     return undefined
@@ -321,14 +321,14 @@ function tooManyParts(parts: number): string {
 }
 
 function comparisonEnd(b: Uint8Array, at: number, end: number): number | string {
-  if (at >= end) return 'txn: comparison is cut off'
+  if (at >= end) return 'txn: comparison is truncated'
   const relation = b[at]!
   if (relation === RANGE_UNCHANGED) return unchangedEnd(b, at + 1, end)
   if (relation < EXISTS || relation > VALUE_NOT_EQUAL) return `txn: unknown relation ${relation}`
   const afterKey = keyEnd(b, at + 1, end, 'txn: key of a comparison')
   if (typeof afterKey === 'string' || relation <= MISSING) return afterKey
   if (relation >= VALUE_EQUAL) return valueEnd(b, afterKey, end)
-  if (afterKey + 8 > end) return 'txn: version is cut off'
+  if (afterKey + 8 > end) return 'txn: version is truncated'
   if (readU32(b, afterKey + 4) > 0x1f_ffff) return 'txn: version is above 2^53'
   return afterKey + 8
 }
@@ -338,15 +338,15 @@ function unchangedEnd(b: Uint8Array, start: number, end: number): number | strin
   if (typeof startEnd === 'string') return startEnd
   const at = boundEnd(b, startEnd, end, 'txn: end of a range')
   if (typeof at === 'string') return at
-  if (at + 13 > end) return 'txn: range is cut off'
+  if (at + 13 > end) return 'txn: range is truncated'
   if (b[at]! > 1) return `txn: range has unknown flags ${b[at]}`
   if (wholeNumber(b, at + 1, end) < 0) return 'txn: index of a range is above 2^53'
   return at + 13
 }
 
 function valueEnd(b: Uint8Array, at: number, end: number): number | string {
-  if (at + 4 > end) return 'txn: value is cut off'
+  if (at + 4 > end) return 'txn: value is truncated'
   const length = readU32(b, at)
   if (length > MAX_VALUE_BYTES) return `txn: value of ${length} bytes is above the limit of ${MAX_VALUE_BYTES}`
-  return at + 4 + length > end ? 'txn: value is cut off' : at + 4 + length
+  return at + 4 + length > end ? 'txn: value is truncated' : at + 4 + length
 }
