@@ -1,5 +1,5 @@
 // A machine of one's own on servers, as its author starts and changes it.
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -87,13 +87,10 @@ test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async (
   await second.close()
 })
 
-test('backup_isRestoredWithTheModuleAlone', async () => {
+test('backup_holdsTheCodeOfAllVersions_andIsRestoredWithOrWithoutTheModule', async () => {
   const backup = join(dir, 'seats.backup')
   await dev.coppice(['backup', backup])
-  const anew = join(dir, 'anew', 'r1')
-  const unnamed = await dev.coppice(['restore', backup, anew])
-  expect(unnamed).toMatchObject({ code: 4, err: expect.stringMatching(/seats\/2.* with --machine/) })
-  // The log begins with commands of the first version.
-  cpSync(join(dev.dataDir, 'r1', 'machine'), join(anew, 'machine'), { recursive: true })
-  expect(await dev.coppice(['restore', backup, anew, '--machine', module])).toMatchObject({ code: 0 })
+  // The log starts with commands of the first version.
+  expect(await dev.coppice(['restore', backup, join(dir, 'one', 'r1')])).toMatchObject({ code: 0 })
+  expect(await dev.coppice(['restore', backup, join(dir, 'two', 'r1'), '--machine', module])).toMatchObject({ code: 0 })
 })

@@ -11,7 +11,10 @@ function filesBelow(dataDir: string): Record<keyof AuthorityTexts, string> {
   return { key: at('authority.key'), certificates: at('authority.crt'), leftOut: at('authority.left-out') }
 }
 
-/** undefined: there is none. */
+/**
+ * Returns undefined if the directory has no CA.
+ * @internal
+ */
 export function readAuthority(dataDir: string): AuthorityTexts | undefined {
   const files = filesBelow(dataDir)
   const certificates = readSecret(files.certificates)
@@ -21,6 +24,7 @@ export function readAuthority(dataDir: string): AuthorityTexts | undefined {
   return { key, certificates, leftOut: (readSecret(files.leftOut) ?? '').split('\n').filter((id) => id !== '') }
 }
 
+/** @internal */
 export function writeAuthority(dataDir: string, { key, certificates, leftOut }: AuthorityTexts): void {
   const files = filesBelow(dataDir)
   makeDirectory(join(dataDir, 'tls'))

@@ -7,7 +7,10 @@ import { authorityCertificate, type Signer } from './certificates.js'
 import type { X509Certificate } from './node-types.js'
 import { keyOfPem, newKeys, pemOfKey, publicKeyOf } from './keys.js'
 
-/** As files have it and config servers hand it over: PEM. The certificate that signs stands first. */
+/**
+ * As files have it and config servers hand it over: PEM. The certificate that signs stands first.
+ * @internal
+ */
 export interface AuthorityTexts {
   readonly key: string
   readonly certificates: string

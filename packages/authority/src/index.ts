@@ -1,5 +1,7 @@
 // The cluster's own certificate authority, for servers and the command. Clients never load it.
 export { Authority, type ServerName } from './authority.js'
+export { readAuthority, writeAuthority } from './authority-files.js'
+export type { AuthorityTexts } from './authority-texts.js'
 export { enrol, type Enrolled, type JoinLine, type NewServer } from './enrol.js'
 export { keepCertificates, type CertificatesOptions, type KeptCertificates } from './keep-certificates.js'
 export type { ClusterClient } from './ports.js'

@@ -36,6 +36,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['reset-cluster-id', async () => (await import('./commands/backup/restored.js')).addRestored],
   ['restart', async () => (await import('./commands/hosts/restart.js')).addRestart],
   ['restore', async () => (await import('./commands/backup/restore.js')).addRestore],
+  ['recover', async () => (await import('./commands/backup/recover.js')).addRecover],
   ['restored', async () => (await import('./commands/backup/restored.js')).addRestored],
   ['run', async () => (await import('./commands/hosts/run.js')).addRun],
   ['secure', async () => (await import('./commands/security/secure.js')).addSecure],

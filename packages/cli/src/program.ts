@@ -28,6 +28,7 @@ import { addLocks, addUnlock } from './commands/locks/locks.js'
 import { addReconfigure } from './commands/members/reconfigure.js'
 import { addReplica } from './commands/members/replica.js'
 import { addRestart } from './commands/hosts/restart.js'
+import { addRecover } from './commands/backup/recover.js'
 import { addRestore } from './commands/backup/restore.js'
 import { addRestored } from './commands/backup/restored.js'
 import { addRun } from './commands/hosts/run.js'
@@ -45,7 +46,7 @@ import { rootCommand } from './root-command.js'
 export function buildProgram(): Command {
   const program = rootCommand()
   const look = [addStatus, addDoctor, addEvents, addEpochs, addVerify, addAlerts]
-  const save = [addBackup, addRestore, addRestored]
+  const save = [addBackup, addRestore, addRecover, addRestored]
   const members = [addGroup, addReconfigure, addHandover, addAffinity, addReplica, addConfigsvc, addHost, addRestart]
   const change = [
     ...members,

@@ -9,3 +9,4 @@ export type {
 } from './shell/options.js'
 export { openRegisterStore, type RegisterStore } from './shell/register-store.js'
 export { openRegisterCluster } from './shell/register-cluster.js'
+export { foundRegister, readStoppedRegister, type StoppedRegister } from './shell/stopped-register.js'

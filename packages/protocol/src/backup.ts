@@ -1,33 +1,32 @@
-// What a backup says of itself, at its beginning and at its end. The layout of the file is in
-// replica/src/shell/backup/blocks.ts.
+// The JSON parts of a backup file. The byte layout is in replica/src/shell/backup: blocks.ts for one group, and
+// backup-file.ts for a cluster.
 import { z } from 'zod'
 import { nodeIdSchema } from './config-state.js'
+import { MAX_MEMBERS } from './limits.js'
+import { paramsSchema } from './params.js'
 
 const index = z.number().int().min(0)
 const lineage = z.array(z.tuple([index, index]))
 
 /** The zod schema of a `BackupHead`. */
 export const backupHeadSchema = z.object({
-  /** Name of the cluster. */
+  /** The id of the cluster. */
   cluster: z.string(),
   group: nodeIdSchema,
-  /** Replica that it was taken from, and the epoch it was in. */
+  /** The replica that supplied the state, and the epoch that it was in. */
   from: nodeIdSchema,
   epoch: index,
-  /** By its clock, as an ISO date. */
+  /** An ISO date, by that replica's clock. */
   takenAt: z.iso.datetime(),
-  /** All entries below are in it. */
+  /** The backup holds all entries below this index. */
   index,
-  /**
-   * Whether all of them were committed. Without a primary nobody can tell: then the file has all that
-   * was on the replica's disk.
-   */
+  /** Whether all entries were committed. Without a primary, the backup holds everything on the replica's disk. */
   committed: z.boolean(),
-  /** State machine and log format by which the group went. */
+  /** The state machine version and log format that the group was using. */
   version: z.string().min(1),
-  /** Which epoch wrote which entries. */
+  /** The epoch that wrote each range of entries. */
   lineage,
-  /** The state it begins with; null: it begins at genesis. */
+  /** The snapshot that precedes the log, or null if the log starts at genesis. */
   snapshot: z
     .object({
       snapshotId: z.string(),
@@ -39,10 +38,55 @@ export const backupHeadSchema = z.object({
     })
     .nullable(),
 })
-/** What a backup says of itself at its beginning. */
+/** The header of one group's backup. */
 export type BackupHead = z.infer<typeof backupHeadSchema>
 
 /** The zod schema of a `BackupEnd`. */
 export const backupEndSchema = z.object({ blocks: index, bytes: index })
-/** How many blocks with how many bytes of content came before the end of a backup. */
+/** The number of blocks, and their bytes of content, before the end of one group's backup. */
 export type BackupEnd = z.infer<typeof backupEndSchema>
+
+/** @internal */
+export const backupManifestSchema = z.object({
+  /** The groups in the file, in order. `main` is first if it is there. */
+  groups: z.array(nodeIdSchema).min(1),
+  /** Groups of the cluster that are not in the file. */
+  omitted: z.array(z.object({ group: nodeIdSchema, reason: z.string() })),
+  /** Removed groups, whose names stay reserved after a restore. */
+  removedGroups: z.array(nodeIdSchema),
+  /** Present and former config servers. A restored cluster does not accept their ids. */
+  configServers: z.array(nodeIdSchema),
+  /** The addresses of the cluster's config servers and replicas. */
+  addresses: z.object({ configServers: z.array(z.string()), replicas: z.array(z.string()) }),
+  /** Fingerprints of the cluster's CAs. Empty for a cluster without TLS. */
+  ca: z.array(z.string()),
+  /** The CA with its private key, as PEM. */
+  authority: z.object({ key: z.string(), certificates: z.string(), leftOut: z.array(nodeIdSchema) }).optional(),
+})
+/**
+ * The description of the cluster at the start of a backup file of format 2.
+ * @internal
+ */
+export type BackupManifest = z.infer<typeof backupManifestSchema>
+
+/** @internal */
+export const machineCodeSchema = z.record(z.string().regex(/^[^/\\]+-\d+\.(mjs|json)$/), z.string())
+/**
+ * The stored bundles of a user's state machine and their manifests, by file name.
+ * @internal
+ */
+export type MachineCode = z.infer<typeof machineCodeSchema>
+
+/** @internal */
+export const groupSettingsSchema = z.object({
+  wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  params: paramsSchema.optional(),
+  /** The module of the group's state machine, as it was named in `group create`. */
+  machine: z.string().min(1).optional(),
+  code: machineCodeSchema.optional(),
+})
+/**
+ * Everything in a backup file about a group, apart from its state. A field is absent if no server could supply it.
+ * @internal
+ */
+export type GroupSettings = z.infer<typeof groupSettingsSchema>

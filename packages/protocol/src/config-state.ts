@@ -99,7 +99,7 @@ export const configStateSchema = z.strictObject({
   epoch: index,
   /** Members of `epoch`, primary first. */
   members: z.array(nodeIdSchema),
-  /** First index of `epoch`. */
+  /** First index of `epoch`. In epoch 0 it is 0, or the end of the restored state that the group must start from (P7). */
   start: index,
   /** checkpointId with which `epoch` was entered; '' for epoch 0. */
   checkpointId: z.string().max(64),

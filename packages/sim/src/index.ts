@@ -2,6 +2,7 @@
 // SimPorts.
 export * from './checker/index.js'
 export { runSeed } from './run.js'
+export { runRecovery, type RecoveryResult } from './recovery.js'
 export type { RunOptions, RunResult } from './run.js'
 export type { Cluster, SimPorts } from './cluster.js'
 export type { PassMode } from './kernel/by-value.js'

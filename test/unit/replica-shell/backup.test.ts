@@ -2,6 +2,8 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  encodeBackupFile,
+  openBackupFile,
   openReplicaStore,
   packBackup,
   readBackup,
@@ -11,7 +13,7 @@ import {
 } from '@coppice/replica/server'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { firstIndexAbove } from '../../../packages/replica/src/core/restored.js'
+import { firstIndexAbove, firstIndexAfter } from '../../../packages/replica/src/core/restored.js'
 import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
 import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
 import { chunkOf, freshDir, headerOf, openStore, recordOf, type TestStore } from './support.js'
@@ -94,9 +96,11 @@ test('backup_cutOffAnywhere_orWithAnyByteChanged_isNeverWhole', async () => {
 test('file_thatIsNoBackup_orOfALaterFormat_isNamedSo', async () => {
   expect(await problemIn(Buffer.alloc(0))).toBe('BackupError: is empty')
   expect(await problemIn(Buffer.from('{"some":"thing else"}'.repeat(9)))).toBe('BackupError: is no backup of Coppice')
-  expect(await problemIn(Buffer.from('coppice backup 7\n and more'))).toContain('format 7, and this program reads 1')
+  expect(await problemIn(Buffer.from('coppice backup 7\n and more'))).toContain(
+    'format 7, and this program reads 1 and 2',
+  )
   const odd = encodeBlock({ kind: BLOCK_HEAD, number: 0, content: Buffer.from('{}') })
-  expect(await problemIn(Buffer.concat([firstLine(), odd]))).toContain('it does not say what it is')
+  expect(await problemIn(Buffer.concat([firstLine(), odd]))).toContain('its header is missing or invalid')
 })
 
 test('heldStore_whileItsSnapshotIsReplacedAndItsLogCut_isReadAsItWas', async () => {
@@ -162,4 +166,69 @@ test('firstIndex_isAboveEverythingBefore_alsoWhenABackupIsRestoredAgain', () => 
   // What was restored is backed up and restored.
   expect(firstIndexAbove(first + 9, now, 0)!).toBeGreaterThan(2 ** 45)
   expect(firstIndexAbove(Number.MAX_SAFE_INTEGER, now, 0)).toBeUndefined()
+})
+
+test('firstIndexAfter_staysInTheLife_whileThereIsSpace_andBelowALaterRestore', () => {
+  const now = Date.parse('2027-01-01T00:00:00Z')
+  const recovered = firstIndexAfter(1_000, now, 0)!
+  expect(recovered).toBeGreaterThan(2 ** 32)
+  expect(firstIndexAfter(recovered, now, 0)).toBe(recovered + 2 ** 32)
+  expect(recovered).toBeLessThan(2 ** 44)
+  expect(firstIndexAbove(1_000, now, 0)).toBeGreaterThan(recovered)
+  expect(firstIndexAfter(2 ** 44 - 5, now, 0)).toBeGreaterThan(2 ** 44)
+})
+
+/** A file of format 2 with the groups `main` and `orders`. */
+async function clusterFile(): Promise<Buffer> {
+  const streams = new Map<string, Buffer>()
+  for (const group of ['main', 'orders']) {
+    const held = (await filled()).store.hold()
+    const renamed = Object.create(held, { meta: { value: { ...held.meta, group } } })
+    for (const method of ['readLog', 'release'] as const) renamed[method] = held[method].bind(held)
+    streams.set(group, await collected(takeBackup(renamed, point)))
+  }
+  const addresses = { configServers: [], replicas: [] }
+  const manifest = { groups: [...streams.keys()], omitted: [], removedGroups: [], configServers: [], addresses, ca: [] }
+  return collected(
+    encodeBackupFile(manifest, (group) => ({
+      settings: { wanted: group.length },
+      bytes: inPieces(streams.get(group)!),
+    })),
+  )
+}
+
+test('clusterFile_givesEachGroupWithItsSettings_whetherOrNotEarlierOnesAreRead', async () => {
+  const file = await clusterFile()
+  const seen = []
+  for await (const { head, settings, bytes } of (await openBackupFile(inPieces(file))).groups)
+    seen.push([head.group, settings.wanted, head.group === 'orders' ? (await readBackup(bytes)).index : 'skipped'])
+  expect(seen).toEqual([
+    ['main', 4, 'skipped'],
+    ['orders', 6, RECORDS + 1],
+  ])
+  expect(await readBackupHead(inPieces(file))).toMatchObject({ group: 'main' })
+  const restored = await restoreReplica({
+    backup: inPieces(file),
+    dataDir: freshDir(),
+    id: 'r1',
+    group: 'orders',
+    machine,
+  })
+  expect(restored.meta.group).toBe('orders')
+})
+
+test('clusterFile_cutOffAnywhere_orWithAnyByteChanged_isNeverWhole', async () => {
+  const file = await clusterFile()
+  const isWhole = (bytes: Uint8Array): Promise<boolean> =>
+    readBackup(inPieces(bytes, 4_096)).then(
+      () => true,
+      (error: Error) => error.name !== 'BackupError',
+    )
+  expect(await isWhole(file)).toBe(true)
+  expect(await isWhole(Buffer.concat([file, Buffer.from([0])]))).toBe(false)
+  for (let at = 0; at < file.length; at++) {
+    const changed = Buffer.from(file)
+    changed[at]! ^= 0x10
+    expect([at, await isWhole(file.subarray(0, at)), await isWhole(changed)]).toEqual([at, false, false])
+  }
 })

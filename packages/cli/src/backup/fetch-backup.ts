@@ -1,97 +1,124 @@
-// Brings a backup from a replica, and makes it smaller on the way: here, where nobody waits for the
-// processor.
+// Streams the groups of a backup plan from their replicas into a file. Compression and encryption happen in this
+// process, where no client waits for the CPU.
 import { setPriority } from 'node:os'
-import type { BackupHead } from '@coppice/protocol'
-import { NotWritten, type BackupTarget } from '@coppice/server/internal/backup'
+import type { IncomingMessage } from 'node:http'
+import type { BackupHead, GroupName } from '@coppice/protocol'
+import { BackupError, encodeBackupFile, packBackup } from '@coppice/replica/server'
+import { encrypterFor, type BackupTarget } from '@coppice/server/internal/backup'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { replicasToAsk } from './find-replica.js'
+import type { BackupPlan } from './plan-backup.js'
 
-/** A replica that says nothing for so long is given up; it waits itself until all is committed. */
+/** A replica that sends nothing for this long is given up. It first waits a few seconds for its log to commit. */
 const SILENCE_MS = 30_000
-/** Nice, and still done in time where others take all that a processor gives. */
+/** Low enough to yield to servers on the same host, and high enough to finish beside them. */
 const PRIORITY = 10
 
 export interface Fetched {
-  readonly head: BackupHead
+  /** One header per group, in the order of the file. */
+  readonly heads: readonly BackupHead[]
   readonly bytes: number
 }
 
-/** `from`: the address of the replica; undefined: the best one. */
+/** A replica failed after a part of its group had been written, so the file must be started again. */
+class Interrupted extends CliError {}
+
 export async function fetchBackup(
   settings: Settings,
-  from: string | undefined,
+  { manifest, sources }: BackupPlan,
   target: BackupTarget,
   signal: AbortSignal,
 ): Promise<Fetched> {
-  bePatient()
-  const addresses = from === undefined ? (await replicasToAsk(settings)).map(({ address }) => address) : [from]
-  const problems: string[] = []
-  let exitCode: number = EXIT.error
-  for (const [i, address] of addresses.entries()) {
-    const fetching = new Fetching()
-    try {
-      return await fetching.run(settings, address, target, signal)
-    } catch (error) {
-      // What was cut off by it looks like a replica that went away.
-      signal.throwIfAborted()
-      if (error instanceof NotWritten) throw error
-      if (error instanceof CliError) exitCode = error.exitCode
-      problems.push(`${address}: ${messageOf(error)}`)
-      if (fetching.begun && !target.canRepeat) break
-      if (fetching.begun && i + 1 < addresses.length) note(`${problems.at(-1)!}; the next replica is asked`)
-    }
-  }
-  throw new CliError(exitCode, problems.join('; '))
-}
-
-class Fetching {
-  begun = false
-
-  async run(settings: Settings, address: string, target: BackupTarget, signal: AbortSignal): Promise<Fetched> {
-    const { BackupError, packBackup } = await import('@coppice/replica/server')
-    const response = await openHttp(address, '/backup', await httpWayTo(settings), signal)
-    const silence = new CliError(EXIT.error, `it says nothing for ${SILENCE_MS / 1_000} s`)
-    // What is here and was not taken yet waits for whoever writes it.
-    response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
-    if (response.statusCode !== 200) {
-      const said = (await textOf(response)).trim()
-      const refused = response.statusCode === 401 || response.statusCode === 403
-      throw new CliError(refused ? EXIT.auth : EXIT.error, said)
-    }
-    this.begun = true
-    let head: BackupHead | undefined
+  lowerPriority()
+  const encrypt = settings.encryptTo === undefined ? undefined : await encrypterFor(settings.encryptTo)
+  for (;;) {
+    const heads: BackupHead[] = []
     let bytes = 0
-    const onHead = (found: BackupHead): object => {
-      // A version that hosts one group gives that one, whichever is asked for.
-      if (found.group !== settings.group)
-        throw new CliError(EXIT.error, `it gives group ${found.group}, not ${settings.group}; name one with --group`)
-      head = found
-      return {}
-    }
-    const parts = async function* (): AsyncGenerator<Uint8Array, void, void> {
-      for await (const part of packBackup(response as AsyncIterable<Uint8Array>, onHead)) {
+    // Closes the connection to the replica if the target fails.
+    const attempt = new AbortController()
+    const either = AbortSignal.any([signal, attempt.signal])
+    const plain = encodeBackupFile(manifest, (group) => {
+      const source = sources.get(group)!
+      return { settings: source.settings, bytes: readGroup(settings, group, source.addresses, heads, either) }
+    })
+    async function* counted(): AsyncGenerator<Uint8Array, void, void> {
+      for await (const part of encrypt?.(plain) ?? plain) {
         bytes += part.length
         yield part
       }
     }
-    await target.write(parts(), signal).catch((error: unknown) => {
-      if (error instanceof BackupError) throw new CliError(EXIT.error, `what it sent ${error.message}`)
-      if ((error as NodeJS.ErrnoException).code === 'ECONNRESET')
-        throw new CliError(EXIT.error, 'it went away before all was there')
-      throw error
-    })
-    return { head: head!, bytes }
+    try {
+      await target.write(counted(), signal)
+      return { heads, bytes }
+    } catch (error) {
+      // An interruption looks like a replica that went away.
+      signal.throwIfAborted()
+      const hasReplicas = [...sources.values()].every(({ addresses }) => addresses.length > 0)
+      if (!(error instanceof Interrupted && target.canRepeat && hasReplicas)) throw error
+      note(`${error.message}; the next replica is asked`)
+    } finally {
+      attempt.abort()
+    }
   }
 }
 
-/** Callers of a server on the same machine go first. */
-function bePatient(): void {
+/** Removes each replica that fails from `addresses`, and appends the group's header to `heads`. */
+async function* readGroup(
+  settings: Settings,
+  group: GroupName,
+  addresses: string[],
+  heads: BackupHead[],
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, void> {
+  const response = await openFirst({ ...settings, group }, addresses, signal)
+  const onHead = (head: BackupHead): object => {
+    // A release that hosts one group sends that group, whichever is requested.
+    if (head.group !== group)
+      throw new CliError(EXIT.error, `it gives group ${head.group}, not ${group}; name one with --group`)
+    heads.push(head)
+    return {}
+  }
+  try {
+    yield* packBackup(response as AsyncIterable<Uint8Array>, onHead)
+  } catch (error) {
+    throw new Interrupted(EXIT.error, `${addresses.shift()}: ${reasonOf(error)}`)
+  }
+}
+
+async function openFirst(settings: Settings, addresses: string[], signal: AbortSignal): Promise<IncomingMessage> {
+  const way = await httpWayTo(settings)
+  const problems: string[] = []
+  let exitCode: number = EXIT.error
+  for (; addresses.length > 0; addresses.shift()) {
+    try {
+      const response = await openHttp(addresses[0]!, '/backup', way, signal)
+      const silence = new CliError(EXIT.error, `it has sent nothing for ${SILENCE_MS / 1_000} s`)
+      // Unread data means that the target is slow, not the replica.
+      response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
+      if (response.statusCode === 200) return response
+      if (response.statusCode === 401 || response.statusCode === 403) exitCode = EXIT.auth
+      problems.push(`${addresses[0]}: ${(await textOf(response)).trim()}`)
+    } catch (error) {
+      signal.throwIfAborted()
+      problems.push(`${addresses[0]}: ${reasonOf(error)}`)
+    }
+  }
+  throw new CliError(exitCode, `group ${settings.group}: ${problems.join('; ')}`)
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof BackupError) return `the data that it sent ${error.message}`
+  if ((error as NodeJS.ErrnoException).code === 'ECONNRESET')
+    return 'the connection ended before the backup was complete'
+  return messageOf(error)
+}
+
+function lowerPriority(): void {
   try {
     setPriority(PRIORITY)
   } catch {
-    // Not everywhere may a process be nice.
+    // The process already has a lower priority, or the platform does not allow the change.
   }
 }

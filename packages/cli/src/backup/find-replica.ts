@@ -1,43 +1,32 @@
-// Which replica gives the backup: a member that is no primary, so that writers feel least of it; where
-// there is no primary, the one that has most.
+// Chooses the replica that supplies a group's backup. A member that is not the primary is best, because writers then
+// notice least. Without a primary, the replica with the longest log is best.
 import type { ProcessStatus } from '@coppice/protocol'
-import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
-import { readMachine } from '@coppice/server/internal/host'
-import { devCluster, withAdmin } from '../base/context.js'
+import { askServer } from '@coppice/server/internal/base'
+import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
-/** Busy servers take their time, and a backup has it. */
-const PATIENCE_MS = 10_000
+/** Busy servers answer slowly, and a backup can wait. */
+export const ASK_TIMEOUT_MS = 10_000
 
-/** Replicas that may have all there is, best first. Rejects when none answers. */
-export async function replicasToAsk(settings: Settings): Promise<readonly ProcessStatus[]> {
-  return withAdmin(settings, PATIENCE_MS, async (admin) => {
-    // The config servers may be what was lost.
-    const view = await admin.getGroup().catch(() => undefined)
-    const addresses = new Set((view?.state.servers ?? knownReplicas(settings)).map(({ address }) => address))
-    const answers = await Promise.all(
-      [...addresses].map((address) => askServer(admin, 'replica', address, PATIENCE_MS)),
-    )
-    const found = answers.flatMap((answer) => ('silence' in answer ? [] : [answer])).filter(({ epoch }) => epoch > 0)
-    if (found.length > 0) return inOrder(found)
-    const asked = addresses.size === 0 ? 'no config server tells of any' : [...addresses].join(', ')
-    throw new CliError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
+/** Those of `addresses` that have data of the group, best first. `prefer` goes first if it is a current member. */
+export function rankReplicas(
+  settings: Settings,
+  addresses: readonly string[],
+  prefer: string | undefined,
+): Promise<string[]> {
+  return withAdmin(settings, ASK_TIMEOUT_MS, async (admin) => {
+    const answers = await Promise.all(addresses.map((address) => askServer(admin, 'replica', address, ASK_TIMEOUT_MS)))
+    const found = answers.flatMap((answer) => ('silence' in answer || answer.epoch === 0 ? [] : [answer]))
+    const newest = Math.max(...found.map(({ epoch }) => epoch))
+    const hasPrimary = found.some(({ role, epoch }) => role === 'primary' && epoch === newest)
+    const preferred = answers[addresses.indexOf(prefer ?? '')]
+    const rank = (status: ProcessStatus): number => {
+      if (status.epoch < newest) return 3
+      if (status.role === 'spare') return 2
+      if (status === preferred) return -1
+      return hasPrimary && status.role === 'primary' ? 1 : 0
+    }
+    found.sort((a, b) => rank(a) - rank(b) || b.epoch - a.epoch || b.nextIndex - a.nextIndex)
+    return found.map((status) => addresses[answers.indexOf(status)]!)
   })
-}
-
-/** What this machine knows of its cluster by itself. */
-function knownReplicas(settings: Settings): readonly { readonly address: string }[] {
-  const machine = readMachine(settings.data)
-  return devCluster(settings)?.replicas ?? (machine === undefined ? [] : [machine.replica])
-}
-
-function inOrder(found: readonly ProcessStatus[]): ProcessStatus[] {
-  const newest = Math.max(...found.map(({ epoch }) => epoch))
-  const led = found.some(({ role, epoch }) => role === 'primary' && epoch === newest)
-  const rank = ({ role, epoch }: ProcessStatus): number => {
-    if (epoch < newest) return 3
-    if (role === 'spare') return 2
-    return led && role === 'primary' ? 1 : 0
-  }
-  return found.toSorted((a, b) => rank(a) - rank(b) || b.epoch - a.epoch || b.nextIndex - a.nextIndex)
 }

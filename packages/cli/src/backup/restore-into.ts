@@ -1,55 +1,56 @@
-// Puts a backup into the directory of the first replica of a new cluster.
-import type { RestoredReplica, RestoreReplicaOptions } from '@coppice/replica/server'
-import { backupAt } from '@coppice/server/internal/backup'
+// Restores backup files into the directory of a new cluster's first replica, for `restore`, `dev` and `init`.
+import type { ClusterId } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
 import { loadMergeables } from '@coppice/server/internal/machines'
+import { restoreDirectory, type GroupSource, type RestoredGroup } from '@coppice/server/internal/rebuild'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { naming } from './naming.js'
+import { withBackups, type OpenedBackup } from './read-backups.js'
 
-/** The replica that shall have it. */
+/** The replica that receives the data. */
 export interface RestoreTarget {
   readonly id: string
-  /** Of its data. */
+  /** Its data directory. */
   readonly directory: string
-  /** Refuse the backup of another group. */
+  /** The group that the replica is started for. Default: the first group of the file. */
   readonly group?: string
   readonly above?: number | undefined
+  readonly clusterId?: ClusterId
 }
 
-export interface Restored {
-  readonly id: string
-  readonly directory: string
-  readonly cluster: string
-  readonly group: string
-  /** Where the backup ended, and where the new log begins. */
-  readonly backupIndex: number
-  readonly index: number
+export function restoreInto(settings: Settings, path: string, target: RestoreTarget): Promise<RestoredGroup[]> {
+  return withBackups(settings, [path], (files) => restoreFiles(settings, files, target))
 }
 
-export async function restoreInto(
+/** The first file must start with the group of `target`. */
+export async function restoreFiles(
   settings: Settings,
-  path: string,
-  { directory, ...target }: RestoreTarget,
-): Promise<Restored> {
-  const options = { backup: backupAt(path), dataDir: directory, report: note, ...target }
-  const { backup, index } = await naming(path, restored(settings, options))
-  return { id: target.id, directory, cluster: backup.cluster, group: backup.group, backupIndex: backup.index, index }
-}
-
-async function restored(
-  { mergeables, machine }: Settings,
-  options: Omit<RestoreReplicaOptions, 'machine'>,
-): Promise<RestoredReplica> {
-  if (machine === undefined) {
-    const { restoreVkvReplica } = await import('@coppice/vkv/server')
-    const own = mergeables === undefined ? undefined : await loadMergeables(mergeables)
-    return restoreVkvReplica({ ...options, mergeables: own })
+  files: readonly OpenedBackup[],
+  { group, ...target }: RestoreTarget,
+): Promise<RestoredGroup[]> {
+  const { path, head } = files[0]!
+  if (group !== undefined && head.group !== group)
+    throw new CliError(
+      EXIT.conditionNotMet,
+      `${path} is of group ${head.group}, not of ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
+    )
+  const { machine, machines, acceptedChanges } = settings
+  const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
+  async function* groups(): AsyncGenerator<GroupSource, void, void> {
+    for (const file of files) yield* file.groups
   }
-  const { restoreReplica } = await import('@coppice/replica/server')
-  const { loadMachine } = await import('@coppice/server/internal/machines')
-  return restoreReplica({ ...options, machine: await loadMachine(machine, options.dataDir) })
+  const restored = await restoreDirectory(groups(), { ...target, machine, machines, acceptedChanges, mergeables })
+  for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))
+    if (restored.every((each) => each.group !== omitted.group))
+      note(`group ${omitted.group} is not restored, because it is not in the file: ${omitted.reason}`)
+  return restored
 }
 
-export function restoredWords({ id, cluster, group, backupIndex, index }: Restored): string {
-  return `${id} holds group ${group} of cluster ${cluster} up to index ${backupIndex}, and goes on at ${index}`
+/** One line per group. */
+export function describeRestored(groups: readonly RestoredGroup[]): string {
+  const lines = groups.map(
+    ({ group, backup, index, meta }) =>
+      `${meta.id} holds group ${group} of cluster ${backup.cluster} up to index ${backup.index}, and goes on at ${index}`,
+  )
+  return lines.join('\n')
 }

@@ -25,6 +25,8 @@ export interface HttpWay {
 interface Asked {
   /** Sent as JSON, by POST. */
   readonly question?: object
+  /** Sent as it is, by POST, in place of `question`. */
+  readonly bytes?: Uint8Array
   /** How long the whole of it may take. */
   readonly withinMs: number
 }

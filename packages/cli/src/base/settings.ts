@@ -69,9 +69,18 @@ const settingsSchema = z.strictObject({
   backupTo: z.string().min(1, 'is empty').optional(),
   backupEvery: durationSchema.optional(),
   backupKeep: z.coerce.number('must be a number').int('must be a whole number').min(1, 'must be at least 1').optional(),
+  backupEncryptTo: listSchema.optional(),
+  backupPlaintextCaKey: z.union([z.boolean(), z.stringbool()], 'must be true or false').optional(),
+  backupIdentity: z.string().min(1, 'is empty').optional(),
   history: sizeSchema.optional(),
 })
 const FIELDS = Object.keys(settingsSchema.shape) as (keyof z.infer<typeof settingsSchema>)[]
+/** Shorter flags for the commands that deal with nothing but backups. */
+const FLAG_ALIASES: Readonly<Record<string, string>> = {
+  backupEncryptTo: 'encryptTo',
+  backupPlaintextCaKey: 'plaintextCaKey',
+  backupIdentity: 'identity',
+}
 
 export interface Settings {
   readonly output: OutputFormat
@@ -100,6 +109,12 @@ export interface Settings {
   readonly acceptedChanges: readonly string[] | undefined
   /** Where a replica puts backups of itself, how often, and how many stay there. */
   readonly backups: { readonly dir: string; readonly everyMs: number; readonly keep: number } | undefined
+  /** The age public keys for which backup files are encrypted. */
+  readonly encryptTo: readonly string[] | undefined
+  /** Whether a backup file that is not encrypted includes the key of the cluster's CA. */
+  readonly plaintextCaKey: boolean
+  /** The file with the private key of encrypted backup files. */
+  readonly identity: string | undefined
   /** Memory of a replica for what keys were before, bytes. */
   readonly historyBytes: number | undefined
 }
@@ -107,7 +122,9 @@ export interface Settings {
 /** Merges the sources. Throws a usage error naming each wrong field. */
 export function settingsOf(flags: Readonly<Record<string, unknown>>, env = process.env, cwd = process.cwd()): Settings {
   const named = Object.fromEntries(
-    FIELDS.map((field) => [field, flags[field]]).filter(([, value]) => value !== undefined),
+    FIELDS.map((field) => [field, flags[field] ?? flags[FLAG_ALIASES[field] ?? field]]).filter(
+      ([, value]) => value !== undefined,
+    ),
   )
   const fromEnv = Object.fromEntries(
     FIELDS.map((field) => [field, env[variableOf(field)]]).filter(([, v]) => v !== undefined && v !== ''),
@@ -151,6 +168,9 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
             everyMs: merged.backupEvery ?? BACKUP_EVERY_MS,
             keep: merged.backupKeep ?? BACKUP_KEEP,
           },
+    encryptTo: merged.backupEncryptTo,
+    plaintextCaKey: merged.backupPlaintextCaKey ?? false,
+    identity: merged.backupIdentity,
     historyBytes: merged.history,
   }
 }

@@ -10,6 +10,8 @@ import type { Settings } from '../base/settings.js'
 const PATIENCE_MS = 5_000
 /** A machine is compiled, and its state is loaded. */
 const HOST_MS = 60_000
+/** The server loads the whole state and writes it to its disk. */
+const RESTORE_TIMEOUT_MS = 3_600_000
 
 /** A server of a version that knows nothing of several groups in one process. */
 export class KnowsOneGroup extends CliError {}
@@ -60,6 +62,22 @@ export async function host(settings: Settings, place: Place, group: GroupToHost)
   await asked(settings, place, '/groups/host', group, HOST_MS)
 }
 
+/** Sends one piece of the backup that `restore` will use. */
+export async function uploadPiece(
+  settings: Settings,
+  place: Place,
+  group: GroupName,
+  isFirst: boolean,
+  piece: Uint8Array,
+): Promise<void> {
+  await asked(settings, place, `/groups/upload?name=${group}${isFirst ? '&first' : ''}`, piece, HOST_MS)
+}
+
+/** Like `host`, but the group starts from the uploaded backup. */
+export async function restore(settings: Settings, place: Place, group: GroupToHost): Promise<void> {
+  await asked(settings, place, '/groups/restore', group, RESTORE_TIMEOUT_MS)
+}
+
 /** A server ends a group; answers where it has put the data. */
 export async function drop(settings: Settings, place: Place, group: GroupName): Promise<string> {
   return ((await asked(settings, place, '/groups/drop', { group })) as { data: string }).data
@@ -73,7 +91,8 @@ async function asked(
   question?: object,
   withinMs = PATIENCE_MS,
 ): Promise<unknown> {
-  const what = question === undefined ? { withinMs } : { question, withinMs }
+  const body = question instanceof Uint8Array ? { bytes: question } : question && { question }
+  const what = { ...body, withinMs }
   // What a process hosts is known to the group that it was started for.
   const way = { ...(await httpWayTo(settings)), group: undefined }
   const answer = await askHttp(address, path, way, what).catch((error: unknown) => {
@@ -82,7 +101,10 @@ async function asked(
   if (answer.status === 200) return JSON.parse(answer.body)
   // Nothing is at this path.
   if (answer.status === 426)
-    throw new KnowsOneGroup(EXIT.error, `${id} runs a version that hosts one group: upgrade it first`)
+    throw new KnowsOneGroup(
+      EXIT.error,
+      `${id} runs a version that ${path === '/groups' ? 'hosts one group' : 'cannot do this'}: upgrade it first`,
+    )
   throw new CliError(exitCodeOf(answer), wordsOf(answer, id))
 }
 

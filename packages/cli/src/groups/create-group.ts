@@ -5,7 +5,7 @@ import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { allGroups, groupsAt, groupsEver, host, type Place } from './ask-groups.js'
+import { allGroups, groupsAt, groupsEver, host, restore, type Place } from './ask-groups.js'
 import { nameProblem } from './name-problem.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
@@ -17,6 +17,10 @@ export interface NewGroup {
   readonly group: string
   readonly machine?: string | undefined
   readonly members?: number | undefined
+  /** Sends the backup from which the group starts. */
+  readonly upload?: ((place: Place) => Promise<void>) | undefined
+  /** How long to wait for the first epoch, unless --timeout is given. */
+  readonly startTimeoutMs?: number
 }
 
 /** A server that has answered. */
@@ -25,7 +29,10 @@ interface Host extends Place {
 }
 
 /** Resolves with the group once it has a primary. */
-export function createGroup(settings: Settings, { group, machine, members }: NewGroup): Promise<ConfigState> {
+export function createGroup(
+  settings: Settings,
+  { group, machine, members, upload, startTimeoutMs }: NewGroup,
+): Promise<ConfigState> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const view = await admin.getGroup()
     const { state } = view
@@ -35,12 +42,15 @@ export function createGroup(settings: Settings, { group, machine, members }: New
     if (wanted > MAX_MEMBERS)
       throw new CliError(EXIT.usage, `--members: a group has at most ${MAX_MEMBERS} members, not ${wanted}`)
     await untilSecondGroups(settings, admin)
-    await hostAt(settings, await answering(settings, state.servers, wanted), {
+    const places = await answering(settings, state.servers, wanted)
+    const spec = { group, wanted, ...(machine === undefined ? {} : { machine }) }
+    if (upload !== undefined) await restoreAtFirst(settings, places, spec, upload)
+    await hostAt(settings, places, spec)
+    return until(
+      { ...settings, timeoutMs: settings.timeoutMs ?? startTimeoutMs },
       group,
-      wanted,
-      ...(machine === undefined ? {} : { machine }),
-    })
-    return untilFormed(settings, group)
+      (formed) => formed.members.length > 0,
+    )
   })
 }
 
@@ -71,11 +81,11 @@ export async function unknownWords(settings: Settings, view: GroupView, group: s
 
 /** Until servers may be in several groups: a leader that was just elected hears the config servers first. */
 async function untilSecondGroups(settings: Settings, admin: Pick<AdminClient, 'getGroup'>): Promise<void> {
-  const until = performance.now() + HEARD_WITHIN_MS
+  const deadline = performance.now() + HEARD_WITHIN_MS
   for (;;) {
     const { noSecondGroup } = await groupsEver(settings, await admin.getGroup())
     if (noSecondGroup === undefined) return
-    if (performance.now() > until) throw new CliError(EXIT.conditionNotMet, noSecondGroup)
+    if (performance.now() > deadline) throw new CliError(EXIT.conditionNotMet, noSecondGroup)
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
   }
 }
@@ -114,6 +124,19 @@ async function hostAt(settings: Settings, places: readonly Place[], group: Group
   await each(places, (place) => host(settings, place, group))
 }
 
+/** No other server hosts the group until the register says that it starts from a backup (PROTOCOL P7). */
+async function restoreAtFirst(
+  settings: Settings,
+  places: readonly Place[],
+  spec: GroupToHost,
+  upload: (place: Place) => Promise<void>,
+): Promise<void> {
+  await each(places, (place) => host(settings, place, { ...spec, check: true }))
+  await upload(places[0]!)
+  await restore(settings, places[0]!, spec)
+  await until(settings, spec.group, ({ servers }) => servers.length > 0)
+}
+
 /** Rejects with what all of them said that refused. */
 async function each(places: readonly Place[], ask: (place: Place) => Promise<void>): Promise<void> {
   const answers = await Promise.allSettled(places.map(ask))
@@ -123,13 +146,13 @@ async function each(places: readonly Place[], ask: (place: Place) => Promise<voi
   throw new CliError(exitCode, refused.map(messageOf).join('; '))
 }
 
-function untilFormed(settings: Settings, group: string): Promise<ConfigState> {
+function until(settings: Settings, group: string, isReady: (state: ConfigState) => boolean): Promise<ConfigState> {
   return withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const until = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
+    const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
     for (;;) {
       const { state } = await admin.getGroup()
-      if (state.members.length > 0) return state
-      if (performance.now() > until)
+      if (isReady(state)) return state
+      if (performance.now() > deadline)
         throw new CliError(
           EXIT.outcomeUnknown,
           `group ${group} is hosted, and has no members yet: "coppice status" says what it waits for`,

@@ -31,6 +31,7 @@ import type { ConfigOptions } from './io.js'
 import type { Outbox } from './outbox.js'
 import { Electorate } from './register/electorate.js'
 import { Proposer } from './register/proposer.js'
+import { withRestoredStart } from './register/restored-start.js'
 import { ConfirmRounds } from './register/rounds.js'
 import { refusalOfSecondGroup } from './several-groups.js'
 
@@ -278,7 +279,7 @@ export class Leadership {
       if (refusal !== undefined) return this.#host.answerReport(from.id, message, refusal)
     }
     if (controller !== undefined) return controller.onMessage(from, message)
-    this.#maybeAddGroup(message.group)
+    this.#maybeAddGroup(message)
     const isFull = this.#proposerByGroup.size >= MAX_GROUPS && !this.#proposerByGroup.has(message.group)
     // P3: nothing before the recommit.
     const reason = isFull ? `a cluster has at most ${MAX_GROUPS} groups over its lifetime` : 'the group is being set up'
@@ -365,11 +366,13 @@ export class Leadership {
    * A group begins when the first of its replicas reports; its register copies cluster and config
    * servers from `main`.
    */
-  #maybeAddGroup(group: GroupName): void {
+  #maybeAddGroup(report: Report): void {
+    const { group } = report
     const main = this.chosen(DEFAULT_GROUP)
     if (main === undefined || this.#proposerByGroup.has(group) || this.#proposerByGroup.size >= MAX_GROUPS) return
     const { wanted, params } = this.#host.options
-    this.#addProposer(genesisState(group, main.clusterId, main.configServers, wanted, params)).begin()
+    const genesis = genesisState(group, main.clusterId, main.configServers, wanted, params)
+    this.#addProposer(withRestoredStart(genesis, report)).begin()
   }
 
   #addProposer(first: ConfigState): Proposer {

@@ -8,15 +8,18 @@ import {
   paramsOfNewGroup,
   paramsProblem,
   parseHostPort,
+  successorId,
   type ClusterId,
 } from '@coppice/protocol'
 import { Lookout, type OwnFigures } from '@coppice/lookout'
-import { randomId, randomSeed, systemClock } from '@coppice/runtime'
+import { randomId, randomSeed, systemClock, wallMs } from '@coppice/runtime'
 import {
   NodeDriver,
   reachableAddress,
+  refuseFenced,
   ServerLife,
   ServerWire,
+  SuccessorCheck,
   VERSION,
   wsTransport,
   type LivingServer,
@@ -35,12 +38,16 @@ import type {
 import { openRegisterStore } from './register-store.js'
 import type { RegisterStore } from './register-store.js'
 
+/** How long a start waits for peers that may say that this server's cluster has been replaced. */
+const SUCCESSOR_TIMEOUT_MS = 500
+
 /**
  * Resolves when the server listens and takes part. Rejects with a StartupError that says why it
  * cannot.
  */
 export async function startConfigServer(options: StartConfigServerOptions): Promise<RunningConfigServer> {
   refuseWrong(options)
+  refuseFenced(options.dataDir)
   return hostConfigServer({ ...options, store: await openRegisterStore(options.dataDir, options.id) })
 }
 
@@ -70,6 +77,7 @@ class ConfigHost implements LivingServer {
   readonly #options: HostConfigServerOptions
   readonly #wire: ServerWire<'config'>
   readonly #lookout: Lookout
+  readonly #successors: SuccessorCheck
   #core: ConfigNode | undefined
   #driver: NodeDriver<ConfigInput, ConfigEffect> | undefined
   #check: ClusterCheck | undefined
@@ -101,6 +109,16 @@ class ConfigHost implements LivingServer {
     this.logger = logger
     this.dataDir = options.dataDir
     store.onFailed = (reason) => this.life.halt(reason)
+    this.#successors = new SuccessorCheck({
+      dataDir: options.dataDir,
+      connect: transport.connect,
+      clusterId: () => this.#clusterId,
+      halt: (reason) => this.life.halt(reason),
+    })
+    const event: Logger['event'] = (name, fields = {}) => {
+      logger.event(name, fields)
+      if (name === 'linkRefused') void this.#successors.onRefused(fields)
+    }
     this.#wire = new ServerWire({
       role: 'config',
       id: options.id,
@@ -118,7 +136,7 @@ class ConfigHost implements LivingServer {
         observe: lookout.observe,
         onServerGone: (server) => this.#driver?.input({ kind: 'serverGone', server }),
       },
-      logger,
+      logger: { ...logger, event },
       requests: lookout.requests,
       transport: options.transport,
       speaks: options.speaks,
@@ -126,6 +144,7 @@ class ConfigHost implements LivingServer {
   }
 
   async start(): Promise<string> {
+    await this.#refuseReplaced()
     this.#address = await this.#wire.listen()
     this.#reached = await this.#whereReached()
     const core = new ConfigNode(this.#coreOptions(), this.store.recovered, systemClock.now())
@@ -159,6 +178,15 @@ class ConfigHost implements LivingServer {
       storeId: this.store.recovered.storeId,
     })
     return this.#address
+  }
+
+  /** P8: a server of a replaced cluster must not greet even one client, which would then stay with the old cluster. */
+  async #refuseReplaced(): Promise<void> {
+    const { id, dataDir } = this.#options
+    const main = this.store.recovered.accepted.find(({ value }) => value.group === DEFAULT_GROUP)?.value
+    const peers = main?.configServers.filter((each) => each.id !== id) ?? []
+    await Promise.all(peers.map(({ address }) => this.#successors.ask(address, SUCCESSOR_TIMEOUT_MS)))
+    if (dataDir !== undefined) refuseFenced(dataDir)
   }
 
   leave(): boolean {
@@ -206,7 +234,7 @@ class ConfigHost implements LivingServer {
   }
 
   #coreOptions(): ConfigOptions {
-    const { id, peers, join, wanted = DEFAULT_WANTED, params, election } = this.#options
+    const { id, peers, join, wanted = DEFAULT_WANTED, params, election, restoredFrom } = this.#options
     return {
       id,
       address: this.#reached!,
@@ -215,7 +243,7 @@ class ConfigHost implements LivingServer {
       election: { ...DEFAULT_ELECTION, ...election },
       wanted,
       params: paramsOfNewGroup(params),
-      newClusterId: randomId(),
+      newClusterId: restoredFrom === undefined ? randomId() : successorId(restoredFrom, wallMs(), Math.random()),
       pid: process.pid,
       startedAt: this.#startedAt,
       version: VERSION,

@@ -31,6 +31,8 @@ export interface StartConfigServerOptions {
    */
   readonly wanted?: number
   readonly params?: Partial<Params>
+  /** The id of the cluster that a restored replica came from. A new cluster then keeps its name (P8). */
+  readonly restoredFrom?: string | undefined
   /** The same on every config server. */
   readonly election?: Partial<ElectionParams>
   readonly logger: Logger

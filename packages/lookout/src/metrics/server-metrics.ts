@@ -1,4 +1,5 @@
 // The metrics of one server process, and the labels that they carry.
+import { clusterNameOf } from '@coppice/protocol'
 import type { BackupStatus, Certificate, Figures } from '../figures.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
 import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
@@ -8,7 +9,8 @@ import { replicaMetrics } from './replica-metrics.js'
 export function labelledMetricsOf(first: Figures, additionalGroups: readonly Figures[]): LabelledMetrics[] {
   // An additional group learns the cluster's id later than the first one.
   const labelsOf = ({ id, group }: Figures): Labels => ({
-    cluster: first.cluster,
+    // The name outlives restores and recoveries, so rules and dashboards keep working.
+    cluster: clusterNameOf(first.cluster),
     server: id,
     ...(group === undefined ? {} : { group }),
   })

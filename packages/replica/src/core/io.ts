@@ -60,6 +60,11 @@ export interface ReplicaMeta {
    * while every one may.
    */
   readonly version?: string
+  /**
+   * The store shortened or replaced its log to catch up while `epoch` had this value. Until it enters another epoch it
+   * may lack entries that it once acknowledged (P8).
+   */
+  readonly rewoundIn?: Epoch
   /** Its state was restored from a backup of this cluster, which ended at this index. */
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
 }

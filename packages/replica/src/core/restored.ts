@@ -1,48 +1,99 @@
-// A state that was restored from a backup begins a log of its own, far above all indexes that were ever
-// given to it or to what followed the backup. So versions, fences and ids of clients go on growing, and
-// whoever compares one from before with one from after is right.
-import { INDEXES_OF_A_LIFE, type BytesPort, type Index } from '@coppice/protocol'
-import type { ReplicaMeta } from './io.js'
+// Turns a state from a backup file or a surviving replica into the first store of a new cluster (PROTOCOL P7, P8). The
+// new log starts far above every index that the old cluster can have used, so versions, fencing tokens and client ids
+// keep growing.
+import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE } from '@coppice/protocol'
+import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
+import type { DiskWrite, ReplicaMeta } from './io.js'
 import { ChangeLog } from './state/change-log.js'
 import type { StoredState } from './stored-state.js'
 import { StateImage } from './transfer/state-image.js'
 
 /**
- * A restored log begins the higher in its indexes the later it is made, by so many for each second: the
- * second time that a backup is restored, the log is above what was written after the first.
+ * The first index of a restored log grows by this much per second of wall time. A second restore of the same file
+ * therefore starts above the entries that were written after the first.
  */
-const INDEXES_OF_A_SECOND = 2 ** 13
-/** Seconds are counted from here: 2026-01-01. */
+const INDEXES_PER_SECOND = 2 ** 13
+/** 2026-01-01, in seconds since 1970. */
 const FIRST_SECOND = 1_767_225_600
+/** The number of entries that the lost hosts may have appended without the survivor. */
+const RECOVERY_GAP = 2 ** 32
 
 /**
- * Where the log of a restored state begins: above `least`, which is no lower than the end of the
- * backup. `random`: in [0, 1), so that no two restored logs begin at one index. Undefined: no more
- * indexes are left.
+ * The first index of a restored log, in the next life (a range of 2^44 indexes) above `least`. `random` is in [0, 1)
+ * and keeps two restores apart. Returns undefined if no indexes are left.
+ * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
-  const seconds = Math.max(0, Math.floor(wallMs / 1_000) - FIRST_SECOND)
-  const life = (Math.floor(least / INDEXES_OF_A_LIFE) + 1) * INDEXES_OF_A_LIFE
-  const first = life + Math.floor((seconds + random) * INDEXES_OF_A_SECOND)
-  return life + INDEXES_OF_A_LIFE > Number.MAX_SAFE_INTEGER ? undefined : first
+  const life = lifeStartOf(least) + INDEXES_OF_A_LIFE
+  return life + INDEXES_OF_A_LIFE > Number.MAX_SAFE_INTEGER ? undefined : life + offsetAt(wallMs, random)
 }
 
 /**
- * Why this store does not learn from others: it begins a group, or nothing. One that was begun without
- * it has another history, and what was restored would be lost for that.
+ * The first index of a log that continues a complete one. It stays in the same life while there is space, because
+ * other groups recognise a caller by its life: calls that were in flight are then still executed exactly once.
+ * @internal
  */
+export function firstIndexAfter(end: Index, wallMs: number, random: number): Index | undefined {
+  const life = lifeStartOf(end)
+  const first = Math.max(end + RECOVERY_GAP, life + offsetAt(wallMs, random))
+  return first < life + INDEXES_OF_A_LIFE / 2 ? first : firstIndexAbove(end, wallMs, random)
+}
+
+const lifeStartOf = (index: Index): Index => Math.floor(index / INDEXES_OF_A_LIFE) * INDEXES_OF_A_LIFE
+
+function offsetAt(wallMs: number, random: number): number {
+  const seconds = Math.max(0, Math.floor(wallMs / 1_000) - FIRST_SECOND)
+  return Math.floor((seconds + random) * INDEXES_PER_SECOND)
+}
+
+/** A restored store never learns from a group that started without it, because the restored state would be lost. */
 export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): string | undefined {
   if (epoch > 0 || restored === undefined) return undefined
   return `it holds what was restored from a backup, and group ${group} was begun without it: begin a new cluster with it`
 }
 
-/** The state as it is at `first`, where nobody can know which changes led to it. */
-export function restoredImage(
-  { machine, table, tokens, log }: StoredState,
-  first: Index,
+/**
+ * The writes that put `state` into an empty store as a snapshot at `index`. The snapshot has no recent changes, so
+ * watches from older indexes fail. `giveBack` returns the bytes of a chunk for reuse once they are durable.
+ * @internal
+ */
+export function restoredSnapshot(
+  { machine, table, tokens, log, versions }: StoredState,
+  index: Index,
   bytes: BytesPort,
-): StateImage {
+): { readonly writes: Iterable<DiskWrite>; giveBack(chunk: Uint8Array): void } {
   const changes = new ChangeLog()
-  changes.floor = first
-  return new StateImage({ machine, table, tokens, changes }, first, log.elapsedMs, bytes)
+  changes.floor = index
+  const image = new StateImage({ machine, table, tokens, changes }, index, log.elapsedMs, bytes)
+  const snapshotId = `restored.${index}`
+  function* writes(): Generator<DiskWrite, void, void> {
+    let chunks = 0
+    let totalBytes = 0
+    for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) {
+      totalBytes += chunk.length
+      yield { kind: 'snapshotChunk', snapshotId, chunk: chunks++, bytes: chunk }
+    }
+    const header = { snapshotId, index, lineage: GENESIS_LINEAGE, chunks, totalBytes, digest: versions.current }
+    yield { kind: 'snapshotCommit', header }
+  }
+  return { writes: writes(), giveBack: (chunk) => image.giveBack(chunk) }
+}
+
+/**
+ * The metadata of a store that is the only member of `epoch` in a rebuilt cluster. It looks like a primary that has
+ * restarted, so an ordinary failover starts the first epoch that accepts writes.
+ * @internal
+ */
+export function foundingMeta(fresh: ReplicaMeta, clusterId: ClusterId, epoch: Epoch, start: Index): ReplicaMeta {
+  const lineage = [...GENESIS_LINEAGE, [epoch, start] as const]
+  return {
+    ...fresh,
+    clusterId,
+    epoch,
+    checkpointId: `e${epoch}-founded`,
+    start,
+    sealedFor: epoch,
+    claim: epoch,
+    lineage,
+  }
 }

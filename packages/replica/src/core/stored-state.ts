@@ -15,7 +15,10 @@ import { SnapshotLoader } from './transfer/snapshot-loader.js'
 /** What of a replica's options its state depends on. */
 export type StateOptions = Pick<ReplicaOptions, 'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat'>
 
-/** Give it the snapshot's chunks, then the records, then `begin` if there was no record. */
+/**
+ * Give it the snapshot's chunks, then the records, then `begin` if there was no record.
+ * @internal
+ */
 export class StoredState {
   readonly machine: StateMachine
   readonly table: ClerkTable

@@ -15,6 +15,7 @@ import {
   NodeDriver,
   ServerLife,
   ServerWire,
+  SuccessorCheck,
   VERSION,
   reachableAddress,
   wsTransport,
@@ -29,6 +30,7 @@ import { Counts } from '../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../core/io.js'
 import type { ReplicaNode } from '../index.js'
 import { backupOf } from './backup/backup-of.js'
+import { machineCodeRoute } from './backup/machine-code.js'
 import { refusalOfAll } from './backup/who-may.js'
 import { BulkReads } from './bulk-reads.js'
 import { CallersAccess } from './callers-access.js'
@@ -116,14 +118,17 @@ export class ReplicaHost implements LivingServer {
         backup: async (who) => (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
         configServers: () => this.#configServers,
         connect: transport.connect,
-        routes: shows?.(
-          (who, query) => readAs(this.#wire, who, query),
-          this.#access.within(
-            options,
-            () => this.#wire.door,
-            () => this.#configServers,
-          ),
-        ),
+        routes: new Map([
+          ['/backup/code', machineCodeRoute(options.dataDir, (who) => this.refusalOfAll(who))],
+          ...(shows?.(
+            (who, query) => readAs(this.#wire, who, query),
+            this.#access.within(
+              options,
+              () => this.#wire.door,
+              () => this.#configServers,
+            ),
+          ) ?? []),
+        ]),
       },
       options.beside?.lookout,
     )
@@ -424,13 +429,23 @@ export class ReplicaHost implements LivingServer {
    * The wire tells of refused links by an event; some refusals mean that this store is not meant.
    */
   #wireLogger(): Logger {
-    const { logger, dataDir } = this.#options
+    const { logger, dataDir, transport = wsTransport } = this.#options
+    const successors = new SuccessorCheck({
+      dataDir,
+      connect: transport.connect,
+      clusterId: () => this.store.meta.clusterId,
+      halt: (reason) => this.life.halt(reason),
+    })
     return {
       ...logger,
       event: (name, fields = {}) => {
         logger.event(name, fields)
-        const wrong = name === 'linkRefused' ? this.#cluster.onRefused(fields) : undefined
-        if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
+        if (name !== 'linkRefused') return
+        const wrong = this.#cluster.onRefused(fields)
+        // A cluster that has replaced this one is the more precise reason, and it leaves a fence.
+        void successors.onRefused(fields).then(() => {
+          if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
+        })
       },
     }
   }

@@ -1,5 +1,6 @@
 // Starts a replica of any state machine in this process (PROTOCOL 2–5, 7).
 import { advertiseProblem } from '@coppice/protocol'
+import { refuseFenced } from '@coppice/runtime/server'
 import { refuseHalfRestored } from './backup/restore-mark.js'
 import { groupRoutes } from './groups/group-routes.js'
 import { ReplicaProcess } from './groups/replica-process.js'
@@ -16,6 +17,7 @@ export async function startReplica(options: StartReplicaOptions): Promise<Runnin
   const { dataDir, id, group, clusterId, advertise } = options
   const problem = advertise === undefined ? undefined : advertiseProblem(advertise)
   if (problem !== undefined) throw new RangeError(problem)
+  refuseFenced(dataDir)
   refuseHalfRestored(dataDir)
   const opened = await openReplicaStore(dataDir, { id, group, clusterId })
   const store = options.storage?.(opened) ?? opened

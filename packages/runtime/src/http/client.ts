@@ -12,6 +12,8 @@ export type Connect = (address: string) => Promise<Socket>
 export interface HttpQuestion {
   /** Sent as JSON, by POST. */
   readonly question?: object | undefined
+  /** Sent as it is, by POST, in place of `question`. */
+  readonly bytes?: Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 /** What was answered. */
@@ -52,21 +54,22 @@ export async function openHttp(
   path: string,
   connect: Connect,
   signal: AbortSignal,
-  { question, headers }: HttpQuestion = {},
+  { question, bytes, headers }: HttpQuestion = {},
 ): Promise<IncomingMessage> {
   const socket = await inTime(connect(address), signal)
-  const text = question === undefined ? undefined : JSON.stringify(question)
+  const body = question === undefined ? bytes : JSON.stringify(question)
+  const type = question === undefined ? 'application/octet-stream' : 'application/json'
   const all = {
     // The name of a host in the address proves nothing to the server.
     host: `localhost:${parseHostPort(address)!.port}`,
     ...headers,
-    ...(text === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }),
+    ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),
   }
-  const method = text === undefined ? 'GET' : 'POST'
+  const method = body === undefined ? 'GET' : 'POST'
   return new Promise((resolve, reject) => {
     request({ createConnection: () => socket, path, method, headers: all, signal }, resolve)
       .once('error', reject)
-      .end(text)
+      .end(body)
   })
 }
 

@@ -1,47 +1,97 @@
-// Where a backup goes: into a file that appears when it is whole, readable for its owner alone, or to
-// stdout.
+// The places where backup files are kept: a local path, stdin or stdout, or an S3 bucket. A file appears under its name
+// only when it is complete. A local file is readable by its owner alone.
 import { createReadStream, statSync } from 'node:fs'
-import { open, rename, rm, type FileHandle } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { CliError, EXIT } from '../base/exit.js'
+import type { S3Location } from './s3.js'
 
-/** Takes the bytes of a backup; whether they are whole is known when it has returned. */
+/** Receives the bytes of a backup file. The file is complete when `write` has resolved. */
 export interface BackupTarget {
-  /** Begins anew: what was written before was of a replica that went away. */
   write(parts: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
-  /** Whether it can begin anew. */
+  /** Whether `write` may be called again after a failure. */
   readonly canRepeat: boolean
 }
 
-/** The name that means stdin or stdout. */
+/** The name of stdin or stdout. */
 export const PIPE = '-'
-/** Of the name that a file has until it is whole. */
-export const UNFINISHED_ENDING = '.unfinished'
+/** The suffix of a local file until it is complete. */
+const UNFINISHED = '.unfinished'
+
+export const isS3 = (path: string): boolean => path.startsWith('s3://')
+
+/** Joins a directory or an S3 prefix with a name below it. */
+export const pathBelow = (dir: string, name: string): string =>
+  isS3(dir) ? `${dir.replace(/\/+$/, '')}/${name}` : join(dir, name)
+
+async function s3At(url: string): Promise<S3Location> {
+  return new (await import('./s3.js')).S3Location(url)
+}
+
+/** Throws a usage error if `path` is an S3 location that the environment does not fully describe. */
+export async function checkLocation(path: string): Promise<void> {
+  if (isS3(path)) await s3At(path)
+}
 
 export function targetAt(path: string): BackupTarget {
-  return path === PIPE ? STDOUT : { canRepeat: true, write: (parts) => writeFile(path, parts) }
+  if (path === PIPE) return STDOUT
+  if (!isS3(path)) return { canRepeat: true, write: (parts) => writeFile(path, parts) }
+  if (isDirectory(path)) throw new CliError(EXIT.usage, `${path} is a prefix: name an object, or add --every`)
+  return { canRepeat: true, write: async (parts, signal) => (await s3At(path)).put(parts, signal) }
 }
 
-/** The fault is not that of whoever gives the backup. */
-export class NotWritten extends CliError {
-  constructor(where: string, why: unknown) {
-    super(EXIT.error, `${where} cannot be written: ${(why as Error).message}`)
-  }
+/** An S3 location counts as a directory if it is a bucket or ends with a slash. */
+export function isDirectory(path: string): boolean {
+  if (isS3(path)) return /^s3:\/\/[^/]*$|\/$/.test(path)
+  return path !== PIPE && statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 
-/** The bytes of a backup. Throws what names the file when there is none. */
-export function backupAt(path: string): AsyncIterable<Uint8Array> {
-  if (path === PIPE) return process.stdin
-  let isFile: boolean
+/** The bytes of a file, as they are stored. Throws an error that names the file if it cannot be read. */
+export async function* backupAt(path: string): AsyncIterable<Uint8Array> {
+  if (path === PIPE) return yield* process.stdin as AsyncIterable<Uint8Array>
+  if (isS3(path)) return yield* (await s3At(path)).get()
   try {
-    isFile = !statSync(path).isDirectory()
+    yield* createReadStream(path, { highWaterMark: 1024 * 1024 }) as AsyncIterable<Uint8Array>
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code === 'ENOENT' ? EXIT.notFound : EXIT.error
     throw new CliError(code, `${path} cannot be read: ${(error as Error).message}`)
   }
-  if (!isFile) throw new CliError(EXIT.usage, `${path} is a directory; name the file of a backup in it`)
-  return createReadStream(path, { highWaterMark: 1024 * 1024 })
 }
+
+/** The files in a directory or below a prefix, and in its direct subdirectories, as relative paths with slashes. */
+export async function filesBelow(dir: string, depth = 1): Promise<string[]> {
+  if (isS3(dir)) {
+    const prefix = await s3At(pathBelow(dir, ''))
+    const names = (await prefix.list()).map((key) => key.slice(prefix.key.length))
+    return names.filter((name) => name.split('/').length <= depth + 1)
+  }
+  const entries = await readdir(dir, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? [] : Promise.reject(error),
+  )
+  const names = entries.filter((entry) => !entry.isDirectory()).map(({ name }) => name)
+  for (const { name } of entries.filter((entry) => entry.isDirectory() && depth > 0 && entry.name !== 'lost+found'))
+    names.push(...(await filesBelow(join(dir, name), depth - 1)).map((inner) => `${name}/${inner}`))
+  return names
+}
+
+export async function removeFile(path: string): Promise<void> {
+  await (isS3(path) ? (await s3At(path)).delete() : rm(path, { force: true }))
+}
+
+/** Removes the remains of interrupted writes in `dir`. `isStale` receives the name that the file would have had. */
+export async function removeUnfinished(dir: string, isStale: (name: string) => boolean): Promise<void> {
+  if (isS3(dir)) {
+    const prefix = await s3At(pathBelow(dir, ''))
+    for (const { key, uploadId } of await prefix.uploads())
+      if (isStale(key.slice(prefix.key.length))) await prefix.abort(key, uploadId)
+    return
+  }
+  for (const name of await filesBelow(dir, 0))
+    if (name.endsWith(UNFINISHED) && isStale(name.slice(0, -UNFINISHED.length))) await removeFile(join(dir, name))
+}
+
+const notWritten = (where: string, cause: unknown): CliError =>
+  new CliError(EXIT.error, `${where} cannot be written: ${(cause as Error).message}`)
 
 const STDOUT: BackupTarget = {
   canRepeat: false,
@@ -50,7 +100,7 @@ const STDOUT: BackupTarget = {
   },
 }
 
-/** Whoever should read it may never do so. */
+/** The reader of the pipe may never read, so the signal must be able to end the wait. */
 function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
   return new Promise((resolve, reject) => {
@@ -58,30 +108,30 @@ function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', onAbort)
     process.stdout.write(part, (error) => {
       signal.removeEventListener('abort', onAbort)
-      if (error) reject(new NotWritten('stdout', error))
+      if (error) reject(notWritten('stdout', error))
       else resolve()
     })
   })
 }
 
 async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
-  const unfinished = `${path}${UNFINISHED_ENDING}`
+  const unfinished = `${path}${UNFINISHED}`
+  const fail = (error: unknown): never => {
+    throw notWritten(path, error)
+  }
   let file: FileHandle
   try {
-    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) throw new Error('it is a directory')
+    if (isDirectory(path)) throw new Error('it is a directory')
     await rm(unfinished, { force: true })
     file = await open(unfinished, 'wx', 0o600)
   } catch (error) {
-    throw new NotWritten(path, error)
-  }
-  const refuse = (error: unknown): never => {
-    throw new NotWritten(path, error)
+    return fail(error)
   }
   try {
-    for await (const part of parts) await file.appendFile(part).catch(refuse)
-    await file.sync().catch(refuse)
+    for await (const part of parts) await file.appendFile(part).catch(fail)
+    await file.sync().catch(fail)
     await file.close()
-    await rename(unfinished, path).catch(refuse)
+    await rename(unfinished, path).catch(fail)
     await syncDirectory(dirname(path))
   } catch (error) {
     await file.close().catch(() => undefined)
@@ -90,8 +140,8 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
   }
 }
 
-/** The name is on the disk, too. */
-async function syncDirectory(path: string): Promise<void> {
+/** Makes the names in a directory durable. */
+export async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const directory = await open(path, 'r')
   await directory.sync().finally(() => directory.close())

@@ -1,38 +1,34 @@
-// Backups at regular times, into a directory that keeps the newest ones. When the next one is due is
-// seen by the names that are there, so it makes no difference how often the process is started.
-import { readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+// Takes backups at regular intervals and keeps the newest ones. The file names determine when the next backup is due,
+// so restarts do not change the schedule.
 import { makeDirectory } from '@coppice/runtime'
-import { UNFINISHED_ENDING } from './backup-file.js'
+import { filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './backup-file.js'
 
 export interface Schedule {
+  /** A directory or an S3 prefix. */
   readonly dir: string
+  /** The first group in each file. File names start with it. */
   readonly group: string
   readonly everyMs: number
-  /** How many are kept. */
+  /** The number of files to keep. */
   readonly keep: number
 }
 
-/** One that is there. */
-export interface Kept {
+/** A file that a schedule has written. */
+export interface ScheduledFile {
   readonly name: string
-  /** When it was begun, ms since 1970. */
+  /** The start of the backup, in milliseconds since 1970. */
   readonly atMs: number
 }
 
-const ENDING = '.backup'
-/** What is left of one whose process was killed. */
-const UNFINISHED = `${ENDING}${UNFINISHED_ENDING}`
-/** After a failure the next attempt comes no later than this. */
+/** The longest wait for the next attempt after a failure. */
 const RETRY_MS = 5 * 60_000
+/** The longest delay that Node's timers accept. */
+const MAX_TIMER_MS = 2 ** 31 - 1
 
-/**
- * Calls `back` with the path of a new file when one is due, until `signal` ends it; `onFailure` hears of
- * each attempt that failed.
- */
+/** Calls `takeBackup` with the path of a new file whenever one is due, until `signal` is aborted. */
 export async function runSchedule(
   schedule: Schedule,
-  back: (path: string) => Promise<void>,
+  takeBackup: (path: string) => Promise<void>,
   onFailure: (error: unknown) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -44,8 +40,8 @@ export async function runSchedule(
         await pause(waitMs, signal)
         continue
       }
-      makeDirectory(dir)
-      await back(join(dir, `${group}-${textOf(Date.now())}${ENDING}`))
+      if (!isS3(dir)) makeDirectory(dir)
+      await takeBackup(pathBelow(dir, nameOf(group, Date.now())))
       await removeOld(schedule)
     } catch (error) {
       if (signal.aborted) return
@@ -55,52 +51,59 @@ export async function runSchedule(
   }
 }
 
+/** Runs only after a successful backup, so a series of failures never removes a good file. */
 async function removeOld(schedule: Schedule): Promise<void> {
-  const whole = await backupsIn(schedule)
-  const newest = whole.at(-1)
-  if (newest === undefined) return
-  const begun = (await backupsIn(schedule, UNFINISHED)).filter(({ atMs }) => atMs < newest.atMs)
-  for (const { name } of [...whole.slice(0, -schedule.keep), ...begun])
-    await rm(join(schedule.dir, name), { force: true })
+  const { dir, group, keep } = schedule
+  const files = await backupsIn(schedule)
+  for (const { name } of files.slice(0, -keep)) await removeFile(pathBelow(dir, name))
+  await removeUnfinished(dir, (name) => (timeOf(name, group) ?? Infinity) < (files.at(-1)?.atMs ?? 0))
 }
 
-function untilNext(kept: readonly Kept[], everyMs: number): number {
-  const newest = kept.at(-1)
-  // A clock that was set back must not stop them.
-  return newest === undefined ? 0 : Math.min(newest.atMs + everyMs - Date.now(), everyMs)
+function untilNext(files: readonly ScheduledFile[], everyMs: number): number {
+  const now = Date.now()
+  // Files from the future are ignored, so that a clock that was set back does not stop the backups.
+  const newest = files.findLast(({ atMs }) => atMs <= now)
+  return newest === undefined ? 0 : newest.atMs + everyMs - now
 }
 
-/** Oldest first; other files are left alone. */
-export async function backupsIn({ dir, group }: Pick<Schedule, 'dir' | 'group'>, ending = ENDING): Promise<Kept[]> {
-  return (await namesIn(dir))
+/** The schedule's own files, oldest first. */
+export async function backupsIn({ dir, group }: Pick<Schedule, 'dir' | 'group'>): Promise<ScheduledFile[]> {
+  return scheduledFiles(await filesBelow(dir, 0), group)
+}
+
+/** The newest scheduled file in `dir` and in each of its subdirectories, as full paths. */
+export async function newestBackupsBelow(dir: string, group: string): Promise<string[]> {
+  const namesByFolder = new Map<string, string[]>()
+  for (const path of await filesBelow(dir)) {
+    const folder = path.slice(0, path.lastIndexOf('/') + 1)
+    namesByFolder.set(folder, [...(namesByFolder.get(folder) ?? []), path.slice(folder.length)])
+  }
+  return [...namesByFolder].flatMap(([folder, names]) =>
+    scheduledFiles(names, group)
+      .slice(-1)
+      .map(({ name }) => pathBelow(dir, folder + name)),
+  )
+}
+
+function scheduledFiles(names: readonly string[], group: string): ScheduledFile[] {
+  return names
     .flatMap((name) => {
-      if (!name.startsWith(`${group}-`) || !name.endsWith(ending)) return []
-      const text = name.slice(group.length + 1, -ending.length)
-      const atMs = Date.parse(text.replace(/T(\d\d)-(\d\d)-(\d\d)Z$/, 'T$1:$2:$3Z'))
-      return Number.isNaN(atMs) ? [] : [{ name, atMs }]
+      const atMs = timeOf(name, group)
+      return atMs === undefined ? [] : [{ name, atMs }]
     })
     .sort((a, b) => a.atMs - b.atMs)
 }
 
-async function namesIn(dir: string): Promise<string[]> {
-  try {
-    return await readdir(dir)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw error
-  }
+/** The name has no colons, which some file systems do not allow. */
+function nameOf(group: string, ms: number): string {
+  return `${group}-${new Date(ms).toISOString().slice(0, 19).replaceAll(':', '-')}Z.backup`
 }
 
-/** A date that may be a part of a file's name everywhere. */
-function textOf(ms: number): string {
-  return new Date(ms)
-    .toISOString()
-    .replace(/\.\d+Z$/, 'Z')
-    .replaceAll(':', '-')
+function timeOf(name: string, group: string): number | undefined {
+  const [, prefix, day, time] = /^(.+)-(\d{4}-\d\d-\d\d)T(\d\d-\d\d-\d\d)Z\.backup$/.exec(name) ?? []
+  const atMs = prefix === group ? Date.parse(`${day}T${time!.replaceAll('-', ':')}Z`) : NaN
+  return Number.isNaN(atMs) ? undefined : atMs
 }
-
-/** Node's timers take no more. */
-const LONGEST_PAUSE_MS = 2 ** 31 - 1
 
 function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
@@ -109,7 +112,7 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
       signal.removeEventListener('abort', end)
       resolve()
     }
-    const timer = setTimeout(end, Math.min(ms, LONGEST_PAUSE_MS))
+    const timer = setTimeout(end, Math.min(ms, MAX_TIMER_MS))
     signal.addEventListener('abort', end)
   })
 }

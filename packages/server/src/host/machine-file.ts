@@ -15,6 +15,9 @@ const machineSchema = z.strictObject({
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
   /** How wrong this machine's clock can be, ms. */
   clockErrorMs: z.number().positive().optional(),
+  /** Absolute paths for the replica's options --machine and --machines. */
+  machine: z.string().min(1).optional(),
+  machines: z.string().min(1).optional(),
   /** The config servers, as far as this machine knows. */
   configServers: z.array(serverSchema).min(1),
   /**

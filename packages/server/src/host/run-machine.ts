@@ -1,11 +1,12 @@
 // Runs what a machine has to be, in the foreground, until a signal ends it.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
+import { fenceOf } from '@coppice/runtime/server'
 import { CliError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
-import type { Machine } from './machine-file.js'
+import { serverDirs, type Machine } from './machine-file.js'
 import { MachineServers } from './servers.js'
 import { Steward } from './steward.js'
 
@@ -25,6 +26,7 @@ export interface RunOptions {
 
 /** Resolves when a signal has ended it and both servers have stopped. The directory is locked. */
 export async function runMachine(dataDir: string, machine: Machine, options: RunOptions): Promise<void> {
+  refuseFencedHost(dataDir, machine)
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
   const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
@@ -35,6 +37,10 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
     admin.close()
     await servers.stop(signal === 'SIGTERM' ? 'SIGTERM' : 'SIGINT')
   }
+  // A fenced server would be restarted for ever, and the other server of this host belongs to the same old cluster.
+  servers.onDeath = () => {
+    if (fenceOfHost(dataDir, machine) !== undefined) void ending.stop()
+  }
   const isVoter = machine.configServers.some(({ id }) => id === machine.configServer.id)
   const started = Promise.all([
     ...(isVoter ? [servers.startConfigServer(machine)] : []),
@@ -43,7 +49,7 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
   try {
     await started
   } catch (error) {
-    if (ending.begun) return ending.done
+    if (ending.begun) return ending.done.then(() => refuseFencedHost(dataDir, machine))
     if (!options.isNew) note(messageOf(error))
     else {
       await ending.stop()
@@ -52,4 +58,14 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
   }
   if (!ending.begun) steward.start()
   await ending.done
+  refuseFencedHost(dataDir, machine)
+}
+
+function fenceOfHost(dataDir: string, machine: Machine): string | undefined {
+  return serverDirs(dataDir, machine).map(fenceOf).find(Boolean)
+}
+
+function refuseFencedHost(dataDir: string, machine: Machine): void {
+  const reason = fenceOfHost(dataDir, machine)
+  if (reason !== undefined) throw new CliError(EXIT.conditionNotMet, reason)
 }

@@ -23,6 +23,8 @@ export function replicaArguments(machine: Machine, settings: ServerSettings): st
   const optional = [
     ...(zone === undefined ? [] : ['--zone', zone]),
     ...(clockErrorMs === undefined ? [] : ['--clock-error', `${clockErrorMs}ms`]),
+    ...(machine.machine === undefined ? [] : ['--machine', machine.machine]),
+    ...(machine.machines === undefined ? [] : ['--machines', machine.machines]),
   ]
   return ['server', 'replica', ...common(replica, settings), '--config', namesOf(configServers), ...optional]
 }

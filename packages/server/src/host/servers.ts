@@ -13,6 +13,8 @@ export class MachineServers {
   readonly #commandFile: string
   #configServer: Child | undefined
   #replica: Child | undefined
+  /** Called when a server has died. */
+  onDeath: () => void = () => undefined
 
   constructor(settings: ServerSettings, commandFile: string) {
     this.#commandFile = commandFile
@@ -29,12 +31,15 @@ export class MachineServers {
       this.#commandFile,
       machine.configServer.id,
       configServerArguments(machine, this.#settings),
+      () => this.onDeath(),
     )
     return this.#configServer.start()
   }
 
   startReplica(machine: Machine): Promise<void> {
-    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings))
+    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings), () =>
+      this.onDeath(),
+    )
     return this.#replica.start()
   }
 
@@ -54,7 +59,7 @@ export class MachineServers {
   }
 }
 
-function childOf(commandFile: string, id: string, args: readonly string[]): Child {
+function childOf(commandFile: string, id: string, args: readonly string[], onDeath: () => void): Child {
   return new Child({
     id,
     keeper: { by: 'run' },
@@ -62,7 +67,9 @@ function childOf(commandFile: string, id: string, args: readonly string[]): Chil
     args,
     restartMs: RESTART_MS,
     onChange: (what, detail) => {
-      if (what === 'died') note(`${id} died (${detail}) and is started again`)
+      if (what !== 'died') return
+      note(`${id} died (${detail}) and is started again`)
+      onDeath()
     },
   })
 }

@@ -7,11 +7,14 @@ import type { GroupName } from '@coppice/protocol'
 import type { GroupParts, MakeGroup } from '@coppice/replica/server'
 import type { Logger } from '@coppice/runtime/server'
 import { CliError, EXIT } from '../base/exit.js'
+import { findArchive } from './archive.js'
 
 export interface GroupMakerOptions {
   readonly id: string
   /** Where machines are taken from; undefined: from nowhere. */
   readonly machines: string | undefined
+  /** The directory in which a restore has left the code of machines. */
+  readonly archives?: string | undefined
   /** Machines run as their authors try them out. */
   readonly inDevelopment: boolean
   /** The ids of changes to machines that the operator accepts without a new version. */
@@ -21,13 +24,15 @@ export interface GroupMakerOptions {
   readonly loggerOf: (group: GroupName) => Logger
 }
 
-export function groupMaker({ id, machines, store, loggerOf, ...options }: GroupMakerOptions): MakeGroup {
+export function groupMaker({ id, machines, archives, store, loggerOf, ...options }: GroupMakerOptions): MakeGroup {
   return async (group, machine, directory) => {
     const logger = loggerOf(group)
     if (machine === undefined) return { ...store(), logger }
     const { loadMachine } = await import('./own-machine.js')
     const warn = (message: string): void => logger.warn(message)
-    return { machine: await loadMachine(fileIn(machines, machine, id), directory, { ...options, warn }), logger }
+    const hasSource = machines !== undefined && existsSync(resolve(machines, machine))
+    const file = (hasSource ? undefined : findArchive(group, [machines, archives])) ?? fileIn(machines, machine, id)
+    return { machine: await loadMachine(file, directory, { ...options, warn }), logger }
   }
 }
 

@@ -2,12 +2,13 @@
 // the data directory, so that TypeScript runs on Node 20, too. The files of older versions stay there,
 // because a group uses the old version until all its replicas have the new one.
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { hostVersions, type AnyDefinition, type AnyMachine } from '@coppice/machine'
 import type { MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
 import { CliError, EXIT } from '../base/exit.js'
+import { bundlesIn, isArchive, readArchive, storeCode } from './archive.js'
 import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.js'
 import { changesSince, storeBundle } from './bundle/stored.js'
 
@@ -47,6 +48,11 @@ export async function loadMachine(
 let loads = 0
 
 async function loadNewest(file: string, directory: string, options: LoadMachineOptions): Promise<AnyDefinition> {
+  if (isArchive(file)) {
+    const code = readArchive(file)
+    storeCode(dirname(directory), code)
+    return definitionIn(join(directory, bundlesIn(code).at(-1)!))
+  }
   // Node caches modules by their path, so each load needs its own.
   const temporary = join(directory, `loading-${process.pid}.${++loads}.mjs`)
   const bundle = await compile(file, temporary)

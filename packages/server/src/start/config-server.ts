@@ -17,6 +17,8 @@ export interface ServeConfigOptions extends ServerOptions {
   readonly wanted?: number | undefined
   /** Whether the primaries of such groups move to the zone of their writers. Default: `off`. */
   readonly affinity?: 'off' | 'auto' | undefined
+  /** The id of the cluster that a restored replica came from. A new cluster then keeps its name in metrics. */
+  readonly restoredFrom?: string | undefined
 }
 
 /** Starts a config server in this process. Resolves when the server is listening. */
@@ -29,6 +31,7 @@ export async function serveConfig(options: ServeConfigOptions): Promise<RunningC
   const { startConfigServer } = await import('@coppice/configsvc/server')
   const peers = options.peers ?? (await findConfigServers(join!, group, dataDir, credentialsOf(options)))
   const optional = {
+    restoredFrom: options.restoredFrom,
     ...(wanted === undefined ? {} : { wanted }),
     ...(affinity === undefined ? {} : { params: { affinity: { ...DEFAULT_AFFINITY, mode: affinity } } }),
     ...(advertise === undefined ? {} : { advertise }),

@@ -1,11 +1,13 @@
 // Assembles a production replica: the key-value store with the etcd API or a user-defined state machine,
 // additional groups, certificates and scheduled backups.
+import { join } from 'node:path'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { RunningReplica } from '@coppice/replica/server'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
 import { OwnBackups, type BackupOptions } from '../backup/own-backups.js'
 import { CliError, EXIT } from '../base/exit.js'
+import { ARCHIVES_DIR, findArchive } from '../machines/archive.js'
 import { groupMaker } from '../machines/make-group.js'
 import { keeperOf } from '../process/parent.js'
 import { Doorway } from '../security/doorway.js'
@@ -40,13 +42,16 @@ export interface ServeReplicaOptions extends ServerOptions {
 
 /** Starts a replica in this process. Resolves when the replica is listening. */
 export async function serveReplica(options: ServeReplicaOptions): Promise<RunningReplica> {
-  const { id, listen, advertise, dataDir, zone, clockErrorMs, machine, machines, group = DEFAULT_GROUP } = options
+  const { id, listen, advertise, dataDir, zone, clockErrorMs, machines, group = DEFAULT_GROUP } = options
+  const archives = join(dataDir, ARCHIVES_DIR)
+  const machine = options.machine ?? findArchive(group, [machines, archives])
   // The process that takes a backup authenticates with the certificate in the data directory.
   if (options.backups !== undefined && options.certificates !== undefined)
     throw new CliError(
       EXIT.usage,
       '--backup-to cannot be combined with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
     )
+  const backups = options.backups && (await OwnBackups.open({ id, dataDir, group }, options.backups))
   const loggerOf = options.groupLogger ?? ((of) => createLogger({ id, role: 'replica', level: 'info', group: of }))
   const logger = options.logger ?? loggerOf(group)
   // A process loads the code of its own role only.
@@ -61,12 +66,12 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
     machine === undefined
       ? undefined
       : await (await import('../machines/own-machine.js')).loadMachine(machine, dataDir, { ...loading, warn })
-  const backups = options.backups === undefined ? undefined : new OwnBackups(id, dataDir, group, options.backups)
   const optional = {
     ...(advertise === undefined ? {} : { advertise }),
     ...(zone === undefined ? {} : { zone }),
     ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
   }
+  let learned = (): readonly { readonly address: string }[] => []
   const replica = await doorway.through((transport) =>
     startReplica({
       ...(own === undefined ? store() : { machine: own }),
@@ -77,12 +82,17 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       configServers,
       logger,
       transport,
-      keeper: { ...keeperOf(), backupAtMs: () => backups?.newestAtMs },
+      keeper: { ...keeperOf(), backupAtMs: () => backups?.status.lastSuccessAtMs, backups: () => backups?.status },
       adoptGroups: options.adoptGroups ?? true,
-      further: groupMaker({ id, machines, ...loading, store, loggerOf }),
+      further: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
+      // The store knows the config servers that have replaced those on the command line.
+      storage: (opened) => {
+        learned = () => opened.meta.configServers ?? []
+        return opened
+      },
       ...optional,
     }),
   )
-  void backups?.run(replica)
+  void backups?.run(replica, () => [...new Set([...learned(), ...configServers].map(({ address }) => address))])
   return replica
 }

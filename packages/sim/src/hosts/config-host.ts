@@ -70,6 +70,17 @@ export class ConfigHost extends Host {
     this.#register = { storeId: this.storeId, promised: { round: 0, node: '' }, accepted: [] }
   }
 
+  /** The content of its disk. */
+  get register(): RecoveredRegister {
+    return this.#register
+  }
+
+  /** Writes a register to the empty disk of a server that has not started yet. */
+  install({ promised, accepted }: RecoveredRegister): void {
+    this.#makeDurable({ kind: 'promised', ballot: promised })
+    for (const each of accepted) this.#makeDurable({ kind: 'accepted', group: each.value.group, accepted: each })
+  }
+
   /** Nobody listens any more where this server was. */
   hearEnd(server: ServerStore): void {
     this.post(() => this.input({ kind: 'serverGone', server }))

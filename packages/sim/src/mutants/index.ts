@@ -12,6 +12,7 @@ import { ENDING_MUTANTS } from './endings.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
+import { RESTORE_MUTANTS } from './restores.js'
 import { REST_MUTANTS } from './rests.js'
 import { TIME_MUTANTS } from './times.js'
 import { TOKEN_MUTANTS } from './tokens.js'
@@ -40,5 +41,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...DISK_MUTANTS,
   ...VERSION_MUTANTS,
   ...TOKEN_MUTANTS,
+  ...RESTORE_MUTANTS,
   ...REST_MUTANTS,
 ]

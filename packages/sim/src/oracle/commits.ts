@@ -3,6 +3,7 @@
 // it once.
 import { epochAt, GENESIS_LINEAGE, readRecordHeader } from '@coppice/protocol'
 import type { BytesPort, ConfigState, Epoch, Index, LineageEntry } from '@coppice/protocol'
+import { claimOf } from '@coppice/replica'
 import type { ReplicaMeta, StateMachine } from '@coppice/replica'
 import type { ReplicaStore } from '../hosts/replica-store.js'
 import { check } from '../kernel/violation.js'
@@ -27,11 +28,29 @@ export class Commits {
   readonly #tops = new Map<Epoch, { index: Index; entryEpoch: Epoch }>()
   /** Lowest start with which a store entered each epoch. */
   readonly #starts = new Map<Epoch, Index>()
+  #isRestored = false
 
   constructor(registers: Registers, ledger: Ledger, stores: ReadonlyMap<string, ReplicaStore>) {
     this.#registers = registers
     this.#ledger = ledger
     this.#stores = stores
+  }
+
+  /** The log of this run continues a restored state that ends at `index`. */
+  beginAt(index: Index): void {
+    this.chainEnd = index
+    this.#isRestored = true
+  }
+
+  /** I12: if this store were the only survivor, it would hold every committed entry that `coppice recover` claims. */
+  checkClaim({ meta, end }: ReplicaStore): void {
+    const { completeThrough } = claimOf(meta, 0)
+    for (const [epoch, top] of this.#tops) {
+      if (epoch > completeThrough) continue
+      check(end >= top.index && epochAt(meta.lineage, top.index - 1) === top.entryEpoch, 'I12', () => {
+        return `${meta.id} claims all writes through epoch ${completeThrough}, but lacks entry ${top.index - 1} of epoch ${epoch}`
+      })
+    }
   }
 
   /**
@@ -102,7 +121,8 @@ export class Commits {
 
   /** What the committed log changed, as a machine of its own finds that applies it once more. */
   changes(bytes: BytesPort): readonly TrueChange[] {
-    return changesOf(this.#records, this.#lineage, bytes)
+    // Runs that start from a restored state have no watchers, and their log cannot be replayed from genesis.
+    return this.#isRestored ? [] : changesOf(this.#records, this.#lineage, bytes)
   }
 
   /** Applies the committed log to another machine. */

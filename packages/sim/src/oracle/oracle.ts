@@ -73,7 +73,10 @@ export class Oracle {
 
   /** A replica's write is durable. */
   durable(store: ReplicaStore, write: DiskWrite): void {
-    if (write.kind === 'meta') this.#meta(store, write.meta)
+    if (write.kind !== 'meta') return
+    this.#meta(store, write.meta)
+    // Every write that shortens a log is followed by the metadata, in the same transaction.
+    if (!store.destroyed) this.commits.checkClaim(store)
   }
 
   #meta(store: ReplicaStore, meta: ReplicaMeta): void {

@@ -14,6 +14,7 @@ import { LOCK_STORIES } from './mutant-locks.js'
 import { LOST_HOST_STORIES } from './mutant-lost-hosts.js'
 import { READ_STORIES } from './mutant-reads.js'
 import { REPLICATION_STORIES } from './mutant-replication.js'
+import { RESTORE_STORIES } from './mutant-restores.js'
 import { REST_STORIES } from './mutant-rests.js'
 import { TIME_STORIES } from './mutant-times.js'
 import { MERGE_STORIES } from './mutant-merges.js'
@@ -49,5 +50,6 @@ export const MUTANT_STORIES: readonly Story[] = [
   ...DISK_STORIES,
   ...VERSION_STORIES,
   ...TOKEN_STORIES,
+  ...RESTORE_STORIES,
   ...REST_STORIES,
 ]

@@ -1,114 +1,191 @@
-// coppice backup: all that a group stores, in one file, while it serves; and a look into such a file.
-import { backupAt, PIPE, targetAt } from '@coppice/server/internal/backup'
+// coppice backup: writes the whole cluster into one file while it serves, and examines such files.
+import { writeFileSync } from 'node:fs'
+import { DEFAULT_GROUP, whenAborted, type BackupHead, type BackupManifest } from '@coppice/protocol'
+import { checkLocation, encrypterFor, isS3, newIdentity, PIPE, runSchedule } from '@coppice/server/internal/backup'
+import { targetAt } from '@coppice/server/internal/backup'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
-import type { Command } from 'commander'
-import { fetchBackup } from '../../backup/fetch-backup.js'
-import { naming } from '../../backup/naming.js'
-import { describe, factsOf, sizeWords, warningOf } from '../../backup/words.js'
+import { Option, type Command } from 'commander'
+import { describe, factsOf, warningsOf } from '../../backup/describe.js'
+import type { BackupPlan, BackupRequest } from '../../backup/plan-backup.js'
+import type { OpenedBackup } from '../../backup/read-backups.js'
 import { settingsFor } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
 import { addressOption, countOption, durationOption } from '../../base/options.js'
-import { note, paint, print, printJson } from '../../base/output.js'
+import { bytesText, note, paint, print, printJson } from '../../base/output.js'
 import { BACKUP_KEEP, type Settings } from '../../base/settings.js'
 
 interface BackupFlags {
   readonly from?: string
+  readonly prefer?: string
   readonly every?: number
   readonly keep?: number
 }
 
+const FILE =
+  'a path or s3://BUCKET/KEY; a directory or a prefix with a final slash means its newest backup; - reads stdin'
+
 export function addBackup(program: Command): void {
   const backup = program
     .command('backup')
-    .description('write all that a group stores into one file, while it serves')
-    .argument('<file>', 'made when all of it is there; - writes to stdout; with --every a directory')
-    .option('--from <host:port>', 'the replica to take it from (default: a member that is no primary)', addressOption)
-    .option('--every <duration>', 'one now and then, until it is told to end: 1h', durationOption)
-    .option('--keep <n>', `with --every: how many of the newest stay (default ${BACKUP_KEEP})`, countOption(1))
+    .description('write the whole cluster into one file, while it serves')
+    .argument('<file>', 'a path or s3://BUCKET/KEY; - writes to stdout; with --every a directory or a prefix')
+    .option('--encrypt-to <age1…>', "encrypt for these public keys, and include the key of the cluster's CA")
+    .option('--plaintext-ca-key', 'include the key of the CA although the file is not encrypted')
+    .option('--identity <file>', 'the private key of an encrypted file, for inspect, verify and extract')
+    .option('--from <host:port>', 'the replica to read from (default: a member that is not the primary)', addressOption)
+    .addOption(new Option('--prefer <host:port>', 'read from this replica where it is a member').hideHelp())
+    .option('--every <duration>', 'repeat at this interval until the command is stopped: 1h', durationOption)
+    .option('--keep <n>', `with --every: the number of files to keep (default ${BACKUP_KEEP})`, countOption(1))
     .addHelpText(
       'after',
       `
-It holds keys, times to live, locks, sessions and tokens, at one index: every write that was answered before. Without a primary it holds
-what one replica has on its disk, and says so. Whoever has the file can read everything: it is made readable for you alone.
-"coppice restore" begins a new cluster with it.
+The file holds every group with its keys, locks, sessions, tokens, settings and state machine code; with --group, that group alone. Every
+write that was acknowledged before the command started is in it. "coppice init --restore" starts a new cluster from it. Without the key of
+the CA, that cluster has another URL. S3 is configured by AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.
 
 Examples:
   coppice backup monday.backup
-  coppice backup - | ssh safe 'cat > monday.backup'
-  coppice backup /backups --every 1h --keep 24
-  coppice backup verify monday.backup`,
+  coppice backup verify monday.backup
+  coppice backup secret.backup --encrypt-to "$(coppice backup keygen backup.key)"
+  coppice backup ./backups --every 1h --keep 24`,
     )
     .action(async (path: string, flags: BackupFlags, command: Command) => {
       const settings = settingsFor(command)
-      const { from, every: everyMs, keep } = flags
+      const { from, prefer, every: everyMs, keep } = flags
+      const oneGroup = settings.group !== DEFAULT_GROUP || command.optsWithGlobals()['group'] !== undefined
+      const request = { oneGroup, from, prefer, withCaKey: settings.encryptTo !== undefined || settings.plaintextCaKey }
+      await checkLocation(path)
+      if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
       if (everyMs === undefined) {
         if (keep !== undefined) throw new CliError(EXIT.usage, '--keep is for --every')
-        return interruptible((signal) => backUp(settings, path, from, signal))
+        return interruptible((signal) => backUp(settings, path, request, signal))
       }
       if (path === PIPE) throw new CliError(EXIT.usage, 'with --every a directory is needed, not stdout')
-      await backUpEvery(settings, path, everyMs, flags)
+      await backUpEvery(settings, request, { dir: path, everyMs, keep: keep ?? BACKUP_KEEP })
     })
 
   backup
     .command('inspect')
-    .description('what a backup says of itself; the rest of the file is not read')
-    .argument('<file>', '- reads stdin')
-    .action(async (path: string, _flags, command: Command) => {
-      const { readBackupHead } = await import('@coppice/replica/server')
-      const head = await naming(path, readBackupHead(backupAt(path)))
-      show(settingsFor(command), factsOf(head), describe(head), warningOf(head))
-    })
+    .description('describe a backup file without reading all of it')
+    .argument('<file>', FILE)
+    .action((path: string, _flags, command: Command) =>
+      reading(command, path, async (settings, { head, manifest }) => show(settings, '', {}, [head], manifest)),
+    )
 
   backup
     .command('verify')
-    .description('read a backup to its end and check all of it; exit code 4 when it is not whole')
-    .argument('<file>', '- reads stdin')
+    .description('read and check a whole backup file; exit code 4 if it is damaged or incomplete')
+    .argument('<file>', FILE)
+    .action((path: string, _flags, command: Command) =>
+      reading(command, path, async (settings, { groups, manifest }) => {
+        const { readBackup } = await import('@coppice/replica/server')
+        const heads: BackupHead[] = []
+        for await (const { bytes } of groups) heads.push(await readBackup(bytes))
+        show(settings, 'whole: ', { whole: true }, heads, manifest)
+      }),
+    )
+
+  backup
+    .command('extract')
+    .description('write the state machine code of a backup file into a directory, for --machines')
+    .argument('<file>', FILE)
+    .argument('<directory>', 'gets one file GROUP.machine for each group that has a state machine of its own')
+    .action((path: string, directory: string, _flags, command: Command) =>
+      reading(command, path, async (settings, { groups }) => {
+        const { codeInUse, writeArchive } = await import('@coppice/server/internal/machines')
+        const files: string[] = []
+        for await (const section of groups) {
+          const code = codeInUse(section.settings.code, section.head.version)
+          if (code !== undefined) files.push(writeArchive(directory, section.head.group, code))
+        }
+        if (settings.output === 'json') printJson({ files })
+        else print(files.length === 0 ? 'the file holds no state machine code' : files.join('\n'))
+      }),
+    )
+
+  backup
+    .command('keygen')
+    .description('create a key pair for encrypted backup files, and print the public key')
+    .argument('<file>', 'receives the private key; keep it away from the cluster and from its backups')
     .action(async (path: string, _flags, command: Command) => {
-      const { readBackup } = await import('@coppice/replica/server')
-      const head = await naming(path, readBackup(backupAt(path)))
-      show(settingsFor(command), { whole: true, ...factsOf(head) }, `whole: ${describe(head)}`, warningOf(head))
+      const { text, recipient } = await newIdentity()
+      try {
+        writeFileSync(path, text, { flag: 'wx', mode: 0o600, flush: true })
+      } catch (error) {
+        throw new CliError(EXIT.error, `${path} cannot be created: ${(error as Error).message}`)
+      }
+      if (settingsFor(command).output === 'json') printJson({ file: path, recipient })
+      else print(recipient)
     })
 }
 
-async function backUp(settings: Settings, path: string, from: string | undefined, signal: AbortSignal): Promise<void> {
-  const { head, bytes } = await fetchBackup(settings, from, targetAt(path), signal)
-  const words = sizeWords(head, bytes)
-  if (path !== PIPE)
-    return show(settings, { file: path, bytes, ...factsOf(head) }, `${path}: ${words}`, warningOf(head))
-  note(words)
-  warn(warningOf(head))
+async function reading(
+  command: Command,
+  path: string,
+  work: (settings: Settings, file: OpenedBackup) => Promise<void>,
+): Promise<void> {
+  const settings = settingsFor(command)
+  const { withBackups } = await import('../../backup/read-backups.js')
+  await withBackups(settings, [path], ([file]) => work(settings, file!))
+}
+
+async function backUp(settings: Settings, path: string, request: BackupRequest, signal: AbortSignal): Promise<void> {
+  const target = targetAt(path)
+  const { planBackup } = await import('../../backup/plan-backup.js')
+  const { fetchBackup } = await import('../../backup/fetch-backup.js')
+  signal.throwIfAborted()
+  const plan = await new Promise<BackupPlan>((resolve, reject) => {
+    const forget = whenAborted(signal, () => reject(signal.reason as Error))
+    planBackup(settings, request).then(resolve, reject).finally(forget)
+  })
+  const { manifest, sources, unavailable } = plan
+  const { heads, bytes } = await fetchBackup(settings, plan, target, signal)
+  if (path === PIPE) {
+    note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
+    warningsOf(heads, manifest).forEach(warn)
+  } else show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes }, heads, manifest)
+  for (const { group, from, epoch } of heads)
+    if (epoch < (sources.get(group)!.epoch ?? 0))
+      warn(`group ${group}: ${from} is not a member any more, so the writes after epoch ${epoch} are missing`)
+  if (unavailable.length > 0)
+    throw new CliError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
 }
 
 async function backUpEvery(
   settings: Settings,
-  dir: string,
-  everyMs: number,
-  { from, keep = BACKUP_KEEP }: BackupFlags,
+  request: BackupRequest,
+  schedule: { readonly dir: string; readonly everyMs: number; readonly keep: number },
 ): Promise<void> {
   const { makeDirectory } = await import('@coppice/runtime')
-  const { runSchedule } = await import('@coppice/server/internal/backup')
   try {
-    makeDirectory(dir)
+    if (!isS3(schedule.dir)) makeDirectory(schedule.dir)
   } catch (error) {
-    throw new CliError(EXIT.error, `${dir} cannot be made: ${messageOf(error)}`)
+    throw new CliError(EXIT.error, `${schedule.dir} cannot be made: ${messageOf(error)}`)
   }
   const ended = new AbortController()
   attachToParent(() => ended.abort())
   await interruptible((signal) => {
     const either = AbortSignal.any([signal, ended.signal])
-    const back = (path: string): Promise<void> => backUp(settings, path, from, either)
-    const onFailure = (error: unknown): void => warn(`no backup: ${messageOf(error)}`)
-    return runSchedule({ dir, group: settings.group, everyMs, keep }, back, onFailure, either)
+    const takeBackup = (path: string): Promise<void> => backUp(settings, path, request, either)
+    const onFailure = (error: unknown): void => warn(`the backup failed: ${messageOf(error)}`)
+    return runSchedule({ ...schedule, group: settings.group }, takeBackup, onFailure, either)
   })
 }
 
-function show(settings: Settings, json: object, words: string, warning: string | undefined): void {
-  if (settings.output === 'json') return printJson(json)
-  print(words)
-  warn(warning)
+function show(
+  settings: Settings,
+  prefix: string,
+  fields: object,
+  heads: readonly BackupHead[],
+  manifest: BackupManifest | undefined,
+): void {
+  const warnings = warningsOf(heads, manifest)
+  if (settings.output === 'json') return printJson({ ...fields, ...factsOf(heads, manifest), warnings })
+  print(prefix + describe(heads, manifest))
+  warnings.forEach(warn)
 }
 
-function warn(warning: string | undefined): void {
-  if (warning !== undefined) note(paint('yellow', warning, process.stderr))
+function warn(warning: string): void {
+  note(paint('yellow', warning, process.stderr))
 }

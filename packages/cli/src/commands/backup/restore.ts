@@ -5,7 +5,6 @@ import { isName } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { MACHINE_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
-import { restoredWords, restoreInto } from '../../backup/restore-into.js'
 import { settingsFor } from '../../base/context.js'
 import { countOption, idOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
@@ -23,19 +22,21 @@ export function addRestore(program: Command): void {
   program
     .command('restore')
     .description('begin a new cluster with a backup')
-    .argument('<file>', 'of "coppice backup"; - reads stdin')
+    .argument('<file>', 'a file of "coppice backup": a path or s3://BUCKET/KEY; - reads stdin')
     .argument('[directory]', `data directory of the new cluster's first replica (default: DATA/${FIRST_REPLICA})`)
     .option('--id <id>', 'name of that replica (default: the last part of the directory)', idOption)
     .option('--above <index>', 'the highest index that anybody may remember, if it is above 2^44', countOption(0))
-    .option('--machine <file>', 'of a group that hosts a machine of your own: its module')
+    .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
+    .option('--identity <file>', 'the private key of an encrypted backup file')
     .addHelpText(
       'after',
       `
-The directory must hold no data. Then start the new cluster: config servers with empty directories, this replica, and when it runs the other
-replicas with empty directories; they learn from it. "coppice init --restore FILE" and "coppice dev --restore FILE" do all of that at once.
+This command is for servers that are started one by one; "coppice init --restore" and "coppice dev --restore" do everything at once.
+The directory must hold no data. It receives all groups of the file. Then start config servers with empty directories, this replica, and
+after it the other replicas with empty directories.
 
-Versions and lock tokens go on far above those of the backup, so nobody meets one twice. Clients of the old cluster are refused by name
-(WRONG_CLUSTER) and connect anew; what they watched from an old index is COMPACTED.
+Versions and fencing tokens continue far above those of the backup. Open connections to the old cluster fail with WRONG_CLUSTER, and
+applications must connect again. A watch from an old index fails with COMPACTED.
 
 Examples:
   coppice restore monday.backup && coppice dev
@@ -48,10 +49,15 @@ Examples:
       const id = flags.id ?? basename(directory)
       if (!isName(id)) throw new CliError(EXIT.usage, `"${id}" is no name of a replica: give one with --id`)
       refuseSecondCluster(dirname(directory))
+      const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
       const restored = await restoreInto(settings, path, { id, directory, above: flags.above })
-      if (settings.output === 'json') return printJson(restored)
-      print(`${directory}: ${restoredWords(restored)}`)
-      note('Start it before the other replicas of the new cluster, which learn from it.')
+      const { group, index, backup } = restored[0]!
+      const { cluster, index: backupIndex } = backup
+      const groups = restored.map((each) => each.group)
+      if (settings.output === 'json') return printJson({ id, directory, cluster, group, backupIndex, index, groups })
+      print(`${directory}: ${describeRestored(restored)}`)
+      note(`Start the new config servers with --restored-from ${cluster}, so that metrics keep their cluster label.`)
+      note('Start this replica before the others, which copy the data from it.')
     })
 }
 

@@ -6,7 +6,6 @@ import type { EpochSummary } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
-import { restoredWords, restoreInto } from '../../backup/restore-into.js'
 import { settingsFor } from '../../base/context.js'
 import { countOption, durationOption, zonesOption } from '../../base/options.js'
 import { note, paint, print, printJson } from '../../base/output.js'
@@ -56,6 +55,7 @@ export function addDev(program: Command): void {
     .option('--machines <dir>', 'where the machines of further groups are (default: here)')
     .option('--demo', 'run the bank demo beside it')
     .option('--restore <file>', 'begin a new cluster with a backup; - reads stdin')
+    .option('--identity <file>', 'the private key of an encrypted backup file')
     .addHelpText(
       'after',
       `
@@ -91,7 +91,8 @@ async function runDev(command: Command): Promise<void> {
   if (flags.restore !== undefined) {
     const { id } = layout.replicas[0]!
     const target = { id, directory: join(dataDir, id), group: layout.group }
-    note(restoredWords(await restoreInto(settings, flags.restore, target)))
+    const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
+    note(describeRestored(await restoreInto(settings, flags.restore, target)))
   }
   rmSync(join(dataDir, HELD_DIR), { recursive: true, force: true })
   const supervisor = new Supervisor(dataDir, layout, flags)

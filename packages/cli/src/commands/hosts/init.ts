@@ -1,31 +1,32 @@
 // coppice init: the first machine of a new, closed cluster.
 import { join, resolve } from 'node:path'
-import { DEFAULT_GROUP, parseHostPort } from '@coppice/protocol'
+import { parseHostPort } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
 import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
-import { restoredWords, restoreInto } from '../../backup/restore-into.js'
 import { settingsFor } from '../../base/context.js'
 import { refuseTaken } from '../../base/free-ports.js'
-import { logLevelOption } from '../../base/options.js'
+import { countOption, logLevelOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
+import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
 import { newMachine } from '../../host/new-machine.js'
 import { placeOption } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
 
-interface InitFlags {
+interface InitFlags extends MachineFlags {
   readonly listen: Place
   readonly logLevel?: string
-  readonly restore?: string
+  readonly restore?: string[]
+  readonly above?: number
+  readonly force?: boolean
 }
 
 export function addInit(program: Command): void {
-  program
-    .command('init')
+  addMachineOptions(program.command('init'))
     .description('set up the first machine of a new cluster, and run its servers')
     .requiredOption(
       '--listen <host>',
@@ -33,7 +34,14 @@ export function addInit(program: Command): void {
       placeOption,
     )
     .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
-    .option('--restore <file>', 'begin with what "coppice backup" wrote; - reads stdin')
+    .option(
+      '--restore <file>',
+      'start from a backup file: a path, s3://BUCKET/KEY, a directory of scheduled backups, or - for stdin; may be repeated',
+      (path: string, before: string[] = []) => [...before, path],
+    )
+    .option('--identity <file>', 'the private key of an encrypted backup file')
+    .option('--above <index>', 'with --restore: the highest index that anybody may remember', countOption(0))
+    .option('--force', 'with --restore: go ahead although the old cluster still answers')
     .addHelpText(
       'after',
       `
@@ -53,9 +61,10 @@ Examples:
         refuseUsed(dataDir)
         const { listen } = flags
         await refuseTaken([listen.configServer, listen.replica], 'choose others with --listen HOST:PORT')
+        const machine = withMachines(newMachine(settings, listen, ['c1', 'r1']), flags)
         if (flags.restore !== undefined) {
-          const target = { id: 'r1', directory: join(dataDir, 'r1'), group: DEFAULT_GROUP }
-          note(restoredWords(await restoreInto(settings, flags.restore, target)))
+          const { restoreHost } = await import('../../backup/restore-host.js')
+          await restoreHost(settings, dataDir, machine, { ...flags, paths: flags.restore })
         }
         const hosts = [parseHostPort(listen.configServer)!.host]
         const [credentials] = await certify(
@@ -65,7 +74,6 @@ Examples:
           ],
           'closed',
         )
-        const machine = newMachine(settings, listen, ['c1', 'r1'])
         writeMachine(dataDir, machine)
         await runMachine(dataDir, machine, {
           commandFile: COMMAND_FILE,

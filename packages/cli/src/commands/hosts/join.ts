@@ -10,19 +10,19 @@ import { refuseTaken } from '../../base/free-ports.js'
 import { logLevelOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { joinLineFrom } from '../../security/join-line.js'
+import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
 import { newMachine } from '../../host/new-machine.js'
 import { EVERYWHERE, placeAt, placeOption } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
 
-interface JoinFlags {
+interface JoinFlags extends MachineFlags {
   readonly from?: string
   readonly listen?: Place
   readonly logLevel?: string
 }
 
 export function addJoin(program: Command): void {
-  program
-    .command('join')
+  addMachineOptions(program.command('join'))
     .description('make this machine a part of a cluster, and run its servers')
     .option('--from <file>', 'where the line of "coppice init" or "invite" stands (default: COPPICE_JOIN, else stdin)')
     .option('--listen <host>', 'where others reach this machine (default: as it speaks to them)', placeOption)
@@ -53,7 +53,7 @@ Examples:
           throw new CliError(EXIT.error, `this machine cannot join: ${error.message}`)
         })
         const [configServer, replica] = ids as [string, string]
-        const machine = newMachine(settings, place, [configServer, replica], configServers)
+        const machine = withMachines(newMachine(settings, place, [configServer, replica], configServers), flags)
         writeMachine(dataDir, machine)
         const whenReady = (): void => {
           if (settings.output === 'json') printJson({ configServer, replica, address: host })

@@ -7,13 +7,13 @@ import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
 import { logLevelOption, namedAddresses } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
+import { addMachineOptions, withMachines } from '../../host/machine-options.js'
 import { movedTo, withPeers } from '../../host/new-machine.js'
 import { placeOption } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
 
 export function addRun(program: Command): void {
-  program
-    .command('run')
+  addMachineOptions(program.command('run'))
     .description('run the servers of this machine, as "init" or "join" set it up')
     .option('--listen <host>', 'when this machine has got another address', placeOption)
     .option('--peers <id=host:port,…>', 'the config servers, when they have all got other addresses', namedAddresses)
@@ -37,7 +37,7 @@ Examples:
           `${dataDir} is of no machine of a cluster; set it up with "coppice init" or "coppice join", or name its directory with --data`,
         )
       const moved = flags.listen === undefined ? known : movedTo(flags.listen, known)
-      const machine = flags.peers === undefined ? moved : withPeers(flags.peers, moved)
+      const machine = withMachines(flags.peers === undefined ? moved : withPeers(flags.peers, moved), command.opts())
       const whenReady = (): void => {
         const { configServers, configServer, replica } = machine
         const ids = [...configServers.filter(({ id }) => id === configServer.id), replica].map(({ id }) => id)

@@ -36,6 +36,7 @@ interface ServerFlags {
   readonly peers?: { id: string; address: string }[]
   readonly join?: string[]
   readonly wanted?: number
+  readonly restoredFrom?: string
   readonly affinity?: AffinityMode
   readonly logLevel: LogLevel
   readonly ca?: string
@@ -71,6 +72,7 @@ export function addServer(program: Command): void {
       'config servers of a running cluster, which this one is to be added to',
       someAddresses,
     )
+    .option('--restored-from <cluster>', 'the cluster id that "coppice restore" printed; metrics then keep their label')
     .option('--wanted <n>', 'members that a group shall have', countOption(1), 3)
     .option(
       '--affinity <mode>',
@@ -101,6 +103,7 @@ Example:
           ...(peers === undefined ? { join: join!.map(configServerOf) } : { peers }),
           wanted,
           affinity,
+          restoredFrom: flags.restoredFrom,
         })
       })
     })
@@ -116,7 +119,12 @@ Example:
     .option('--machines <dir>', 'take the machines of further groups from here (see "coppice group create")')
     .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
     .option('--no-adopt-groups', 'do not start hosting the additional groups that the other replicas host')
-    .option('--backup-to <dir>', 'write backups of this replica into DIR/ID')
+    .option('--backup-to <dir>', 'write backups of the cluster into DIR/ID; DIR may be s3://BUCKET/PREFIX')
+    .option(
+      '--backup-encrypt-to <age1…>',
+      "encrypt them for these public keys, and include the key of the cluster's CA",
+    )
+    .option('--backup-plaintext-ca-key', 'include the key of the CA although they are not encrypted')
     .option('--backup-every <duration>', 'how often (default 1h)')
     .option('--backup-keep <n>', `how many of the newest stay (default ${BACKUP_KEEP})`)
     .option('--history <size>', 'memory for what keys were before; 0: none (default: 128MiB)')
@@ -136,6 +144,7 @@ Example:
         const { createLogger } = await import('@coppice/runtime/server')
         const common = commonOptions(settings, flags, logger)
         const { zone, clockErrorMs, historyBytes, machine, machines, acceptedChanges, backups } = settings
+        const { encryptTo, plaintextCaKey } = settings
         const mergeables =
           settings.mergeables === undefined
             ? undefined
@@ -153,7 +162,8 @@ Example:
           machines,
           acceptedChanges,
           adoptGroups: command.opts<{ adoptGroups: boolean }>().adoptGroups,
-          backups: backups === undefined ? undefined : { ...backups, commandFile: COMMAND_FILE },
+          backups:
+            backups === undefined ? undefined : { ...backups, encryptTo, plaintextCaKey, commandFile: COMMAND_FILE },
           groupLogger: (group) => createLogger({ id: flags.id, role: 'replica', level: flags.logLevel, group }),
         })
       })

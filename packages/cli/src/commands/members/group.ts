@@ -1,15 +1,44 @@
 // coppice group: the groups of a cluster, each a replicated state machine of its own, on the same servers.
 import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { countOption, idOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
 import { groupsNow } from '../../groups/ask-groups.js'
 import { groupsTable } from '../../groups/groups-table.js'
 import { createGroup, extendGroup } from '../../groups/create-group.js'
 import { removeGroup } from '../../groups/remove-group.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
+/** Every member copies the whole state before a restored group starts. */
+const RESTORE_TIMEOUT_MS = 600_000
+
+interface CreateFlags {
+  readonly members?: number
+  readonly restore?: string
+  readonly source?: string
+  readonly machine?: string
+}
+
+async function create(settings: Settings, group: string, flags: CreateFlags): Promise<ConfigState> {
+  const { members, restore, source } = flags
+  if (restore === undefined) {
+    if (source !== undefined) throw new CliError(EXIT.usage, '--source is for --restore')
+    return createGroup(settings, { group, machine: settings.machine, members })
+  }
+  const { withGroupInFile } = await import('../../groups/upload-group.js')
+  return withGroupInFile(settings, restore, { name: group, source }, ({ machine, wanted, upload }) =>
+    createGroup(settings, {
+      group,
+      machine: flags.machine ?? machine ?? settings.machine,
+      members: members ?? wanted,
+      upload,
+      startTimeoutMs: RESTORE_TIMEOUT_MS,
+    }),
+  )
+}
 
 export function addGroup(program: Command): void {
   const group = program.command('group').description('several replicated state machines on the servers of one cluster')
@@ -20,6 +49,9 @@ export function addGroup(program: Command): void {
     .argument('<name>', '1–64 of a–z 0–9 . _ -', idOption)
     .option('--machine <file>', 'the machine that this module defines, in place of the key-value store')
     .option('--members <n>', 'members of the group (default: as many as the first group has)', countOption(1))
+    .option('--restore <file>', 'start from a backup file: a path or s3://BUCKET/KEY; - reads stdin')
+    .option('--source <group>', 'with --restore: the group in the file (default: NAME, or its only group)', idOption)
+    .option('--identity <file>', 'the private key of an encrypted backup file')
     .addHelpText(
       'after',
       `
@@ -34,8 +66,7 @@ Examples:
     )
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
-      const { members } = command.opts<{ members?: number }>()
-      const { epoch, members: ids } = await createGroup(settings, { group: name, machine: settings.machine, members })
+      const { epoch, members: ids } = await create(settings, name, command.opts<CreateFlags>())
       if (settings.output === 'json') return printJson({ group: name, epoch, members: ids })
       print(`group ${name}, epoch ${epoch}: ${ids.join(', ')}`)
     })

@@ -4,6 +4,7 @@
 import { GENESIS_LINEAGE, GENESIS_NEXT, MAX_ADMIN_RESULTS, configurationOf } from '@coppice/protocol'
 import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId } from '@coppice/protocol'
 import { MAX_HISTORY } from '../bounds.js'
+import { losesRestoredState } from '../register/restored-start.js'
 import { abandoned, choose, entryOf } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import { drain, resume } from './drain.js'
@@ -60,6 +61,8 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   if ('kind' in begun) return giveUp(begun)
 
   const { next, start, shippers } = begun
+  if (losesRestoredState(prev, start))
+    return abandoned(`group ${prev.group} starts from a backup, so its first primary must be the restored replica`)
   // Where ENTER changes marks only.
   const isShort = next.every((id) => shippers.some((shipper) => shipper.id === id))
   const outlasted = isShort ? yield* outlast(env, prev, r, next) : []
@@ -183,7 +186,8 @@ function activation(
   summary: EpochSummary,
   plan: AttemptPlan,
 ): ConfigState | undefined {
-  if (s.epoch !== prev.epoch || s.reservedEpoch !== r) return undefined
+  // A restored replica may have registered during this attempt.
+  if (s.epoch !== prev.epoch || s.reservedEpoch !== r || losesRestoredState(s, start)) return undefined
   const result =
     plan.adminId === undefined
       ? []

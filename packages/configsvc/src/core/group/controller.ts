@@ -48,6 +48,7 @@ import type { SlowDisk } from './slow-disks.js'
 import type { Outbox } from '../outbox.js'
 import type { Done, Mutate } from '../register/proposer.js'
 import { register, registrationOf } from './registration.js'
+import { withRestoredStart } from '../register/restored-start.js'
 import {
   cannotDoWithout,
   failoverTrigger,
@@ -271,7 +272,7 @@ export class GroupController {
         this.#noteStranger(report.server, registration.reason)
         return this.#sayAnswer(from.id, report.nonce, registration.reason)
       case 'register':
-        this.#register(from, registration.entry, report.wanted)
+        this.#register(from, registration.entry, report)
         if (chosen.servers.find((s) => s.id === from.id)?.storeId !== from.storeId) {
           return this.#sayAnswer(from.id, report.nonce, 'being registered')
         }
@@ -377,14 +378,14 @@ export class GroupController {
     return noSpace === undefined ? {} : { noSpace }
   }
 
-  #register(from: Sender, entry: Report['server'], wanted: Report['wanted']): void {
+  #register(from: Sender, entry: Report['server'], report: Report): void {
     if (this.#registering.has(from.id)) return
     this.#registering.add(from.id)
     const before = this.#host.chosen.servers.find((s) => s.id === from.id)
     const mayChangeStore = (): boolean =>
       this.#running === undefined || before === undefined || before.storeId === entry.storeId
     this.#host.update(
-      (s) => (mayChangeStore() ? register(s, entry, wanted) : undefined),
+      (s) => (mayChangeStore() ? register(withRestoredStart(s, report), entry, report.wanted) : undefined),
       (chosen) => {
         this.#registering.delete(from.id)
         if (chosen === undefined) return

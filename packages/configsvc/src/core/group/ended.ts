@@ -8,7 +8,10 @@ export function ended(s: ConfigState): ConfigState {
   return { ...s, reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', servers: [], history: [] }
 }
 
-/** An epoch is reserved for servers that have registered, so no other register looks like this. */
+/**
+ * An epoch is reserved for servers that have registered, so no other register looks like this.
+ * @internal
+ */
 export function hasEnded({ epoch, reservedEpoch, servers }: ConfigState): boolean {
   return epoch === 0 && reservedEpoch > 0 && servers.length === 0
 }

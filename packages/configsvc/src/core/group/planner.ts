@@ -27,6 +27,7 @@ import {
   unable,
   unwell,
 } from './triggers.js'
+import { awaitsRestoredState } from '../register/restored-start.js'
 import type { Trigger } from './triggers.js'
 
 export interface Situation {
@@ -143,6 +144,11 @@ function bootstrap(at: Situation): Planned {
   const servers = trusted(at, bootstrapServers(at.chosen, at.detector, at.now))
   if (restored.length > 0 && !servers.some((id) => restored.includes(id)))
     return { ...NOTHING, note: `group ${group} waits for ${restored.join(', ')}, which holds what was restored` }
+  if (restored.length === 0 && awaitsRestoredState(at.chosen)) {
+    const silent = at.chosen.servers.map(({ id }) => id).filter((id) => !at.detector.alive(at.now, id))
+    const hint = silent.length === 0 ? 'restore the backup file again' : `not answering: ${silent.join(', ')}`
+    return { ...NOTHING, note: `group ${group} waits for the replica that holds the restored backup; ${hint}` }
+  }
   if (servers.length < wanted) {
     const full = at.chosen.servers.flatMap(({ id }) => {
       const why = at.detector.alive(at.now, id) ? lackOfRoom(at.detector, id) : undefined

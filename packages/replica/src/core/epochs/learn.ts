@@ -136,7 +136,7 @@ export class Learning {
       })
       return this.#fail('divergence below a committed index: data loss suspected')
     }
-    s.updateMeta({ lineage: lineageBelow(s.meta.lineage, to) })
+    s.updateMeta({ lineage: lineageBelow(s.meta.lineage, to), rewoundIn: s.meta.epoch })
     s.write(
       [
         { kind: 'cutSuffix', from: to },

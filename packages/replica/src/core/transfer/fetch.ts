@@ -395,7 +395,7 @@ export class Fetch {
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
     this.#incoming = undefined
     this.stop()
-    s.updateMeta({ lineage })
+    s.updateMeta({ lineage, rewoundIn: s.meta.epoch })
     s.write(
       [
         { kind: 'snapshotCommit', header },

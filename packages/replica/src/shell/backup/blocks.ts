@@ -1,13 +1,13 @@
-// The layout of a backup: a line of text that names its format, then blocks, each with its place and
-// its own checksum. So what is damaged, missing or cut off is seen, and never taken for a whole.
+// The byte layout of one group's backup (format 1): a line that names the format, then numbered blocks with a checksum
+// each. Damage, a missing block and truncation are therefore always detected.
 //
 //   "coppice backup 1\n" · blocks: u8 kind · u8 packing · u32 number · u32 bytes · content · u32 crc32 of all that
 //
 //   kind 1   head       JSON, protocol/src/backup.ts
-//        2   snapshot   one chunk of it; the next one is the next block
-//        3   log        whole records (protocol/src/record.ts), behind those before them
-//        4   end        JSON; nothing follows
-//   packing  0: as it is; 1: raw deflate
+//        2   snapshot   one chunk; the following chunks are in the following blocks
+//        3   log        complete records (protocol/src/record.ts), in order
+//        4   end        JSON; the last block
+//   packing  0: none; 1: raw deflate
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
@@ -15,41 +15,52 @@ import { uninitialized } from '@coppice/runtime/server'
 import { ByteQueue } from './byte-queue.js'
 
 const MAGIC = 'coppice backup '
-const FORMAT = 1
 const HEAD_BYTES = 10
 const CRC_BYTES = 4
-/** Content of a block: a record or a piece of state with the largest value there is, or a piece of log. */
+/** A block must hold a record or a chunk with the largest possible value. */
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
-/** More gains nothing that is worth its time. */
+/** Higher levels save too little for their CPU time. */
 const LEVEL = 1
-/** What is random or packed already takes longest and gains nothing: a piece of it tells. */
+/** Random or compressed data is the slowest to deflate and does not shrink, so a sample is tried first. */
 const SAMPLE_BYTES = 8 * 1024
-const WORTHWHILE = 0.9
+const MAX_SAMPLE_RATIO = 0.9
 
 export const BLOCK_HEAD = 1
 export const BLOCK_SNAPSHOT = 2
 export const BLOCK_LOG = 3
 export const BLOCK_END = 4
+/** These two kinds occur in format 2 only (backup-file.ts). */
+export const BLOCK_MANIFEST = 5
+export const BLOCK_SETTINGS = 6
 
 export interface Block {
   readonly kind: number
-  /** Its place: 0 for the head. */
+  /** The block's position, from 0. */
   readonly number: number
   readonly content: Uint8Array
 }
 
-/** What is read is no backup, or not a whole one; the message goes on behind the name of a file. */
+/** A block whose checksum has been verified. */
+export interface StoredBlock {
+  readonly kind: number
+  /** The bytes as they are in the file. */
+  readonly raw: readonly Uint8Array[]
+  content(): Uint8Array
+}
+
+/** The input is not a backup file, or is incomplete or damaged. The message is written to follow the file's name. */
 export class BackupError extends Error {
   override readonly name = 'BackupError'
 }
 
-/** The first line of every backup. */
-export function firstLine(): Uint8Array {
-  return nodeText.encode(`${MAGIC}${FORMAT}\n`)
+export function firstLine(format: 1 | 2 = 1): Uint8Array {
+  return nodeText.encode(`${MAGIC}${format}\n`)
 }
 
-/** `pack`: make it smaller, if it can be. */
+/** With `pack`, the content is compressed if that makes it smaller. */
 export function encodeBlock({ kind, number, content }: Block, pack = false): Uint8Array {
+  if (content.length > MAX_CONTENT_BYTES)
+    throw new RangeError(`a block of a backup file holds at most ${MAX_CONTENT_BYTES} bytes, not ${content.length}`)
   const packed = pack && shrinks(content) ? deflateRawSync(content, { level: LEVEL }) : content
   const isPacked = packed.length < content.length
   const stored = isPacked ? packed : content
@@ -64,58 +75,84 @@ export function encodeBlock({ kind, number, content }: Block, pack = false): Uin
   return block
 }
 
-function shrinks(content: Uint8Array): boolean {
-  const from = Math.max(0, (content.length - SAMPLE_BYTES) >>> 1)
-  const sample = content.subarray(from, from + SAMPLE_BYTES)
-  return deflateRawSync(sample, { level: LEVEL }).length < sample.length * WORTHWHILE
+export function jsonBlock(kind: number, number: number, value: object): Uint8Array {
+  return encodeBlock({ kind, number, content: nodeText.encode(JSON.stringify(value)) }, true)
 }
 
-/** All blocks of a backup, in their order, each checked. Throws a BackupError that says what is wrong. */
-export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void, void> {
-  const bytes = new ByteQueue(source)
-  await readFirstLine(bytes)
-  for (let number = 0; ; number++) {
-    const head = await bytes.take(HEAD_BYTES)
-    if (head === undefined) throw cutOff(bytes)
-    const length = readU32(head, 6)
-    if (readU32(head, 2) !== number || length > MAX_CONTENT_BYTES) throw damaged(bytes)
-    const rest = await bytes.take(length + CRC_BYTES)
-    if (rest === undefined) throw cutOff(bytes)
-    const stored = rest.subarray(0, length)
-    if (crc32(stored, crc32(head)) !== readU32(rest, length)) throw damaged(bytes)
-    yield { kind: head[0]!, number, content: unpacked(stored, head[1]!, bytes) }
-    if (head[0] !== BLOCK_END) continue
-    if ((await bytes.take(1)) !== undefined) throw new BackupError('goes on behind its end: something was added to it')
-    return
+/** Parses a JSON block of the expected kind. `what` names the block in the error. */
+export function parseBlock<T>(
+  block: Pick<Block, 'kind' | 'content'>,
+  kind: number,
+  schema: { parse(json: unknown): T },
+  what: string,
+): T {
+  try {
+    if (block.kind !== kind) throw new Error(`a block of kind ${block.kind} is in its place`)
+    return schema.parse(JSON.parse(nodeText.decode(block.content)))
+  } catch (cause) {
+    throw new BackupError(`contradicts itself: its ${what} is missing or invalid`, { cause })
   }
 }
 
-async function readFirstLine(bytes: ByteQueue): Promise<void> {
-  const line = firstLine()
-  const found = await bytes.take(line.length)
+function shrinks(content: Uint8Array): boolean {
+  const from = Math.max(0, (content.length - SAMPLE_BYTES) >>> 1)
+  const sample = content.subarray(from, from + SAMPLE_BYTES)
+  return deflateRawSync(sample, { level: LEVEL }).length < sample.length * MAX_SAMPLE_RATIO
+}
+
+/** Yields the verified blocks of a format 1 stream in order. Throws a BackupError that names the problem. */
+export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void, void> {
+  const bytes = new ByteQueue(source)
+  if ((await readFormat(bytes)) !== 1) throw new BackupError('holds a cluster where one group is expected')
+  for (let number = 0; ; number++) {
+    const block = await readBlock(bytes, number)
+    yield { kind: block.kind, number, content: block.content() }
+    if (block.kind === BLOCK_END) return expectEnd(bytes)
+  }
+}
+
+export async function readFormat(bytes: ByteQueue): Promise<1 | 2> {
+  const found = await bytes.take(firstLine().length)
   if (found === undefined && bytes.taken === 0) throw new BackupError('is empty')
   const text = found === undefined ? '' : nodeText.decode(found)
+  if (text === `${MAGIC}1\n`) return 1
+  if (text === `${MAGIC}2\n`) return 2
+  if (text.startsWith('age-encryption.')) throw new BackupError('is encrypted: decrypt it with age first')
   if (!text.startsWith(MAGIC)) throw new BackupError('is no backup of Coppice')
-  if (text !== nodeText.decode(line))
-    throw new BackupError(
-      `is a backup of format ${text.slice(MAGIC.length).trim()}, and this program reads ${FORMAT}: take a newer one`,
-    )
+  const format = text.slice(MAGIC.length).trim()
+  throw new BackupError(`is a backup of format ${format}, and this program reads 1 and 2: use a newer release`)
+}
+
+export async function readBlock(bytes: ByteQueue, number: number): Promise<StoredBlock> {
+  const head = await bytes.take(HEAD_BYTES)
+  if (head === undefined) throw truncated(bytes)
+  const length = readU32(head, 6)
+  if (readU32(head, 2) !== number || length > MAX_CONTENT_BYTES) throw damaged(bytes)
+  const rest = await bytes.take(length + CRC_BYTES)
+  if (rest === undefined) throw truncated(bytes)
+  const stored = rest.subarray(0, length)
+  if (crc32(stored, crc32(head)) !== readU32(rest, length)) throw damaged(bytes)
+  return { kind: head[0]!, raw: [head, rest], content: () => unpacked(stored, head[1]!, bytes) }
+}
+
+export async function expectEnd(bytes: ByteQueue): Promise<void> {
+  if ((await bytes.take(1)) !== undefined) throw new BackupError('goes on behind its end: something was added to it')
 }
 
 function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8Array {
   if (packing === 0) return stored
+  if (packing !== 1) throw damaged(bytes)
   try {
-    if (packing === 1) return inflateRawSync(stored, { maxOutputLength: MAX_CONTENT_BYTES })
+    return inflateRawSync(stored, { maxOutputLength: MAX_CONTENT_BYTES })
   } catch {
-    // Said below.
+    throw damaged(bytes)
   }
-  throw damaged(bytes)
 }
 
-function cutOff({ taken }: ByteQueue): BackupError {
+export function truncated({ taken }: ByteQueue): BackupError {
   return new BackupError(`was cut off after ${taken} bytes: it is not whole`)
 }
 
-function damaged({ taken }: ByteQueue): BackupError {
+export function damaged({ taken }: ByteQueue): BackupError {
   return new BackupError(`is damaged before byte ${taken}: a checksum differs`)
 }

@@ -1,9 +1,11 @@
-// Reads a backup from its beginning to its end, and gives what it holds to whoever loads it. That all
-// is well is known only when the end was there.
-import { backupEndSchema, backupHeadSchema, DecodeError, GENESIS_NEXT, type BackupHead } from '@coppice/protocol'
-import { nodeBytes, nodeText } from '@coppice/runtime'
+// Reads one group's backup from start to end and passes its content to a loader. The backup is known to be valid only
+// after its last block.
+import { backupEndSchema, backupHeadSchema, DecodeError, GENESIS_NEXT } from '@coppice/protocol'
+import type { BackupHead, GroupName } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
 import { checkedRecords } from '../../core/log/log-chunk.js'
 import type { RecoverySink } from '../storage.js'
+import { openBackupFile, streamOfGroup } from './backup-file.js'
 import {
   BackupError,
   BLOCK_END,
@@ -12,30 +14,35 @@ import {
   BLOCK_SNAPSHOT,
   encodeBlock,
   firstLine,
+  parseBlock,
   readBlocks,
 } from './blocks.js'
 import type { Block } from './blocks.js'
 
-/** Takes what a backup holds, in its order: first what it says of itself. */
+/** Receives the header of a backup, and returns the sink for its snapshot and log. */
 export type BackupTaker = (head: BackupHead) => Partial<RecoverySink>
 
-/** What it says of itself; the rest is not read. Rejects with a BackupError. */
+/** Returns the header of the file's first group, without reading the rest. Rejects with a BackupError. */
 export async function readBackupHead(source: AsyncIterable<Uint8Array>): Promise<BackupHead> {
-  for await (const block of readBlocks(source)) return headIn(block)
+  for await (const { head } of (await openBackupFile(source)).groups) return head
   throw new BackupError('is empty')
 }
 
-/** Reads and checks all of it. Rejects with a BackupError that says what is wrong. */
+/**
+ * Reads and verifies the whole file, and passes one group to `taker`: `group` if the file has it, otherwise the first.
+ * Rejects with a BackupError that names the problem.
+ */
 export async function readBackup(
   source: AsyncIterable<Uint8Array>,
   taker: BackupTaker = () => ({}),
+  group?: GroupName,
 ): Promise<BackupHead> {
   const reading = new Reading(taker)
-  for await (const block of readBlocks(source)) reading.take(block)
+  for await (const block of readBlocks(streamOfGroup(source, group))) reading.take(block)
   return reading.head!
 }
 
-/** The same backup, checked and made smaller as it passes. `taker` hears what is in it. */
+/** Verifies and compresses one group's backup as it streams through. `taker` receives its content. */
 export async function* packBackup(
   source: AsyncIterable<Uint8Array>,
   taker: BackupTaker,
@@ -48,13 +55,13 @@ export async function* packBackup(
   }
 }
 
-/** Knows what each block must be, by those before it. */
+/** Checks each block against the header and the blocks before it. */
 class Reading {
   head: BackupHead | undefined
   readonly #taker: BackupTaker
   #sink: Partial<RecoverySink> = {}
   #chunks = 0
-  /** The log goes on here. */
+  /** The index at which the next record must start. */
   #next = GENESIS_NEXT
   #bytes = 0
 
@@ -65,7 +72,7 @@ class Reading {
   take(block: Block): void {
     const { kind, content } = block
     if (this.head === undefined) {
-      this.head = headIn(block)
+      this.head = parseBlock(block, BLOCK_HEAD, backupHeadSchema, 'header')
       this.#next = this.head.snapshot?.index ?? GENESIS_NEXT
       this.#sink = this.#taker(this.head)
     } else if (kind === BLOCK_SNAPSHOT) this.#takeChunk(this.head, content)
@@ -94,21 +101,11 @@ class Reading {
     }
   }
 
-  #takeEnd({ snapshot, index }: BackupHead, { number, content }: Block): void {
-    const { blocks, bytes } = backupEndSchema.parse(jsonOf(content))
+  #takeEnd({ snapshot, index }: BackupHead, block: Block): void {
+    const { blocks, bytes } = parseBlock(block, BLOCK_END, backupEndSchema, 'end')
     const isWhole = this.#next === index && this.#chunks === (snapshot?.chunks ?? 0)
-    if (!isWhole || blocks !== number || bytes !== this.#bytes) throw contradicts('a part of it is missing')
+    if (!isWhole || blocks !== block.number || bytes !== this.#bytes) throw contradicts('a part of it is missing')
   }
-}
-
-function headIn({ kind, content }: Block): BackupHead {
-  const found = kind === BLOCK_HEAD ? backupHeadSchema.safeParse(jsonOf(content)) : undefined
-  if (found?.success !== true) throw contradicts('it does not say what it is')
-  return found.data
-}
-
-function jsonOf(content: Uint8Array): unknown {
-  return JSON.parse(nodeText.decode(content))
 }
 
 function contradicts(why: string): BackupError {

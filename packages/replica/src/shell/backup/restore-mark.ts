@@ -1,5 +1,5 @@
-// A file that lies in a data directory while a backup is restored into it: half of a state must never
-// look like an empty replica, nor like a whole one.
+// A marker file that exists while a backup is being restored into a data directory. A partial state must never be
+// mistaken for an empty replica or for a complete one.
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '@coppice/runtime/server'
@@ -7,31 +7,40 @@ import { LOG_DIR, STORE_FILE } from '../open-store.js'
 
 const MARK_FILE = 'restoring'
 
-/** Throws when a restore into this directory did not come to its end. */
+/** Throws if a restore into this directory was interrupted. */
 export function refuseHalfRestored(dataDir: string): void {
   if (!existsSync(join(dataDir, MARK_FILE))) return
-  throw new StartupError(
-    'STORE_UNUSABLE',
-    `a backup was to be restored into ${dataDir}, and that did not come to its end: repeat "coppice restore"`,
-  )
+  throw new StartupError('STORE_UNUSABLE', `a restore into ${dataDir} was interrupted: repeat "coppice restore"`)
 }
 
-/** Throws when the directory has a store that was not left by a restore; what one left is removed. */
-export function beginRestore(dataDir: string): void {
-  const store = join(dataDir, STORE_FILE)
-  const mark = join(dataDir, MARK_FILE)
-  if (existsSync(store) && !existsSync(mark))
+/**
+ * Throws if the directory holds a store, unless an interrupted restore left it there.
+ * @internal
+ */
+export function refuseExistingStore(dataDir: string): void {
+  if (existsSync(join(dataDir, STORE_FILE)) && !existsSync(join(dataDir, MARK_FILE)))
     throw new StartupError(
       'STORE_UNUSABLE',
       `${dataDir} holds the data of a replica already. A backup is restored into an empty directory: name another, or move this one away`,
     )
-  writeFileSync(mark, '', { flush: true })
-  // lmdb has more files beside its own.
+}
+
+/**
+ * Marks the directory, and removes the remains of an interrupted restore.
+ * @internal
+ */
+export function beginRestore(dataDir: string): void {
+  refuseExistingStore(dataDir)
+  writeFileSync(join(dataDir, MARK_FILE), '', { flush: true })
+  // lmdb keeps further files beside the store.
   for (const name of readdirSync(dataDir))
     if (name === LOG_DIR || name.startsWith(STORE_FILE)) rmSync(join(dataDir, name), { recursive: true })
 }
 
-/** All is on the disk. */
+/**
+ * Removes the mark. Everything else must be durable by now.
+ * @internal
+ */
 export function endRestore(dataDir: string): void {
   rmSync(join(dataDir, MARK_FILE))
   if (process.platform === 'win32') return

@@ -1,8 +1,9 @@
-// Makes the data of a replica from a backup: the first one of a new cluster, whose others learn from it.
-import { MIN_LOG_BYTES_KEPT, type BackupHead, type GroupName, type Index, type NodeId } from '@coppice/protocol'
+// Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from it.
+import { MIN_LOG_BYTES_KEPT } from '@coppice/protocol'
+import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, StoreId } from '@coppice/protocol'
 import { makeDirectory, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
-import type { DiskWrite, SnapshotHeader } from '../../core/io.js'
-import { firstIndexAbove, restoredImage } from '../../core/restored.js'
+import type { ReplicaMeta } from '../../core/io.js'
+import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/restored.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
 import { StoredState } from '../../core/stored-state.js'
 import type { DiskStore } from '../disk-store.js'
@@ -12,71 +13,106 @@ import { BackupError } from './blocks.js'
 import { readBackup } from './read-backup.js'
 import { beginRestore, endRestore } from './restore-mark.js'
 
-/** Bytes that wait for the disk at one time. */
-const WRITING_BYTES = 8 * 1024 * 1024
+/** The most bytes that are queued for the disk at a time. */
+const MAX_QUEUED_BYTES = 8 * 1024 * 1024
 
-/** How a replica's data is made from a backup. */
+/** In the header of a stopped store that does not name its version. Its log then determines the version. */
+export const UNKNOWN_VERSION = 'unknown'
+
+/** Options of `restoreReplica`. */
 export interface RestoreReplicaOptions {
-  /** The backup's bytes. */
+  /** The bytes of the backup file. */
   readonly backup: AsyncIterable<Uint8Array>
-  /** Of the replica; made when it is missing. It must hold no data. */
+  /** The replica's data directory. It is created if it is missing, and must not hold a store. */
   readonly dataDir: string
   readonly id: NodeId
-  /** Refuse the backup of another group; undefined: whichever it is of. */
+  /** The group to take from the file. Default: its first group. */
   readonly group?: GroupName | undefined
-  /** Makes an empty state machine, of the kind that the backup was taken from. */
+  /** Creates an empty state machine of the kind that was backed up. */
   readonly machine: MakeMachine
-  /** What the machine says of itself while it loads, in words without keys and values. */
+  /** Receives the state machine's warnings while it loads. They contain no keys or values. */
   readonly report?: ((words: string) => void) | undefined
-  /** The highest index that anybody may remember, where that is known to be above 2^44. */
+  /** The highest index that any client may remember, if that is known to be above 2^44. */
   readonly above?: Index | undefined
-}
-
-/** What was made from a backup. */
-export interface RestoredReplica {
-  readonly backup: BackupHead
-  /** Where its log goes on. */
-  readonly index: Index
+  /** @internal */
+  readonly placement?: Placement | undefined
 }
 
 /**
- * Resolves when all of it is on the disk. Rejects with a BackupError for a backup that is not whole,
- * with a StartupError for a directory that cannot be used: then nothing was begun.
+ * The place of a restored store in its new cluster.
+ * @internal
+ */
+export interface Placement {
+  /** The group's new name. */
+  readonly as?: GroupName | undefined
+  /** For an additional group, the id of the server's first store. */
+  readonly within?: StoreId | undefined
+  /** Makes the store the only member of an epoch above `afterEpoch` in a rebuilt cluster (P8). */
+  readonly founds?: { readonly clusterId: ClusterId; readonly afterEpoch: Epoch } | undefined
+  /** No acknowledged write of any group is missing, so the log continues in the same life. */
+  readonly lossless?: boolean | undefined
+}
+
+/** The result of `restoreReplica`. */
+export interface RestoredReplica {
+  readonly backup: BackupHead
+  /** The first index of the new log. */
+  readonly index: Index
+  /** The metadata of the new store. */
+  readonly meta: ReplicaMeta
+}
+
+/**
+ * Resolves when the store is durable. Rejects with a BackupError if the file is incomplete or damaged, and with a
+ * StartupError if the directory cannot be used; in both cases nothing has been written.
  */
 export async function restoreReplica(options: RestoreReplicaOptions): Promise<RestoredReplica> {
-  const { dataDir, id, above = 0 } = options
-  const { backup, state } = await load(options)
-  const index = firstIndexAbove(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
+  const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
+  const { backup, state } = await loadBackup(options)
+  const firstIndex = lossless === true ? firstIndexAfter : firstIndexAbove
+  const index = firstIndex(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
   if (index === undefined) throw new BackupError(`cannot be restored: no indexes are left above ${above}`)
   makeDirectory(dataDir)
   beginRestore(dataDir)
-  const store = await openReplicaStore(dataDir, { id, group: backup.group })
+  const store = await openReplicaStore(dataDir, { id, group: as ?? backup.group, within })
+  const restored = { ...store.meta, restored: { cluster: backup.cluster, index: backup.index } }
+  const meta =
+    founds === undefined
+      ? restored
+      : foundingMeta(restored, founds.clusterId, Math.max(founds.afterEpoch, backup.epoch) + 1, index)
   try {
-    await write(store, state, index, backup)
+    await write(store, state, index, meta)
   } finally {
     await store.close()
   }
   endRestore(dataDir)
-  return { backup, index }
+  return { backup, index, meta }
 }
 
-/** The state that the backup holds, once all of it was read and found to be sound. */
-async function load(options: RestoreReplicaOptions): Promise<{ backup: BackupHead; state: StoredState }> {
+/** Reads and checks the whole file, and returns the state of one group. */
+export async function loadBackup(
+  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report'>,
+): Promise<{ backup: BackupHead; state: StoredState }> {
   const { machine, report = () => undefined } = options
   let state!: StoredState
   try {
-    const backup = await readBackup(options.backup, ({ lineage, group, version }) => {
-      if (options.group !== undefined && group !== options.group)
-        throw new BackupError(`is of group ${group}, not of ${options.group}`)
-      const empty = machine(nodeBytes, report)
-      const made = new StoredState({ minLogBytesKept: MIN_LOG_BYTES_KEPT }, lineage, empty, nodeBytes)
-      state = made
-      if (!made.versions.has(version)) throw new UnknownVersionError(version, made.versions.names)
-      return {
-        snapshotChunk: (header, chunk, bytes) => made.addSnapshotChunk(header, chunk, bytes),
-        record: (bytes) => made.addRecord(bytes),
-      }
-    })
+    const backup = await readBackup(
+      options.backup,
+      ({ lineage, group, version }) => {
+        if (options.group !== undefined && group !== options.group)
+          throw new BackupError(`is of group ${group}, not of ${options.group}`)
+        const empty = machine(nodeBytes, report)
+        const made = new StoredState({ minLogBytesKept: MIN_LOG_BYTES_KEPT }, lineage, empty, nodeBytes)
+        state = made
+        if (version !== UNKNOWN_VERSION && !made.versions.has(version))
+          throw new UnknownVersionError(version, made.versions.names)
+        return {
+          snapshotChunk: (header, chunk, bytes) => made.addSnapshotChunk(header, chunk, bytes),
+          record: (bytes) => made.addRecord(bytes),
+        }
+      },
+      options.group,
+    )
     state.begin()
     return { backup, state }
   } catch (error) {
@@ -85,31 +121,23 @@ async function load(options: RestoreReplicaOptions): Promise<{ backup: BackupHea
   }
 }
 
-async function write(store: DiskStore, state: StoredState, index: Index, backup: BackupHead): Promise<void> {
-  const image = restoredImage(state, index, nodeBytes)
-  const snapshotId = `restored.${index}`
-  let token = 0
-  let chunks = 0
-  let totalBytes = 0
-  let waiting: Uint8Array[] = []
-  const drained = async (): Promise<void> => {
-    await store.drained()
-    for (const bytes of waiting) image.giveBack(bytes)
-    waiting = []
+async function write(store: DiskStore, state: StoredState, index: Index, meta: ReplicaMeta): Promise<void> {
+  const snapshot = restoredSnapshot(state, index, nodeBytes)
+  let writeId = 0
+  let queued: Uint8Array[] = []
+  let queuedBytes = 0
+  for (const next of snapshot.writes) {
+    if (next.kind !== 'snapshotChunk' || queuedBytes >= MAX_QUEUED_BYTES) {
+      await store.drained()
+      for (const bytes of queued) snapshot.giveBack(bytes)
+      queued = []
+      queuedBytes = 0
+    }
+    store.write(++writeId, [next])
+    if (next.kind !== 'snapshotChunk') continue
+    queued.push(next.bytes)
+    queuedBytes += next.bytes.length
   }
-  for (let bytes = image.next(); bytes !== undefined; bytes = image.next()) {
-    const chunk: DiskWrite = { kind: 'snapshotChunk', snapshotId, chunk: chunks++, bytes }
-    store.write(++token, [chunk])
-    waiting.push(bytes)
-    const before = totalBytes
-    totalBytes += bytes.length
-    if (Math.floor(before / WRITING_BYTES) < Math.floor(totalBytes / WRITING_BYTES)) await drained()
-  }
-  const { lineage } = store.meta
-  const header: SnapshotHeader = { snapshotId, index, lineage, chunks, totalBytes, digest: state.versions.current }
-  await drained()
-  store.write(++token, [{ kind: 'snapshotCommit', header }])
-  const restored = { cluster: backup.cluster, index: backup.index }
-  store.write(++token, [{ kind: 'meta', meta: { ...store.meta, restored } }])
+  store.write(++writeId, [{ kind: 'meta', meta }])
   await store.drained()
 }

@@ -10,12 +10,18 @@ const GROUPS_DIR = 'groups'
 const REMOVED_DIR = 'removed-groups'
 const GROUP_FILE = 'group.json'
 
-/** Where a group's data is. */
+/**
+ * The data directory of an additional group.
+ * @internal
+ */
 export function directoryOf(dataDir: string, group: GroupName): string {
   return join(dataDir, GROUPS_DIR, group)
 }
 
-/** The groups that were to be hosted here, by name. */
+/**
+ * The additional groups in a replica's data directory, sorted by name.
+ * @internal
+ */
 export function groupsIn(dataDir: string): readonly GroupName[] {
   const dir = join(dataDir, GROUPS_DIR)
   const names = existsSync(dir) ? readdirSync(dir).filter(isName).sort() : []
@@ -23,7 +29,10 @@ export function groupsIn(dataDir: string): readonly GroupName[] {
   return names.filter((name) => existsSync(join(dir, name, GROUP_FILE)))
 }
 
-/** What the server was told of a group. Throws a StartupError for a file that cannot be understood. */
+/**
+ * Reads a group's spec. Throws a StartupError if the file is invalid.
+ * @internal
+ */
 export function readGroup(dataDir: string, group: GroupName): GroupSpec {
   const path = join(directoryOf(dataDir, group), GROUP_FILE)
   try {
@@ -33,7 +42,10 @@ export function readGroup(dataDir: string, group: GroupName): GroupSpec {
   }
 }
 
-/** On the disk before anything else of the group is there. */
+/**
+ * Stores a group's spec. The server hosts the group from the moment this file exists.
+ * @internal
+ */
 export function writeGroup(dataDir: string, group: GroupName, spec: GroupSpec): void {
   const dir = directoryOf(dataDir, group)
   makeDirectory(dir)

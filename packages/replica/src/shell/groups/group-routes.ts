@@ -2,7 +2,7 @@
 // stores.
 import { readBody } from '@coppice/runtime'
 import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
-import { groupToDropIn, groupToHostIn } from '@coppice/protocol'
+import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
 import type { Shown } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
@@ -48,7 +48,29 @@ export function groupRoutes(
       }
     },
   })
+  const upload: Route = {
+    for: 'readers',
+    method: 'POST',
+    answer: async ({ request, response, url, who }) => {
+      if (request.headers['content-type'] !== 'application/octet-stream')
+        return sendText(response, 'an upload must be of the type application/octet-stream', 415)
+      const refusal = await refusalOf(who)
+      if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
+      const group = url.searchParams.get('name') ?? ''
+      if (!isName(group)) return sendText(response, 'the parameter "name" must be the name of a group', 400)
+      await begun().upload(group, url.searchParams.has('first'), request)
+      sendJson(response, { group })
+    },
+  }
   return new Map<string, Route>([
+    ['/groups/upload', upload],
+    [
+      '/groups/restore',
+      changing('group.restore', groupToHostIn, async ({ group, machine, wanted }) => {
+        await begun().restore(group, { machine, wanted })
+        return { group }
+      }),
+    ],
     ['/groups', { for: 'readers', answer: ({ response }) => sendJson(response, begun().groups) }],
     [
       '/groups/host',

@@ -3,12 +3,15 @@
 import { whenAborted, type GroupHere, type GroupName, type GroupSpec } from '@coppice/protocol'
 import { plainConnect } from '@coppice/runtime'
 import type { HostedServer, RunningServer, ServerStopped } from '@coppice/runtime/server'
+import { BackupError } from '../backup/blocks.js'
+import { restoreReplica } from '../backup/restore-replica.js'
 import { openReplicaStore } from '../open-store.js'
 import type { MakeGroup, StartReplicaOptions } from '../options.js'
 import { ReplicaHost } from '../replica-host.js'
 import { GroupAdoption } from './adopt-groups.js'
 import { clearUnborn, directoryOf, groupsIn, putAside, readGroup, writeGroup } from './group-file.js'
 import { HostedGroup } from './hosted-group.js'
+import { readUpload, removeUploads, storePiece } from './upload.js'
 
 /** Why a group cannot be hosted here or removed from here, in words for whoever asked. */
 export class GroupRefused extends Error {}
@@ -44,6 +47,7 @@ export class ReplicaProcess implements RunningServer {
 
   /** Begins what was hosted here before; nobody waits for it, for the server can be told to end meanwhile. */
   resume(): void {
+    removeUploads(this.#options.dataDir)
     for (const group of this.#specs.keys()) void this.#add(group).keepUp()
     const { id, adoptGroups, transport } = this.#options
     const { lookout } = this.#host.forOthers
@@ -79,18 +83,44 @@ export class ReplicaProcess implements RunningServer {
   /** Hosts a group from now on, after a restart too. Rejects with GroupRefused. */
   add(group: GroupName, spec: GroupSpec): Promise<void> {
     return this.#inTurn(async () => {
-      const { dataDir } = this.#options
-      if (!(await this.#isNew(group, spec))) return
-      writeGroup(dataDir, group, spec)
-      this.#specs.set(group, spec)
-      try {
-        await this.#add(group).begin()
-      } catch (error) {
-        this.#forget(group)
-        putAside(dataDir, group)
-        throw error
-      }
+      if (await this.#isNew(group, spec)) await this.#begin(group, spec)
     })
+  }
+
+  /** Stores one piece of the backup for `restore`. */
+  upload(group: GroupName, isFirst: boolean, piece: AsyncIterable<Uint8Array>): Promise<void> {
+    return storePiece(this.#options.dataDir, group, isFirst, piece)
+  }
+
+  /** Like `add`, but the group starts from the uploaded backup. Nothing is hosted unless that is complete. */
+  restore(group: GroupName, spec: GroupSpec): Promise<void> {
+    return this.#inTurn(async () => {
+      const { dataDir, id } = this.#options
+      if (!(await this.#isNew(group, spec))) throw new GroupRefused(`${id} hosts group ${group} already`)
+      const directory = directoryOf(dataDir, group)
+      try {
+        const { machine } = await this.#make(group, spec.machine, directory)
+        const placement = { as: group, within: this.#host.store.meta.storeId }
+        await restoreReplica({ backup: readUpload(dataDir, group), dataDir: directory, id, machine, placement })
+      } catch (error) {
+        clearUnborn(dataDir, group)
+        throw error instanceof BackupError ? new GroupRefused(`the backup file ${error.message}`) : error
+      }
+      await this.#begin(group, spec)
+    }).finally(() => removeUploads(this.#options.dataDir, group))
+  }
+
+  async #begin(group: GroupName, spec: GroupSpec): Promise<void> {
+    const { dataDir } = this.#options
+    writeGroup(dataDir, group, spec)
+    this.#specs.set(group, spec)
+    try {
+      await this.#add(group).begin()
+    } catch (error) {
+      this.#forget(group)
+      putAside(dataDir, group)
+      throw error
+    }
   }
 
   /** False: it is hosted here already. */
@@ -180,8 +210,8 @@ export class ReplicaProcess implements RunningServer {
     const opened = await openReplicaStore(directory, { id, group, clusterId, within })
     const host = new ReplicaHost({
       ...{ id, group, listen, configServers, transport, dataDir: directory, wanted },
-      // The backups that it keeps are of the first group.
-      keeper: keeper === undefined ? undefined : { ...keeper, backupAtMs: undefined },
+      // The first group reports the state of the backup schedule, which covers all groups.
+      keeper: keeper === undefined ? undefined : { ...keeper, backupAtMs: undefined, backups: undefined },
       ...(advertise === undefined ? {} : { advertise }),
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),

@@ -1,0 +1,40 @@
+// Describes a backup file as text and as JSON.
+import type { BackupHead, BackupManifest } from '@coppice/protocol'
+
+/** The top-level fields describe the first group. The CA's key is never printed. */
+export function factsOf(heads: readonly BackupHead[], manifest: BackupManifest | undefined): object {
+  const { cluster, group, index, committed, version, from, epoch, takenAt } = heads[0]!
+  return {
+    ...{ cluster, group, index, committed, version, from, epoch, takenAt },
+    groups: manifest?.groups ?? [group],
+    omitted: manifest?.omitted ?? [],
+    caKey: manifest?.authority !== undefined,
+  }
+}
+
+/** One line per group. `heads` may stop after the first group. */
+export function describe(heads: readonly BackupHead[], manifest: BackupManifest | undefined): string {
+  const lines = heads.map(
+    ({ group, index, version, from, takenAt }) =>
+      `group ${group}, all entries before ${index}, state machine ${version}, taken from ${from} at ${takenAt}`,
+  )
+  const unread = manifest?.groups.slice(heads.length).map((group) => `group ${group}`) ?? []
+  const caKey = manifest?.authority === undefined ? [] : ["the key of the cluster's CA"]
+  return `cluster ${heads[0]!.cluster}, ${[...lines, ...unread, ...caKey].join('\n  and ')}`
+}
+
+/** The limits of a file, which an operator must know before relying on it. */
+export function warningsOf(heads: readonly BackupHead[], manifest: BackupManifest | undefined): string[] {
+  const uncommitted = heads
+    .filter(({ committed }) => !committed)
+    .map(
+      ({ group, from }) =>
+        `group ${group}: there was no primary: it has all that ${from} had on its disk, perhaps also writes that were never acknowledged`,
+    )
+  const omitted = manifest?.omitted.map(({ group, reason }) => `group ${group} is not in the file: ${reason}`) ?? []
+  const lacksKey = manifest !== undefined && manifest.ca.length > 0 && manifest.authority === undefined
+  const key =
+    "The file does not have the key of the cluster's CA, so a restore creates a new CA and the URL of every application will change. " +
+    'To include the key, take the backup on a host that runs a config server, with --encrypt-to (or --plaintext-ca-key).'
+  return [...uncommitted, ...omitted, ...(lacksKey && heads[0]!.group === 'main' ? [key] : [])]
+}

@@ -1,0 +1,32 @@
+// Finds the CA for a backup file. Its private key is read from the disk of a config server on this host; no server
+// ever sends it to a client.
+import { dirname, join, resolve } from 'node:path'
+import type { BackupManifest } from '@coppice/protocol'
+import { readMachine } from '@coppice/server/internal/host'
+import type { Settings } from '../base/settings.js'
+import { readClusterFile } from '../dev/cluster-file.js'
+import { credentialsIn } from '../host/own-credentials.js'
+
+/** `ca` is empty for a cluster without TLS. `authority` is absent if this host does not have the current CA. */
+export async function localAuthority(settings: Settings): Promise<Pick<BackupManifest, 'ca' | 'authority'>> {
+  const data = resolve(settings.data)
+  // The default directory says nothing about a cluster that is named by its address.
+  const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(data) : undefined
+  const ca = [...(settings.ca ?? credentials?.rootFingerprints ?? [])]
+  if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }
+  const { Authority } = await import('@coppice/authority')
+  // A scheduled backup names the replica's directory, which is inside that of the host.
+  for (const dir of [data, ...configDirsIn(data), ...configDirsIn(dirname(data))]) {
+    const authority = await Authority.open(dir)
+    // A former config server can hold a CA that has been replaced since.
+    if (authority.texts !== undefined && authority.roots.trim() === credentials.roots.trim())
+      return { ca, authority: { ...authority.texts, leftOut: [...authority.texts.leftOut] } }
+  }
+  return { ca }
+}
+
+function configDirsIn(dir: string): string[] {
+  const host = readMachine(dir)
+  const servers = host === undefined ? (readClusterFile(dir)?.configServers ?? []) : [host.configServer]
+  return servers.map(({ id }) => join(dir, id))
+}

@@ -1,0 +1,138 @@
+// Decides what a backup file will hold: the groups, their settings and code, and the replicas to read them from. The
+// config service may be what was lost, so every step also works without it.
+import type { GroupView } from '@coppice/clerk'
+import { CoppiceError, machineCodeSchema } from '@coppice/protocol'
+import type { BackupManifest, ConfigState, GroupHere, GroupName, GroupSettings, MachineCode } from '@coppice/protocol'
+import { retiredConfigServers } from '@coppice/server/internal/backup'
+import { CliError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { readMachine } from '@coppice/server/internal/host'
+import { askHttp, httpWayTo } from '../base/ask-http.js'
+import { devCluster, withAdmin } from '../base/context.js'
+import type { Settings } from '../base/settings.js'
+import { groupsAt, groupsEver, KnowsOneGroup } from '../groups/ask-groups.js'
+import { ASK_TIMEOUT_MS, rankReplicas } from './find-replica.js'
+import { localAuthority } from './local-authority.js'
+
+export interface BackupRequest {
+  /** Whether to back up the group of the settings alone. */
+  readonly oneGroup: boolean
+  /** The only replica to read from. */
+  readonly from?: string | undefined
+  /** The replica to read from wherever it is a member. */
+  readonly prefer?: string | undefined
+  readonly withCaKey: boolean
+}
+
+export interface GroupSource {
+  readonly settings: GroupSettings
+  /** Replicas, best first. One that fails is removed. */
+  readonly addresses: string[]
+  /** The group's epoch according to the config service, if that answered. */
+  readonly epoch: number | undefined
+}
+
+export interface BackupPlan {
+  readonly manifest: BackupManifest
+  readonly sources: ReadonlyMap<GroupName, GroupSource>
+  /** The groups that are omitted because no replica could supply them. */
+  readonly unavailable: readonly GroupName[]
+}
+
+export async function planBackup(settings: Settings, request: BackupRequest): Promise<BackupPlan> {
+  const { from, prefer } = request
+  const host = readMachine(settings.data)
+  const knowsConfig = settings.config !== undefined || (devCluster(settings) ?? host) !== undefined
+  const view = from !== undefined && !knowsConfig ? undefined : await viewOf(settings)
+  const known = view?.state.servers ?? devCluster(settings)?.replicas ?? (host === undefined ? [] : [host.replica])
+  const replicas = [...new Set([prefer ?? [], known.map(({ address }) => address)].flat())]
+
+  const sourceOf = async (group: GroupName, state: ConfigState | undefined): Promise<GroupSource> => {
+    const ofGroup = { ...settings, group }
+    const candidates = [...new Set([prefer ?? [], state?.servers.map(({ address }) => address) ?? replicas].flat())]
+    const addresses = from === undefined ? await rankReplicas(ofGroup, candidates, prefer) : [from]
+    if (addresses.length === 0) {
+      const asked = candidates.length === 0 ? 'no config server tells of any' : candidates.join(', ')
+      throw new CliError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
+    }
+    const code = await fetchCode(ofGroup, addresses)
+    const spec = (await hostedAt(addresses[0]!)).find((each) => each.group === group)
+    const found = { wanted: state?.wanted ?? spec?.wanted, params: state?.params, machine: spec?.machine, code }
+    return { settings: found, addresses, epoch: state?.epoch }
+  }
+  const hosted = new Map<string, Promise<readonly GroupHere[]>>()
+  const hostedAt = (address: string): Promise<readonly GroupHere[]> => {
+    if (!hosted.has(address)) hosted.set(address, groupsAt(settings, { id: 'the replica', address }).catch(noListing))
+    return hosted.get(address)!
+  }
+
+  const first = await sourceOf(settings.group, view?.state)
+  // Only a config leader lists the groups, and only for a token of `main`. Otherwise the replicas say what they host.
+  const listed = view === undefined ? undefined : await groupsEver(settings, view).catch(() => undefined)
+  const hostedByAll = async (): Promise<Set<GroupName>> => {
+    // The replica that supplies the first group must answer. The others may be down.
+    const others = first.addresses.slice(1).map((address) => hostedAt(address).catch(() => []))
+    const lists = await Promise.all([hostedAt(first.addresses[0]!), ...others])
+    return new Set(lists.flat().map(({ group }) => group))
+  }
+  const names = listed?.here.keys() ?? (await hostedByAll())
+  const sources = new Map([[settings.group, first]])
+  const omitted: BackupManifest['omitted'] = []
+  const unavailable: GroupName[] = []
+  for (const group of [...names].filter((name) => name !== settings.group)) {
+    if (request.oneGroup) omitted.push({ group, reason: `--group ${settings.group} was given` })
+    else if (listed?.here.get(group)?.epoch === 0) omitted.push({ group, reason: 'it has not started yet' })
+    else
+      try {
+        sources.set(group, await sourceOf(group, view && (await viewOf({ ...settings, group }))?.state))
+      } catch (error) {
+        if (!(error instanceof CliError || error instanceof CoppiceError)) throw error
+        const isDenied = exitCodeOf(error) === EXIT.auth
+        omitted.push({ group, reason: isDenied ? 'the token is not an admin token of it' : messageOf(error) })
+        if (!isDenied) unavailable.push(group)
+      }
+  }
+
+  const { ca, authority } = await localAuthority(settings)
+  const configServers = view?.state.configServers ?? host?.configServers ?? []
+  const manifest = {
+    groups: [...sources.keys()],
+    omitted,
+    removedGroups: [...(listed?.ended ?? [])],
+    configServers: view === undefined ? configServers.map(({ id }) => id) : retiredConfigServers(view.state),
+    addresses: { configServers: configServers.map(({ address }) => address), replicas },
+    ca,
+    authority: request.withCaKey ? authority : undefined,
+  }
+  return { manifest, sources, unavailable }
+}
+
+/** Undefined if the config service has no quorum. */
+function viewOf(settings: Settings): Promise<GroupView | undefined> {
+  return withAdmin(settings, ASK_TIMEOUT_MS, (admin) =>
+    admin.getGroup().catch((error: unknown) => (exitCodeOf(error) === EXIT.auth ? Promise.reject(error) : undefined)),
+  )
+}
+
+/** An older release has no list of groups, and the token of an additional group may not read it. */
+function noListing(error: unknown): readonly GroupHere[] {
+  if (!(error instanceof KnowsOneGroup) && exitCodeOf(error) !== EXIT.auth) throw error
+  return []
+}
+
+/** Asks one replica after the other, and removes from `addresses` those that would refuse the backup. */
+async function fetchCode(settings: Settings, addresses: string[]): Promise<MachineCode | undefined> {
+  const way = await httpWayTo(settings)
+  const problems: string[] = []
+  let exitCode: number = EXIT.error
+  for (; addresses.length > 0; addresses.shift()) {
+    const { status, body } = await askHttp(addresses[0]!, '/backup/code', way, { withinMs: ASK_TIMEOUT_MS }).catch(
+      (error: Error) => ({ status: 0, body: error.message }),
+    )
+    // Older releases do not have this path.
+    if (status === 426) return undefined
+    if (status === 200) return machineCodeSchema.parse(JSON.parse(body))
+    if (status === 401 || status === 403) exitCode = EXIT.auth
+    problems.push(`${addresses[0]}: ${body.trim()}`)
+  }
+  throw new CliError(exitCode, problems.join('; '))
+}

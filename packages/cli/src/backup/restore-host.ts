@@ -1,0 +1,68 @@
+// `coppice init --restore`: creates the stores, the register and the CA of a new cluster's first host from backup files.
+import { join } from 'node:path'
+import { writeAuthority } from '@coppice/authority'
+import { DEFAULT_GROUP, successorId, type BackupManifest } from '@coppice/protocol'
+import { answering } from '@coppice/server/internal/backup'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import type { Machine } from '@coppice/server/internal/host'
+import { foundedGroups, foundRegister } from '@coppice/server/internal/rebuild'
+import { note } from '../base/output.js'
+import type { Settings } from '../base/settings.js'
+import { withBackups } from './read-backups.js'
+import { describeRestored, restoreFiles } from './restore-into.js'
+
+export interface RestoreHostOptions {
+  readonly paths: readonly string[]
+  readonly above?: number | undefined
+  readonly force?: boolean | undefined
+}
+
+export function restoreHost(
+  settings: Settings,
+  dataDir: string,
+  { configServer, replica, zone }: Machine,
+  { paths, above, force }: RestoreHostOptions,
+): Promise<void> {
+  return withBackups(settings, paths, async (files) => {
+    files.sort((a, b) => Number(b.head.group === DEFAULT_GROUP) - Number(a.head.group === DEFAULT_GROUP))
+    const { head, manifest } = files[0]!
+    if (manifest !== undefined && force !== true) await refuseLiveCluster(manifest, [configServer, replica])
+    const clusterId = successorId(head.cluster, Date.now(), Math.random())
+    const target = { id: replica.id, directory: join(dataDir, replica.id), group: DEFAULT_GROUP, above, clusterId }
+    const restored = await restoreFiles(settings, files, target)
+    const configDir = join(dataDir, configServer.id)
+    await foundRegister(configDir, configServer, {
+      clusterId,
+      groups: foundedGroups(restored, { address: replica.address, zone }, `${replica.id} was restored from a backup`),
+      removedGroups: manifest?.removedGroups.filter((name) => restored.every(({ group }) => group !== name)) ?? [],
+      formerConfigServers: manifest?.configServers ?? [],
+    })
+    if (manifest?.authority !== undefined) {
+      // The servers of this host must be able to renew their certificates, even if their ids were once excluded.
+      const leftOut = manifest.authority.leftOut.filter((id) => id !== configServer.id && id !== replica.id)
+      writeAuthority(configDir, { ...manifest.authority, leftOut })
+    }
+    note(describeRestored(restored))
+    note(urlNotice(manifest))
+  })
+}
+
+function urlNotice(manifest: BackupManifest | undefined): string {
+  if (manifest?.authority === undefined)
+    return "The backup does not have the key of the old cluster's CA, so this cluster gets a new one: the URL of every application will change."
+  const addresses = manifest.addresses.configServers.join(', ')
+  return `The CA was restored. Applications keep their URL and token once a config server runs at one of its addresses (${addresses}).`
+}
+
+/** The old servers would find their successor at this address and fence themselves, although they are healthy. */
+async function refuseLiveCluster({ addresses }: BackupManifest, own: readonly { address: string }[]): Promise<void> {
+  const { configServers, replicas } = addresses
+  if (!own.some(({ address }) => configServers.includes(address) || replicas.includes(address))) return
+  const up = await answering(configServers)
+  if (2 * up.length > configServers.length)
+    throw new CliError(
+      EXIT.conditionNotMet,
+      `most config servers of the backed-up cluster still answer (${up.join(', ')}), and a restore at this address would fence them off. ` +
+        'To replace one host, use "coppice join". To replace the cluster, stop its servers first or add --force',
+    )
+}

@@ -1,0 +1,172 @@
+// coppice recover: rebuilds a cluster that has lost its quorum, in place, on one surviving host.
+import { rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { parseHostPort } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { readMachine, runMachine, withDirectory, writeMachine, type Machine } from '@coppice/server/internal/host'
+import type { Survivor } from '@coppice/server/internal/rebuild'
+import { certify } from '@coppice/server/internal/security'
+import type { Command } from 'commander'
+import { describePlan, planAsJson } from '../../backup/recovery-report.js'
+import { COMMAND_FILE } from '../../base/command-file.js'
+import { confirm } from '../../base/confirm.js'
+import { settingsFor } from '../../base/context.js'
+import { logLevelOption } from '../../base/options.js'
+import { note, print, printJson } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
+import { credentialsIn } from '../../host/own-credentials.js'
+import { newJoinLine, urlOf } from '../../security/join-line.js'
+
+interface RecoverFlags {
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+  readonly allowDataLoss?: boolean
+  readonly force?: boolean
+  readonly start: boolean
+  readonly logLevel?: string
+}
+
+export function addRecover(program: Command): void {
+  program
+    .command('recover')
+    .description('rebuild the cluster on this host after most hosts were lost')
+    .argument('[config-dir]', 'for servers that were started one by one: the data directory of a config server')
+    .argument('[replica-dir]', 'and that of a replica')
+    .option('--dry-run', 'print the plan and change nothing')
+    .option('--yes', 'do not ask for confirmation')
+    .option('--allow-data-loss', 'go ahead although this host is known to lack acknowledged writes')
+    .option('--force', 'go ahead although enough config servers answer to form a quorum')
+    .option('--no-start', 'do not run the servers afterwards')
+    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .addHelpText(
+      'after',
+      `
+Stop the servers of this host first, and run the command on one host only. It prints what it will keep and what may be lost, and asks.
+Then it runs the servers, as "coppice init" does, and prints the line with which new hosts join. All groups, tokens and the CA are kept.
+Versions and fencing tokens keep growing. The lost hosts are fenced off if they return.
+
+Examples:
+  coppice recover --data /var/lib/coppice --dry-run
+  coppice recover --data /var/lib/coppice
+  coppice recover /var/lib/coppice/c1 /var/lib/coppice/r1`,
+    )
+    .action(async (configDir: string | undefined, replicaDir: string | undefined, flags: RecoverFlags, command) => {
+      const settings = settingsFor(command as Command)
+      try {
+        if (configDir === undefined) return await recoverHost(settings, flags)
+        if (replicaDir === undefined)
+          throw new CliError(EXIT.usage, "name both directories, the config server's first, or the host's with --data")
+        await recoverServers(settings, flags, { configDir: resolve(configDir), replicaDir: resolve(replicaDir) })
+      } catch (error) {
+        if ((error as { code?: unknown }).code !== 'DIRECTORY_IN_USE') throw error
+        throw new CliError(EXIT.conditionNotMet, `stop the servers of this host first: ${(error as Error).message}`)
+      }
+    })
+}
+
+async function recoverServers(settings: Settings, flags: RecoverFlags, survivor: Survivor): Promise<void> {
+  const result = await recover(settings, flags, survivor, undefined, () => Promise.resolve())
+  if (result === undefined) return
+  if (settings.output === 'json') return printJson(result)
+  print('Start both servers as before. Then start new replicas, and add config servers with "coppice configsvc add".')
+}
+
+async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<void> {
+  const dataDir = resolve(settings.data)
+  const before = readMachine(dataDir)
+  if (before === undefined)
+    throw new CliError(
+      EXIT.notFound,
+      `${dataDir} is not the directory of a host. Name that with --data, or give the directories of a config server and a replica`,
+    )
+  await withDirectory(dataDir, 'coppice recover', async () => {
+    const { configServer, replica } = before
+    const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
+    const host = { ...before, configServers: [configServer], settled: true }
+    const keepsCa = await hasCurrentCa(survivor)
+    const result = await recover(settings, flags, survivor, keepsCa, async () => {
+      if (!keepsCa) await createCa(survivor, host)
+      writeMachine(dataDir, host)
+    })
+    if (result === undefined) return
+    const url = urlOf([configServer.address], credentialsIn(dataDir)!)
+    if (!flags.start) {
+      if (settings.output === 'json') return printJson({ ...result, url })
+      return print('Start this host with "coppice run". Then "coppice invite" prints the line for new hosts.')
+    }
+    await runMachine(dataDir, host, {
+      commandFile: COMMAND_FILE,
+      logLevel: flags.logLevel,
+      isNew: true,
+      whenReady: async (admin) => {
+        const line = await newJoinLine(admin, url)
+        if (settings.output === 'json') return printJson({ ...result, url, join: line })
+        note('The cluster serves again, with one copy of the data. On each new host run "coppice join" with this line:')
+        print(line)
+        if (!keepsCa) print(`COPPICE_URL='${url}'`)
+      },
+    })
+  })
+}
+
+/** Returns the result for `-o json`, or undefined if nothing was changed. */
+async function recover(
+  settings: Settings,
+  flags: RecoverFlags,
+  survivor: Survivor,
+  keepsCa: boolean | undefined,
+  beforeStart: () => Promise<void>,
+): Promise<object | undefined> {
+  const rebuild = await import('@coppice/server/internal/rebuild')
+  let summary = {}
+  if (rebuild.hasPendingRecovery(survivor)) {
+    note('An earlier recovery was confirmed and then interrupted. This command completes it.')
+    if (flags.dryRun === true) return undefined
+  } else {
+    const plan = await rebuild.planRecovery(survivor)
+    summary = planAsJson(plan)
+    if (plan.quorum !== undefined && flags.force !== true)
+      throw new CliError(
+        EXIT.conditionNotMet,
+        `the cluster can still form a quorum, because the config servers at ${plan.quorum.join(', ')} answer. ` +
+          'Start this host again and run "coppice doctor". To replace that cluster anyway, add --force',
+      )
+    if (flags.dryRun === true)
+      return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, keepsCa)))
+    note(describePlan(plan, keepsCa))
+    if (!plan.lossless && flags.allowDataLoss !== true)
+      throw new CliError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
+    if (flags.yes !== true && process.stdin.isTTY !== true)
+      throw new CliError(EXIT.usage, 'nothing was changed: give --yes to do it')
+    if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
+      throw new CliError(EXIT.conditionNotMet, 'nothing was changed')
+    const { loadMergeables } = await import('@coppice/server/internal/machines')
+    const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
+    await rebuild.prepareRecovery(plan, { mergeables })
+  }
+  const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
+  const oldData = [survivor.configDir, survivor.replicaDir].map((dir) => join(dir, oldDataDir))
+  note(
+    `Recovered as cluster ${clusterId}. The old stores are in ${oldData.join(' and ')}; delete them when all is well.`,
+  )
+  return { ...summary, clusterId, oldData }
+}
+
+/** A host whose config server was in reserve has no CA, and a former config server may have an outdated one. */
+async function hasCurrentCa({ configDir, replicaDir }: Survivor): Promise<boolean> {
+  const { Authority } = await import('@coppice/authority')
+  const authority = await Authority.open(configDir)
+  return authority.ready && authority.roots.trim() === credentialsIn(replicaDir)?.roots.trim()
+}
+
+async function createCa({ configDir, replicaDir }: Survivor, { configServer, replica }: Machine): Promise<void> {
+  for (const dir of [configDir, replicaDir]) rmSync(join(dir, 'tls'), { recursive: true, force: true })
+  const hosts = [parseHostPort(configServer.address)!.host]
+  await certify(
+    [
+      { role: 'config', id: configServer.id, hosts, dataDir: configDir },
+      { role: 'replica', id: replica.id, hosts, dataDir: replicaDir },
+    ],
+    'closed',
+  )
+}

@@ -1,0 +1,75 @@
+// Sends one group of a backup file to the replica on which `group create --restore` starts the group.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { GroupName } from '@coppice/protocol'
+import { compactBackup, type GroupSection } from '@coppice/replica/server'
+import { inParts } from '@coppice/server/internal/backup'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { bundlesIn, codeInUse, loadMachine, writeArchive } from '@coppice/server/internal/machines'
+import { withBackups, type OpenedBackup } from '../backup/read-backups.js'
+import type { Settings } from '../base/settings.js'
+import { uploadPiece, type Place } from './ask-groups.js'
+
+/** A server ends a request that takes more than five seconds to arrive. */
+const PIECE_BYTES = 1024 * 1024
+
+/** The group that a backup file offers for a restore. */
+export interface GroupInFile {
+  /** The state machine's module and the number of members, as they were. */
+  readonly machine: string | undefined
+  readonly wanted: number | undefined
+  upload(place: Place): Promise<void>
+}
+
+/** Finds `source` in the file, or by default the only group or the one called `name`. */
+export function withGroupInFile<T>(
+  settings: Settings,
+  path: string,
+  { name, source }: { readonly name: GroupName; readonly source: GroupName | undefined },
+  work: (found: GroupInFile) => Promise<T>,
+): Promise<T> {
+  return withBackups(settings, [path], async ([file]) => {
+    const section = await sectionOf(file!, name, source)
+    const { machine, wanted } = section.settings
+    const upload = async (place: Place): Promise<void> => {
+      let isFirst = true
+      for await (const piece of inParts(loadable(section), PIECE_BYTES)) {
+        await uploadPiece(settings, place, name, isFirst, piece)
+        isFirst = false
+      }
+    }
+    return work({ machine, wanted, upload })
+  })
+}
+
+async function sectionOf(file: OpenedBackup, name: GroupName, source: GroupName | undefined): Promise<GroupSection> {
+  const groups = file.manifest?.groups ?? [file.head.group]
+  const wanted = source ?? (groups.length === 1 ? groups[0]! : name)
+  if (!groups.includes(wanted))
+    throw new CliError(
+      EXIT.notFound,
+      `${file.path} has no group ${wanted}. Choose one of ${groups.join(', ')} with --source`,
+    )
+  // A `for await` loop would close the file when it returns.
+  const sections = file.groups[Symbol.asyncIterator]()
+  for (;;) {
+    const section = (await sections.next()).value as GroupSection
+    if (section.head.group === wanted) return section
+  }
+}
+
+/**
+ * Servers never run code that they receive over the network, and they may have only the newest version of a machine.
+ * A log that spans several versions is therefore replayed here, with the code in the file.
+ */
+async function* loadable({ head, settings, bytes }: GroupSection): AsyncGenerator<Uint8Array, void, void> {
+  const code = codeInUse(settings.code, head.version)
+  if (code === undefined || bundlesIn(code).length === 1) return yield* bytes
+  const scratch = mkdtempSync(join(tmpdir(), 'coppice-restore-'))
+  try {
+    yield* compactBackup(bytes, await loadMachine(writeArchive(scratch, head.group, code), scratch))
+  } finally {
+    rmSync(scratch, { recursive: true, force: true })
+  }
+}

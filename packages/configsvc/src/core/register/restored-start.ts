@@ -1,0 +1,21 @@
+// The register's record that a group starts from a backup (PROTOCOL P7). In epoch 0 the field `start` is otherwise
+// unused, so config servers of older releases store and replicate the record unchanged.
+import { GENESIS_NEXT, type ConfigState, type Index, type Report } from '@coppice/protocol'
+
+/**
+ * Adds the record when a replica reports a state before the group's first epoch. A later leader then waits for that
+ * state even if the replica is down.
+ */
+export function withRestoredStart(s: ConfigState, { nextIndex }: Pick<Report, 'nextIndex'>): ConfigState {
+  return s.epoch === 0 && s.start === 0 && nextIndex > GENESIS_NEXT ? { ...s, start: nextIndex } : s
+}
+
+/** Whether the group has not started yet, and must start from a restored state. */
+export function awaitsRestoredState({ epoch, start }: ConfigState): boolean {
+  return epoch === 0 && start > 0
+}
+
+/** Whether a first epoch at `start` would leave out the restored state. */
+export function losesRestoredState(s: ConfigState, start: Index): boolean {
+  return awaitsRestoredState(s) && start <= GENESIS_NEXT
+}

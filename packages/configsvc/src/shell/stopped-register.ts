@@ -1,0 +1,69 @@
+// Reads and creates the register of a config server that is not running, for restores and recoveries (PROTOCOL P8).
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ConfigState, NodeId } from '@coppice/protocol'
+import { lockDataDir, openLmdb } from '@coppice/runtime/server'
+import type { RegisterWrite } from '../core/io.js'
+import { foundingRegister, type Founding } from '../core/register/founding.js'
+import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.js'
+
+/**
+ * The newest accepted value of each group, and the id of the server that holds them.
+ * @internal
+ */
+export interface StoppedRegister {
+  /** Undefined if no value names this server's store. */
+  readonly id: NodeId | undefined
+  readonly values: readonly ConfigState[]
+}
+
+/**
+ * Returns undefined if the directory has no register. Rejects with a StartupError if it is in use or damaged.
+ * @internal
+ */
+export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {
+  const path = join(dir, 'register')
+  if (!existsSync(path)) return undefined
+  const lock = await lockDataDir(dir, 'coppice recover')
+  try {
+    // Nothing is committed here, so no write can fail.
+    const lmdb = openLmdb(path, { tables: [TABLE], remedy: REMEDY, onFailure: () => undefined })
+    try {
+      const register = readAll(lmdb.table(TABLE), path, undefined)
+      const values = register?.accepted.map(({ value }) => value) ?? []
+      const own = values.flatMap((value) => value.configServers).find(({ storeId }) => storeId === register?.storeId)
+      return { id: own?.id, values }
+    } finally {
+      await lmdb.close()
+    }
+  } finally {
+    lock.release()
+  }
+}
+
+/**
+ * Creates the register of a rebuilt cluster in a directory that has none, and resolves when it is durable.
+ * @internal
+ */
+export async function foundRegister(
+  dir: string,
+  server: { readonly id: NodeId; readonly address: string },
+  founding: Omit<Founding, 'configServer'>,
+): Promise<void> {
+  const store = await openRegisterStore(dir, server.id)
+  try {
+    if (store.recovered.accepted.length > 0) throw new RangeError(`${dir} already holds the register of a cluster`)
+    const configServer = { id: server.id, storeId: store.recovered.storeId, address: server.address }
+    const { promised, accepted } = foundingRegister({ ...founding, configServer })
+    const writes: RegisterWrite[] = [
+      { kind: 'promised', ballot: promised },
+      ...accepted.map((each) => ({ kind: 'accepted' as const, group: each.value.group, accepted: each })),
+    ]
+    await new Promise<void>((resolve, reject) => {
+      store.onFailed = (reason) => reject(new Error(reason))
+      store.write(writes, resolve)
+    })
+  } finally {
+    await store.close()
+  }
+}

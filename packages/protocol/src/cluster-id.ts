@@ -1,0 +1,40 @@
+// Cluster ids across restores and recoveries (PROTOCOL P8). A cluster that is rebuilt from another one gets the id
+// NAME~STAMP. NAME is the id of the original cluster and never changes; STAMP orders the rebuilds.
+import type { ClusterId, Millis } from './ids.js'
+
+const SEPARATOR = '~'
+/** Base-36 digits of the second in which the cluster was rebuilt. Fixed widths let stamps compare as strings. */
+const TIME_DIGITS = 7
+/** Base-36 digits that tell apart two rebuilds in the same second. */
+const RANDOM_DIGITS = 5
+/** A cluster id has at most 64 characters. */
+const MAX_NAME_CHARS = 64 - SEPARATOR.length - TIME_DIGITS - RANDOM_DIGITS
+
+/** The part of a cluster id that survives restores and recoveries. Metrics carry it in their `cluster` label. */
+export function clusterNameOf(id: ClusterId): string {
+  return id.split(SEPARATOR)[0]!
+}
+
+/**
+ * The id of a cluster that replaces the cluster `id`. `random` is in [0, 1).
+ * @internal
+ */
+export function successorId(id: ClusterId, wallMs: Millis, random: number): ClusterId {
+  // The successor must sort after its predecessor even if this host's clock is behind.
+  const previous = Number.parseInt(stampOf(id).slice(0, TIME_DIGITS), 36) || 0
+  const second = Math.max(Math.floor(wallMs / 1_000), previous + 1)
+  const stamp = digits(second, TIME_DIGITS) + digits(Math.floor(random * 36 ** RANDOM_DIGITS), RANDOM_DIGITS)
+  return `${stemOf(id)}${SEPARATOR}${stamp}`
+}
+
+/**
+ * Whether the cluster `other` was rebuilt from the same original as `own`, and later.
+ * @internal
+ */
+export function supersedes(other: ClusterId, own: ClusterId): boolean {
+  return stemOf(other) === stemOf(own) && stampOf(other) > stampOf(own)
+}
+
+const stemOf = (id: ClusterId): string => clusterNameOf(id).slice(0, MAX_NAME_CHARS)
+const stampOf = (id: ClusterId): string => id.split(SEPARATOR)[1] ?? ''
+const digits = (value: number, width: number): string => value.toString(36).padStart(width, '0')

@@ -1,0 +1,32 @@
+// Decides what the store of a single surviving replica can guarantee (PROTOCOL P8). `coppice recover` prints the
+// result, and the simulator compares it with the committed log after every durable write.
+import { lastOf, type Epoch } from '@coppice/protocol'
+import type { ReplicaMeta } from './io.js'
+
+/**
+ * The guarantee that one store gives.
+ * @internal
+ */
+export interface SurvivorClaim {
+  /**
+   * `member`: the store was a member of the newest epoch that its host knows. `former`: the group is known to have
+   * continued without it. `spare`: it never was a member.
+   */
+  readonly standing: 'member' | 'former' | 'spare'
+  /** The store holds every write that was acknowledged in this epoch or an earlier one. 0 guarantees nothing. */
+  readonly completeThrough: Epoch
+  /** The newest epoch that the host knows. Another host may have known a later one. */
+  readonly newestEpoch: Epoch
+}
+
+/**
+ * `registeredEpoch` is the group's epoch in the register of the surviving config server, or 0 if there is none.
+ * @internal
+ */
+export function claimOf(meta: ReplicaMeta, registeredEpoch: Epoch): SurvivorClaim {
+  const newestEpoch = Math.max(registeredEpoch, meta.epoch, lastOf(meta.lineage)[0])
+  // A store that was catching up may have dropped committed entries in order to fetch them again.
+  const completeThrough = meta.rewoundIn === meta.epoch ? 0 : meta.epoch
+  if (meta.epoch === 0) return { standing: 'spare', completeThrough, newestEpoch }
+  return { standing: completeThrough === newestEpoch ? 'member' : 'former', completeThrough, newestEpoch }
+}

@@ -1,0 +1,116 @@
+// A backup file with any number of groups (format 2). It embeds one complete format 1 stream per group (blocks.ts):
+//
+//   "coppice backup 2\n" · manifest block · for each group in the manifest: settings block · format 1 stream
+//
+// A file of format 1 is read as a file with one group, no manifest and no settings.
+import { backupHeadSchema, backupManifestSchema, groupSettingsSchema } from '@coppice/protocol'
+import type { BackupHead, BackupManifest, GroupName, GroupSettings } from '@coppice/protocol'
+import { BackupError, BLOCK_END, BLOCK_HEAD, BLOCK_MANIFEST, BLOCK_SETTINGS } from './blocks.js'
+import { damaged, expectEnd, firstLine, jsonBlock, parseBlock, readBlock, readFormat, truncated } from './blocks.js'
+import { ByteQueue } from './byte-queue.js'
+
+/**
+ * One group in a backup file.
+ * @internal
+ */
+export interface GroupSection {
+  readonly settings: GroupSettings
+  readonly head: BackupHead
+  /** The group's format 1 stream. It can be read once, and only before the next section is requested. */
+  readonly bytes: AsyncIterable<Uint8Array>
+}
+
+/**
+ * A backup file that is being read. The file is known to be complete only when `groups` has ended.
+ * @internal
+ */
+export interface BackupFile {
+  /** Undefined for format 1. */
+  readonly manifest: BackupManifest | undefined
+  readonly groups: AsyncIterable<GroupSection>
+}
+
+/**
+ * The bytes of a file. `sectionOf` is called for each group of the manifest in turn.
+ * @internal
+ */
+export async function* encodeBackupFile(
+  manifest: BackupManifest,
+  sectionOf: (group: GroupName) => Pick<GroupSection, 'settings' | 'bytes'>,
+): AsyncGenerator<Uint8Array, void, void> {
+  yield firstLine(2)
+  yield jsonBlock(BLOCK_MANIFEST, 0, manifest)
+  for (const [i, group] of manifest.groups.entries()) {
+    const { settings, bytes } = sectionOf(group)
+    yield jsonBlock(BLOCK_SETTINGS, i + 1, settings)
+    yield* bytes
+  }
+}
+
+/**
+ * Reads the start of a file of either format. Rejects with a BackupError.
+ * @internal
+ */
+export async function openBackupFile(source: AsyncIterable<Uint8Array>): Promise<BackupFile> {
+  const bytes = new ByteQueue(source)
+  if ((await readFormat(bytes)) === 1) return { manifest: undefined, groups: sectionsIn(bytes, undefined) }
+  const manifest = await readJson(bytes, 0, BLOCK_MANIFEST, backupManifestSchema, 'manifest')
+  return { manifest, groups: sectionsIn(bytes, manifest) }
+}
+
+/**
+ * The format 1 stream of one group, or of the first group if the file has none of that name. The checksums of the
+ * other groups are verified before the stream ends.
+ */
+export async function* streamOfGroup(
+  source: AsyncIterable<Uint8Array>,
+  group?: GroupName,
+): AsyncGenerator<Uint8Array, void, void> {
+  const { manifest, groups } = await openBackupFile(source)
+  const wanted = Math.max(0, manifest?.groups.indexOf(group ?? '') ?? 0)
+  let position = 0
+  for await (const section of groups) if (position++ === wanted) yield* section.bytes
+}
+
+async function* sectionsIn(bytes: ByteQueue, manifest: BackupManifest | undefined): AsyncGenerator<GroupSection> {
+  if (manifest === undefined) yield* section(bytes, {})
+  for (const [i, group] of (manifest?.groups ?? []).entries()) {
+    const settings = await readJson(bytes, i + 1, BLOCK_SETTINGS, groupSettingsSchema, `settings of group ${group}`)
+    const expected = firstLine()
+    const line = await bytes.take(expected.length)
+    if (line === undefined) throw truncated(bytes)
+    if (line.some((byte, at) => byte !== expected[at])) throw damaged(bytes)
+    yield* section(bytes, settings, group)
+  }
+  await expectEnd(bytes)
+}
+
+/** Yields one section, then skips the blocks that its consumer did not read. */
+async function* section(bytes: ByteQueue, settings: GroupSettings, group?: GroupName): AsyncGenerator<GroupSection> {
+  let block = await readBlock(bytes, 0)
+  const head = parseBlock({ kind: block.kind, content: block.content() }, BLOCK_HEAD, backupHeadSchema, 'header')
+  if (group !== undefined && head.group !== group)
+    throw new BackupError(`contradicts itself: group ${head.group} is in the place of ${group}`)
+  let number = 0
+  async function* stream(): AsyncGenerator<Uint8Array, void, void> {
+    yield firstLine()
+    yield* block.raw
+    while (block.kind !== BLOCK_END) {
+      block = await readBlock(bytes, ++number)
+      yield* block.raw
+    }
+  }
+  yield { settings, head, bytes: stream() }
+  while (block.kind !== BLOCK_END) block = await readBlock(bytes, ++number)
+}
+
+async function readJson<T>(
+  bytes: ByteQueue,
+  number: number,
+  kind: number,
+  schema: { parse(json: unknown): T },
+  what: string,
+): Promise<T> {
+  const block = await readBlock(bytes, number)
+  return parseBlock({ kind: block.kind, content: block.content() }, kind, schema, what)
+}

@@ -1,0 +1,32 @@
+// Rewrites one group's backup as a single snapshot. A log can contain entries of several versions of a state machine,
+// while a snapshot needs only the last version to be loaded.
+import type { BackupEnd, BackupHead } from '@coppice/protocol'
+import { nodeBytes, nodeText } from '@coppice/runtime'
+import { StateImage } from '../../core/transfer/state-image.js'
+import type { MakeMachine } from '../options.js'
+import { BLOCK_END, BLOCK_HEAD, BLOCK_SNAPSHOT, encodeBlock, firstLine, jsonBlock } from './blocks.js'
+import { loadBackup } from './restore-replica.js'
+
+/**
+ * Returns a format 1 stream with the same state as `source`. The state is held in memory meanwhile.
+ * @internal
+ */
+export async function* compactBackup(
+  source: AsyncIterable<Uint8Array>,
+  machine: MakeMachine,
+): AsyncGenerator<Uint8Array, void, void> {
+  const { backup, state } = await loadBackup({ backup: source, machine })
+  const { index, lineage } = backup
+  const image = new StateImage(state, index, state.log.elapsedMs, nodeBytes)
+  const chunks: Uint8Array[] = []
+  for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) chunks.push(chunk)
+  const totalBytes = chunks.reduce((sum, { length }) => sum + length, 0)
+  const digest = state.versions.current
+  const snapshot = { snapshotId: `compacted.${index}`, index, lineage, chunks: chunks.length, totalBytes, digest }
+  const head = nodeText.encode(JSON.stringify({ ...backup, snapshot } satisfies BackupHead))
+  yield firstLine()
+  yield encodeBlock({ kind: BLOCK_HEAD, number: 0, content: head })
+  for (const [i, content] of chunks.entries()) yield encodeBlock({ kind: BLOCK_SNAPSHOT, number: i + 1, content })
+  const end: BackupEnd = { blocks: chunks.length + 1, bytes: head.length + totalBytes }
+  yield jsonBlock(BLOCK_END, end.blocks, end)
+}

@@ -1,0 +1,34 @@
+// Serves the stored code of a group's state machine at /backup/code, so that a backup file can include it.
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
+import type { MachineCode } from '@coppice/protocol'
+import type { Shown } from '@coppice/runtime/server'
+
+const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
+
+/**
+ * The bundles in a group's data directory. The result is empty for the key-value store.
+ * @internal
+ */
+export function readMachineCode(dataDir: string): MachineCode {
+  const dir = join(dataDir, 'machine')
+  const names = existsSync(dir) ? readdirSync(dir) : []
+  const stored = names.filter((name) => STORED_FILE.test(name) && !name.startsWith('loading-')).sort()
+  return Object.fromEntries(stored.map((name) => [name, readFileSync(join(dir, name), 'utf8')]))
+}
+
+/** Answers the same callers as /backup. */
+export function machineCodeRoute(
+  dataDir: string | undefined,
+  refusalOf: (who: Shown) => Promise<HttpRefusal | undefined>,
+): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response, who }) => {
+      const refusal = await refusalOf(who)
+      if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
+      sendJson(response, dataDir === undefined ? {} : readMachineCode(dataDir))
+    },
+  }
+}

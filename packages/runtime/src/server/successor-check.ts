@@ -1,0 +1,61 @@
+// Fences a server whose cluster has been replaced by a restore or a recovery (PROTOCOL P8). Two such servers could
+// otherwise form a quorum and serve old data to clients that still have their addresses. Only the answer of an address
+// that the server dials as one of its peers counts, so a copy that was restored elsewhere fences nobody.
+import { supersedes, type ClusterId } from '@coppice/protocol'
+import { fenceOf, setFence } from '../disk/fence.js'
+import { askHttp, type Connect } from '../http/client.js'
+import type { LogFields } from '../process/logger.js'
+
+const ASK_TIMEOUT_MS = 5_000
+
+/** @internal */
+export interface SuccessorCheckOptions {
+  /** Undefined for a server in memory, which is never fenced. */
+  readonly dataDir: string | undefined
+  readonly connect: Connect | undefined
+  readonly clusterId: () => ClusterId
+  /** Stops the server. The fence is on the disk by then. */
+  readonly halt: (reason: string) => void
+}
+
+/** @internal */
+export class SuccessorCheck {
+  readonly #options: SuccessorCheckOptions
+
+  constructor(options: SuccessorCheckOptions) {
+    this.#options = options
+  }
+
+  /** Takes the fields of a `linkRefused` event. */
+  async onRefused({ code, address }: LogFields): Promise<void> {
+    if (code === 'WRONG_CLUSTER' && typeof address === 'string') await this.ask(address)
+  }
+
+  /** Asks the server at `address` for its cluster, and fences this one if that cluster has replaced its own. */
+  async ask(address: string, withinMs = ASK_TIMEOUT_MS): Promise<void> {
+    const { dataDir, connect, clusterId, halt } = this.#options
+    if (dataDir === undefined || connect === undefined) return
+    const theirs = await clusterAt(address, connect, withinMs)
+    if (theirs === undefined || !supersedes(theirs, clusterId())) return
+    const reason =
+      `its cluster ${clusterId()} was replaced by ${theirs} at ${address}, through a restore or a recovery. ` +
+      'Move the data of this host away, and join it to the new cluster as a new host'
+    try {
+      setFence(dataDir, reason)
+      halt(fenceOf(dataDir)!)
+    } catch (error) {
+      halt(`${reason} (the fence could not be stored: ${(error as Error).message})`)
+    }
+  }
+}
+
+/** A peer that is down, or is not a server of Coppice, proves nothing; the result is then undefined. */
+async function clusterAt(address: string, connect: Connect, withinMs: number): Promise<ClusterId | undefined> {
+  try {
+    const { body } = await askHttp(address, '/process', connect, { withinMs })
+    const { clusterId } = JSON.parse(body) as { clusterId?: unknown }
+    return typeof clusterId === 'string' ? clusterId : undefined
+  } catch {
+    return undefined
+  }
+}

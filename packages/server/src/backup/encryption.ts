@@ -1,0 +1,88 @@
+// Encrypts backup files in the age format (age-encryption.org), so that the `age` program can decrypt them too. Servers
+// hold only public keys. The library is loaded on first use.
+import { Readable } from 'node:stream'
+import { CliError, EXIT } from '../base/exit.js'
+
+const MAGIC = Buffer.from('age-encryption.org/')
+
+type Bytes = AsyncIterable<Uint8Array>
+
+/** Creates a key pair, and the text of an identity file as `age-keygen` writes it. */
+export async function newIdentity(): Promise<{ readonly text: string; readonly recipient: string }> {
+  const age = await import('age-encryption')
+  const identity = await age.generateIdentity()
+  const recipient = await age.identityToRecipient(identity)
+  return { text: `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${identity}\n`, recipient }
+}
+
+/** Returns a function that encrypts a stream for all `recipients`. Throws a usage error for an invalid one. */
+export async function encrypterFor(recipients: readonly string[]): Promise<(source: Bytes) => Bytes> {
+  const { Encrypter } = await import('age-encryption')
+  const encrypter = new Encrypter()
+  for (const [i, recipient] of recipients.entries()) {
+    try {
+      encrypter.addRecipient(recipient)
+    } catch {
+      // The value is not shown, because it may be a private key that was given by mistake.
+      throw new CliError(EXIT.usage, `recipient ${i + 1} is not an age public key (age1…); see "coppice backup keygen"`)
+    }
+  }
+  return async function* (source) {
+    yield* await encrypter.encrypt(webStreamOf(source))
+  }
+}
+
+/**
+ * Decrypts `source` if it is encrypted, and passes it through otherwise. `name` is used in errors. `identities` is the
+ * text of an identity file.
+ */
+export async function* decrypted(source: Bytes, name: string, identities: string | undefined): Bytes {
+  const iterator = source[Symbol.asyncIterator]()
+  const first: Uint8Array[] = []
+  let sourceError: unknown
+  async function* all(): Bytes {
+    yield* first
+    try {
+      for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) yield next.value
+    } catch (error) {
+      throw (sourceError = error)
+    }
+  }
+  try {
+    while (Buffer.concat(first).length < MAGIC.length) {
+      const next = await iterator.next()
+      if (next.done === true) break
+      first.push(next.value)
+    }
+    if (!Buffer.concat(first).subarray(0, MAGIC.length).equals(MAGIC)) return yield* all()
+    const decrypter = await decrypterFor(name, identities)
+    try {
+      yield* await decrypter.decrypt(webStreamOf(all()))
+    } catch (error) {
+      const reason = `the identity does not match, or the file is damaged or incomplete (${(error as Error).message})`
+      throw sourceError ?? new CliError(EXIT.conditionNotMet, `${name} cannot be decrypted: ${reason}`)
+    }
+  } finally {
+    await iterator.return?.()
+  }
+}
+
+async function decrypterFor(name: string, identities: string | undefined) {
+  if (identities === undefined)
+    throw new CliError(EXIT.usage, `${name} is encrypted: give its private key with --identity FILE`)
+  const { Decrypter } = await import('age-encryption')
+  const decrypter = new Decrypter()
+  const keys = identities.match(/^\s*AGE-SECRET-KEY-1\S+/gm) ?? []
+  try {
+    if (keys.length === 0) throw new Error('no key')
+    for (const key of keys) decrypter.addIdentity(key.trim())
+  } catch {
+    // The library's message may quote the key.
+    throw new CliError(EXIT.usage, '--identity: the file does not hold a valid age private key (AGE-SECRET-KEY-1…)')
+  }
+  return decrypter
+}
+
+function webStreamOf(source: Bytes): ReadableStream<Uint8Array> {
+  return Readable.toWeb(Readable.from(source, { highWaterMark: 1 })) as ReadableStream<Uint8Array>
+}

@@ -1,0 +1,148 @@
+// Reads the directories of a surviving host, and works out what a recovery would keep and lose. It changes nothing.
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import { hasEnded } from '@coppice/configsvc'
+import { readStoppedRegister } from '@coppice/configsvc/server'
+import { DEFAULT_GROUP } from '@coppice/protocol'
+import type { ClusterId, ConfigState, GroupName, GroupSettings, NodeId } from '@coppice/protocol'
+import { claimOf, type SurvivorClaim } from '@coppice/replica'
+import { groupDirectory, groupsIn, readGroup, readMachineCode, readStoppedStore } from '@coppice/replica/server'
+import type { StoppedStore } from '@coppice/replica/server'
+import { fenceOf, StartupError } from '@coppice/runtime/server'
+import { CliError, EXIT } from '../base/exit.js'
+import type { MachineServer } from '../host/machine-file.js'
+import { answering, retiredConfigServers } from './old-cluster.js'
+
+/** The surviving host. Servers that are not named here are looked up in its register. */
+export interface Survivor {
+  readonly configDir: string
+  readonly replicaDir: string
+  readonly configServer?: MachineServer | undefined
+  readonly replica?: MachineServer | undefined
+  readonly zone?: string | undefined
+  /** The config servers of the old cluster, for a host that has no register. */
+  readonly configServers?: readonly MachineServer[] | undefined
+}
+
+export interface GroupPlan extends SurvivorClaim {
+  readonly group: GroupName
+  readonly store: StoppedStore
+  readonly settings: GroupSettings
+  /** The highest epoch that this host knows to be reserved. */
+  readonly reservedEpoch: number
+}
+
+export interface RecoveryPlan extends Survivor {
+  readonly configServer: MachineServer
+  readonly replica: MachineServer
+  readonly clusterId: ClusterId
+  /** `main` is first. */
+  readonly groups: readonly GroupPlan[]
+  /** Groups of which this host has no usable data. Their names stay free for `group create --restore`. */
+  readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
+  readonly removedGroups: readonly GroupName[]
+  readonly retired: readonly NodeId[]
+  /** When the replica last noted the time of its primary, in milliseconds since 1970. */
+  readonly lastContactMs: number | undefined
+  /** This host has learned that another restore or recovery has replaced its cluster. */
+  readonly fenced: boolean
+  /** Whether no acknowledged write is missing, as far as this host can know. */
+  readonly lossless: boolean
+  /** The other config servers that answer now, if they form a quorum together with this host. */
+  readonly quorum: readonly string[] | undefined
+}
+
+export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
+  const { configDir, replicaDir } = survivor
+  const register = await readStoppedRegister(configDir)
+  const first = await readStoppedStore(replicaDir)
+  if (first?.hasState !== true || first.meta.group !== DEFAULT_GROUP || first.meta.clusterId === '')
+    throw new CliError(
+      EXIT.conditionNotMet,
+      `${replicaDir} holds no data of group ${DEFAULT_GROUP}: this host was a spare, or its disk was replaced. ` +
+        'Recover on a host that was a member, or restore a backup file with "coppice init --restore FILE"',
+    )
+  const { clusterId, id } = first.meta
+  const values = new Map(register?.values.map((value) => [value.group, value]))
+  const main = values.get(DEFAULT_GROUP)
+  if (main !== undefined && main.clusterId !== clusterId)
+    throw new CliError(EXIT.usage, `${configDir} and ${replicaDir} belong to different clusters`)
+  const configServer = survivor.configServer ?? main?.configServers.find((each) => each.id === register?.id)
+  const entry = main?.servers.find((each) => each.id === id)
+  const replica = survivor.replica ?? entry
+  if (configServer === undefined || replica === undefined)
+    throw new CliError(EXIT.usage, `${configDir} is not the directory of a config server that knows replica ${id}`)
+
+  const removedGroups = [...values.values()].filter(hasEnded).map(({ group }) => group)
+  const groups = [groupPlan(first, replicaDir, main, {})]
+  const missing: { group: GroupName; reason: string }[] = []
+  const hosted = groupsIn(replicaDir)
+  for (const group of [...new Set([...hosted, ...values.keys()])].sort()) {
+    if (group === DEFAULT_GROUP || removedGroups.includes(group)) continue
+    const found = hosted.includes(group) ? await readHosted(replicaDir, group, values.get(group)) : NO_DATA
+    if (typeof found !== 'string') groups.push(found)
+    else missing.push({ group, reason: found })
+  }
+
+  const voters = main?.configServers ?? first.meta.configServers ?? survivor.configServers ?? []
+  const others = voters.filter((each) => each.id !== configServer.id)
+  const up = await answering(others.map(({ address }) => address))
+  const ownVote = main === undefined ? 0 : voters.length - others.length
+  const fenced = [configDir, replicaDir].some((dir) => fenceOf(dir) !== undefined)
+  return {
+    ...survivor,
+    configServer: { id: configServer.id, address: configServer.address },
+    replica: { id, address: replica.address },
+    zone: survivor.zone ?? entry?.zone,
+    clusterId,
+    groups,
+    missing,
+    removedGroups,
+    retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
+    lastContactMs: statSync(join(replicaDir, 'time'), { throwIfNoEntry: false })?.mtimeMs,
+    fenced,
+    lossless: !fenced && missing.length === 0 && groups.every(({ standing }) => standing === 'member'),
+    quorum: up.length > 0 && 2 * (up.length + ownVote) > voters.length ? up : undefined,
+  }
+}
+
+const NO_DATA = 'this host has no data of it'
+
+/** Returns a reason if the group cannot be recovered. Damage to one group must not block the others. */
+async function readHosted(
+  replicaDir: string,
+  group: GroupName,
+  value: ConfigState | undefined,
+): Promise<GroupPlan | string> {
+  const directory = groupDirectory(replicaDir, group)
+  try {
+    const store = await readStoppedStore(directory)
+    if (store?.hasState !== true) return NO_DATA
+    return groupPlan(store, directory, value, readGroup(replicaDir, group))
+  } catch (error) {
+    if (error instanceof StartupError && error.code === 'STORE_UNUSABLE') return error.message
+    throw error
+  }
+}
+
+function groupPlan(
+  store: StoppedStore,
+  directory: string,
+  value: ConfigState | undefined,
+  spec: Pick<GroupSettings, 'machine' | 'wanted'>,
+): GroupPlan {
+  const { meta } = store
+  const claim = claimOf(meta, value?.epoch ?? 0)
+  return {
+    ...claim,
+    group: meta.group,
+    store,
+    settings: {
+      ...spec,
+      wanted: value?.wanted ?? spec.wanted,
+      params: value?.params,
+      code: readMachineCode(directory),
+    },
+    reservedEpoch: Math.max(value?.reservedEpoch ?? 0, meta.sealedFor, claim.newestEpoch),
+  }
+}

@@ -1,0 +1,141 @@
+// Turns the groups of a backup, or of a surviving replica, into the data directory of a new cluster's first replica.
+import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { paramsOfNewGroup } from '@coppice/protocol'
+import type { BackupHead, ClusterId, GroupName, GroupSettings, Index, NodeId } from '@coppice/protocol'
+import type { FoundedGroup } from '@coppice/configsvc'
+import type { ReplicaMeta } from '@coppice/replica'
+import { beginRestore, endRestore, groupDirectory, refuseExistingStore, restoreReplica } from '@coppice/replica/server'
+import { writeGroup, type GroupSection, type MakeMachine } from '@coppice/replica/server'
+import { makeDirectory } from '@coppice/runtime'
+import type { Mergeable } from '@coppice/vkv/core'
+import { vkvParts } from '@coppice/vkv/server'
+import { CliError, EXIT } from '../base/exit.js'
+import { note } from '../base/note.js'
+import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../machines/archive.js'
+import { fileIn } from '../machines/make-group.js'
+import { loadMachine } from '../machines/own-machine.js'
+import { syncDirectory } from './backup-file.js'
+
+/** A restore writes here first, so that a damaged file leaves the data directory as it was. */
+const STAGING_DIR = 'restore-staging'
+
+/** A group's state with its settings. `epoch` is the highest epoch that the old cluster is known to have reserved. */
+export interface GroupSource extends Omit<GroupSection, 'head'> {
+  readonly head: Pick<BackupHead, 'group' | 'epoch'> & { readonly version: string | undefined }
+}
+
+export interface RestoreOptions {
+  readonly id: NodeId
+  readonly directory: string
+  /** The module of the first group's state machine. Default: the code in the backup, or the key-value store. */
+  readonly machine?: string | undefined
+  /** The directory with the modules of additional groups whose code is not in the backup. */
+  readonly machines?: string | undefined
+  readonly acceptedChanges?: readonly string[] | undefined
+  readonly mergeables?: readonly Mergeable[] | undefined
+  readonly above?: Index | undefined
+  /** The id of a cluster whose register is created together with these stores (P8). */
+  readonly clusterId?: ClusterId | undefined
+  /** No acknowledged write is missing in any group. */
+  readonly lossless?: boolean | undefined
+}
+
+export interface RestoredGroup {
+  readonly group: GroupName
+  readonly settings: GroupSettings
+  readonly backup: BackupHead
+  /** The first index of the new log. */
+  readonly index: Index
+  readonly meta: ReplicaMeta
+}
+
+/** Restores into a directory without a store. Either all groups arrive there, or none. */
+export async function restoreDirectory(
+  groups: AsyncIterable<GroupSource>,
+  options: RestoreOptions,
+): Promise<RestoredGroup[]> {
+  const { directory } = options
+  refuseExistingStore(directory)
+  const staging = join(directory, STAGING_DIR)
+  rmSync(staging, { recursive: true, force: true })
+  makeDirectory(staging)
+  try {
+    // Files of format 1 have no code, so the operator may have copied the bundles of older versions here.
+    const bundles = join(directory, 'machine')
+    if (existsSync(bundles)) cpSync(bundles, join(staging, 'machine'), { recursive: true })
+    const restored = await restoreGroups(groups, { ...options, directory: staging })
+    beginRestore(directory)
+    await moveStaged(staging, directory)
+    endRestore(directory)
+    return restored
+  } finally {
+    rmSync(staging, { recursive: true, force: true })
+  }
+}
+
+/** Moves the entries of `staging` into `directory`, where they replace those of the same name. It may be repeated. */
+export async function moveStaged(staging: string, directory: string): Promise<void> {
+  for (const name of readdirSync(staging).filter((each) => !each.startsWith('LOCK'))) {
+    rmSync(join(directory, name), { recursive: true, force: true })
+    renameSync(join(staging, name), join(directory, name))
+  }
+  await syncDirectory(directory)
+}
+
+/** The first group becomes the one that the replica is started for, and the others its additional groups. */
+export async function restoreGroups(
+  groups: AsyncIterable<GroupSource>,
+  options: RestoreOptions,
+): Promise<RestoredGroup[]> {
+  const { id, directory, above, clusterId, lossless, acceptedChanges, mergeables } = options
+  const restored: RestoredGroup[] = []
+  for await (const { head, settings, bytes } of groups) {
+    const { group } = head
+    if (restored.some((each) => each.group === group))
+      throw new CliError(EXIT.usage, `group ${group} is in more than one of the backup files`)
+    const within = restored[0]?.meta.storeId
+    const dataDir = within === undefined ? directory : groupDirectory(directory, group)
+    const code = codeInUse(settings.code, head.version)
+    if (code !== undefined) storeCode(dataDir, code)
+    const archive = code && writeArchive(join(directory, ARCHIVES_DIR), group, code)
+    const module =
+      (within === undefined ? options.machine : undefined) ??
+      archive ??
+      (settings.machine && fileIn(options.machines, settings.machine, id))
+    const machine: MakeMachine =
+      module === undefined
+        ? vkvParts({ mergeables }).machine
+        : await loadMachine(module, dataDir, { acceptedChanges, warn: note })
+    const founds = clusterId === undefined ? undefined : { clusterId, afterEpoch: head.epoch }
+    const placement = { within, founds, lossless }
+    const replica = await restoreReplica({ backup: bytes, dataDir, id, machine, above, report: note, placement })
+    if (within !== undefined)
+      writeGroup(directory, group, {
+        wanted: settings.wanted,
+        machine: settings.machine ?? (code && archiveNameOf(group)),
+      })
+    restored.push({ group, settings, ...replica })
+  }
+  return restored
+}
+
+/** The register entries of groups that were restored with a `clusterId`. */
+export function foundedGroups(
+  groups: readonly RestoredGroup[],
+  replica: { readonly address: string; readonly zone?: string | undefined },
+  detail: string,
+): FoundedGroup[] {
+  const { address, zone } = replica
+  return groups.map(({ group, settings, meta: { id, storeId, epoch, checkpointId, start } }) => ({
+    group,
+    replica: { id, storeId, address, ...(zone === undefined ? {} : { zone }) },
+    epoch,
+    checkpointId,
+    start,
+    // Without settings the first group grows as that of a new cluster does, and the others to three members.
+    wanted: settings.wanted ?? (group === groups[0]!.group ? 1 : 3),
+    params: settings.params ?? paramsOfNewGroup(),
+    detail,
+  }))
+}

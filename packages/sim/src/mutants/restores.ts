@@ -1,0 +1,34 @@
+// Mutants of restores and recoveries (PROTOCOL P7, P8).
+import type { Mutant } from './mutant.js'
+
+export const RESTORE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'a restore is known to the leader alone',
+    rule: 'PROTOCOL P7',
+    edits: [
+      { file: 'configsvc/dist/core/register/restored-start.js', find: '{ ...s, start: nextIndex }', replace: 's' },
+    ],
+    story: 'restored-replica-goes-down-and-the-leader-restarts',
+    seeds: 1,
+  },
+  {
+    name: 'a restored group may be activated at genesis',
+    rule: 'PROTOCOL P7',
+    edits: [
+      {
+        file: 'configsvc/dist/core/register/restored-start.js',
+        find: 'awaitsRestoredState(s) && start <= GENESIS_NEXT',
+        replace: 'false',
+      },
+    ],
+    story: 'operator-names-empty-members-for-a-restored-group',
+    seeds: 1,
+  },
+  {
+    name: 'a survivor that cut its log claims its whole epoch',
+    rule: 'PROTOCOL P8',
+    edits: [{ file: 'replica/dist/core/survivor.js', find: 'meta.rewoundIn === meta.epoch', replace: 'false' }],
+    story: 'former-primary-cuts-committed-entries-to-catch-up',
+    seeds: 1,
+  },
+]

@@ -1,0 +1,110 @@
+// Simulates `coppice recover` (PROTOCOL P8). A cluster runs under random faults until all hosts but one are destroyed.
+// A second cluster is rebuilt from the survivor's disks, and its reads are checked against the history of the first.
+import { DEFAULT_GROUP, NEW_GROUP_PARAMS } from '@coppice/protocol'
+import type { Epoch, Index } from '@coppice/protocol'
+import { claimOf, firstIndexAbove, firstIndexAfter, type StoreContent, type SurvivorClaim } from '@coppice/replica'
+import { checkHistory, type Operation } from './checker/index.js'
+import type { Cluster, SimPorts } from './cluster.js'
+import { found, stateIn } from './hosts/rebuild.js'
+import { Prng } from './kernel/prng.js'
+import { check } from './kernel/violation.js'
+import { runSeed, type RunResult } from './run.js'
+import { scripted, type Script } from './stories/mutant-kit.js'
+import type { Workload } from './workload/workload.js'
+
+/**
+ * The outcome of one simulated recovery.
+ * @internal
+ */
+export interface RecoveryResult {
+  readonly violation: RunResult['violation']
+  readonly standing: SurvivorClaim['standing'] | undefined
+  /** Whether the survivor's claim covered every epoch that ran, so that no acknowledged write may be missing. */
+  readonly lossless: boolean
+}
+
+/** The survivor's disks, and the facts about the old cluster that only the simulator knows. */
+interface Disaster {
+  readonly store: StoreContent
+  readonly claim: SurvivorClaim
+  readonly lastEpoch: Epoch
+  readonly highestIndex: Index
+  readonly keys: number
+  readonly history: readonly Operation[]
+}
+
+const RECOVERED_AT_MS = 1_800_000_000_000
+
+/**
+ * Runs one seed. A violation is a result, as in `runSeed`.
+ * @internal
+ */
+export async function runRecovery(seed: number, ports: SimPorts): Promise<RecoveryResult> {
+  const random = new Prng(seed)
+  const atMs = random.between(2_500, 9_000)
+  let disaster: Disaster | undefined
+  const before = await runSeed(seed, {
+    ports,
+    quick: true,
+    plan: { healMs: atMs + 1, spares: 1 },
+    story: (cluster, nemesis, workload) => {
+      nemesis.start()
+      cluster.kernel.at(atMs, () => (disaster = survivorOf(cluster, workload, random)))
+    },
+  })
+  if (disaster === undefined || !before.ok) return { violation: before.violation, standing: undefined, lossless: false }
+  const { store, claim, lastEpoch, highestIndex } = disaster
+  const lossless = claim.standing === 'member' && claim.completeThrough >= lastEpoch
+  const start = (claim.standing === 'member' ? firstIndexAfter : firstIndexAbove)(store.end, RECOVERED_AT_MS, 0)!
+  const verify = async (script: Script): Promise<void> => {
+    check(start > highestIndex, 'I12', () => `the new log starts at ${start}, and the old one reached ${highestIndex}`)
+    await script.until(() => script.members.length === script.c.plan.wanted)
+    // The reads are served by replicas that got the state from the survivor.
+    script.c.replicas[0]!.crash()
+    if (lossless) await checkNothingLost(script, disaster!)
+  }
+  const { plan, play } = scripted('recovery', verify, { configServers: 1, params: NEW_GROUP_PARAMS, healMs: 20_000 })
+  // Another seed, so that new clients do not draw the nonces of the old ones.
+  const after = await runSeed(random.int(2 ** 31), {
+    ports,
+    quick: true,
+    plan,
+    story: (cluster, nemesis, workload) => {
+      found(cluster, stateIn(store, ports.bytes), start, claim.newestEpoch + 1)
+      play(cluster, nemesis, workload)
+    },
+  })
+  return { violation: after.violation, standing: claim.standing, lossless }
+}
+
+function survivorOf(cluster: Cluster, workload: Workload, random: Prng): Disaster {
+  const { store } = random.pick(cluster.replicas)
+  const registered = random.pick(cluster.configs).register.accepted.find(({ value }) => value.group === DEFAULT_GROUP)
+  return {
+    store: store.copy(),
+    claim: claimOf(store.meta, registered?.value.epoch ?? 0),
+    lastEpoch: cluster.oracle.registers.epoch,
+    highestIndex: Math.max(...cluster.replicas.map((replica) => replica.store.highestEnd)),
+    keys: cluster.plan.keys,
+    history: workload.tasks.history.operations(),
+  }
+}
+
+/** The old cluster's history, followed by a read of every key in the new cluster, must be linearizable. */
+async function checkNothingLost(script: Script, { history, keys }: Disaster): Promise<void> {
+  const { calls } = script.client('after')
+  const all = [...history]
+  let place = 2 ** 40
+  for (const key of ['n0', 'n1', ...Array.from({ length: keys }, (_, i) => `r${i}`)]) {
+    const seen = await calls.get(key, 10_000)
+    check(seen !== undefined, 'I10', () => `${key} cannot be read after the recovery`)
+    const read = { process: 'after', f: 'read', key: JSON.stringify(key), value: seen!.value, outcome: 'ok' }
+    all.push({ ...read, invoked: place++, completed: place++ } as Operation)
+  }
+  // These reads belong to the old history. The new cluster's own history starts with keys that were never written.
+  script.w.tasks.history.calls.length = 0
+  let budget = 400
+  const checked = checkHistory(all, { budget: () => budget-- > 0 })
+  check(checked.verdict !== 'illegal', 'I12', () => (checked.verdict === 'illegal' ? checked.message : ''))
+  script.c.healNow()
+}

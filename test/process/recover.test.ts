@@ -1,0 +1,83 @@
+// `coppice recover` for servers that were started one by one: its refusals, and its claims about a stale survivor.
+import { readdirSync } from 'node:fs'
+import { finishRecovery, planRecovery, prepareRecovery } from '@coppice/server/internal/rebuild'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Cluster } from './support/cluster.js'
+import { runCommand } from './support/command.js'
+import type { ServerProcess } from './support/server-process.js'
+import { until } from './support/wait.js'
+
+let cluster: Cluster
+let config: ServerProcess
+let [member, former, spare] = [] as unknown as [ServerProcess, ServerProcess, ServerProcess]
+const recover = (replica: ServerProcess, ...flags: string[]) =>
+  runCommand(['recover', config.dataDir, replica.dataDir, ...flags])
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ replicas: 5 })
+  config = cluster.configServers[0]!
+  const db = await cluster.connect()
+  await db.kv.put('early', '1')
+  former = (await cluster.members())[2]!
+  await former.kill()
+  await until('a spare in its place', async () => {
+    const members = await cluster.members()
+    return members.length === 3 && !members.includes(former)
+  })
+  await db.kv.put('late', '2')
+  const members = await cluster.members()
+  member = members[1]!
+  spare = cluster.replicas.find((each) => each !== former && !members.includes(each))!
+  await db.close()
+}, 300_000)
+afterAll(async () => {
+  await cluster?.stop()
+})
+
+test('recover_whileTheServersRun_orAQuorumAnswers_changesNothing', async () => {
+  expect(await recover(former, '--yes')).toMatchObject({ code: 4, err: expect.stringContaining('stop the servers') })
+  await config.kill()
+  expect(await recover(former, '--yes')).toMatchObject({ code: 4, err: expect.stringContaining('still form a quorum') })
+})
+
+test('recover_fromASpareOrAFormerMember_claimsNoMoreThanItHas', async () => {
+  await Promise.all(cluster.configServers.map((server) => server.kill()))
+  await Promise.all(cluster.replicas.map((server) => server.kill()))
+  expect(await recover(spare, '--yes')).toMatchObject({ code: 4, err: expect.stringContaining('holds no data') })
+  const refused = await recover(former, '--yes')
+  expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/INCOMPLETE.*--allow-data-loss/s) })
+  const plan = JSON.parse((await recover(former, '--dry-run', '-o', 'json')).out)
+  expect(plan).toMatchObject({ lossless: false, groups: [{ group: 'main', standing: 'former' }] })
+  expect(await recover(member)).toMatchObject({ code: 2, err: expect.stringContaining('give --yes') })
+})
+
+test('recovery_thatIsInterruptedHalfWay_blocksTheServers_andIsCompletedByTheNextRun', async () => {
+  const survivor = { configDir: config.dataDir, replicaDir: member.dataDir }
+  await prepareRecovery(await planRecovery(survivor), {})
+  const interrupted = finishRecovery(survivor, () => Promise.reject(new Error('power cut')))
+  await expect(interrupted).rejects.toThrow('power cut')
+  const start = ['server', 'replica', '--id', member.id, '--listen', member.address, '--data', member.dataDir]
+  const blocked = await runCommand([...start, '--config', `${config.id}=${config.address}`])
+  expect(blocked).toMatchObject({ code: 1, err: expect.stringContaining('a recovery was interrupted') })
+
+  expect(await recover(member)).toMatchObject({ code: 0 })
+  expect(readdirSync(member.dataDir).filter((name) => name.startsWith('before-recovery'))).toHaveLength(1)
+  await Promise.all([config.start(), member.start()])
+  const get = await runCommand(['kv', 'get', 'late', '--config', config.address, '--timeout', '60s'])
+  expect(get.out.trim()).toBe('2')
+})
+
+test('oldConfigServers_doNotFormAQuorumAgain_andStayFenced', async () => {
+  const old = cluster.configServers.slice(1)
+  const peers = cluster.configServers.map(({ id, address }) => `${id}=${address}`).join()
+  const startAll = () =>
+    Promise.all(
+      old.map(({ id, address, dataDir }) =>
+        runCommand(['server', 'configsvc', '--id', id, '--listen', address, '--peers', peers, '--data', dataDir]),
+      ),
+    )
+  const fenced = { code: 1, err: expect.stringContaining('is fenced') }
+  expect(await startAll()).toMatchObject([fenced, fenced])
+  await config.kill()
+  expect(await startAll()).toMatchObject([fenced, fenced])
+})
