@@ -127,7 +127,8 @@ export const MAX_STORED_REPLY_BYTES = 64 * KiB
 /** Requests one frame of a clerk may carry. */
 export const MAX_RUN_REQUESTS = 1_024
 /**
- * Operations above this size travel on the clerk's bulk session, so that they delay no small one.
+ * Operations above this size count as large: the clerk is slower to retransmit them, and an unordered
+ * one travels on a session of its own, so that it delays no small one.
  */
 export const BULK_OPERATION_BYTES = 64 * KiB
 

@@ -72,6 +72,8 @@ const NEWS: Readonly<Record<number, News>> = {
   },
   8: {
     statusAnswer: without('status.conditions'),
+    // An older primary lets later requests pass one that has to be repeated.
+    requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),
     // Older clients recognize the case by its text (released-sentences.ts).
     refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
     // An older config leader keeps its regular heartbeat.

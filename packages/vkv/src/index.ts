@@ -34,6 +34,7 @@ export type {
   KvEntry,
   LifetimeOptions,
   OnceOptions,
+  OrderOptions,
   PlainOptions,
   PutEntry,
   PutOptions,

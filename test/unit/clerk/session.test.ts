@@ -132,12 +132,12 @@ test('lost_frame_is_sent_again_after_the_next_one_is_refused_out_of_order', asyn
   await clerk.close()
 })
 
-test('bulk_operation_delays_no_small_one', async () => {
+test('unordered_large_operation_delays_no_small_one', async () => {
   const cluster = new FakeCluster()
   const clerk = await connected(cluster)
   // A transfer that takes ten seconds.
   cluster.network.fate = (message) => [message.kind === 'requests' && message.ops.end > 1_000_000 ? 10_000 : 1]
-  const bulk = clerk.submit(new Uint8Array(4_000_000), { timeoutMs: 60_000 })
+  const bulk = clerk.submit(new Uint8Array(4_000_000), { timeoutMs: 60_000, ordered: false })
   await cluster.time.run(100)
   const began = cluster.time.now
   await cluster.time.until(clerk.submit(bytesOf('small')))
@@ -148,18 +148,17 @@ test('bulk_operation_delays_no_small_one', async () => {
   await clerk.close()
 })
 
-test('bulk_session_sends_no_whole_frame_behind_one_that_is_cut', async () => {
+test('operations_of_every_size_share_one_session_in_their_order', async () => {
   const cluster = new FakeCluster()
   const clerk = await connected(cluster)
-  await cluster.time.until(clerk.submit(new Uint8Array(70_000)))
   cluster.heard.length = 0
-  // As on the wire: what is cut into fragments is overtaken by what is not.
-  cluster.network.fate = (message) => [message.kind === 'requests' && message.ops.end > FRAGMENT_BYTES ? 50 : 1]
-  const calls = [clerk.submit(new Uint8Array(2_000_000)), clerk.submit(new Uint8Array(70_000))]
-  await cluster.time.until(Promise.all(calls))
+  const sizes = [10, 2_000_000, 70_000, 10]
+  await cluster.time.until(Promise.all(sizes.map((size) => clerk.submit(new Uint8Array(size)))))
+  expect(cluster.primaryModel.executed.slice(-sizes.length).map(({ length }) => length)).toEqual(sizes)
   const frames = cluster.heardOf('requests')
-  expect(frames.map((f) => f.ops.end > FRAGMENT_BYTES)).toEqual([true, false])
-  expect(new Set(frames.map((f) => f.firstRequestId)).size).toBe(2)
+  expect(new Set(frames.map((f) => f.clerkId)).size).toBe(1)
+  // A small operation is not packed into a frame that has to be cut into fragments.
+  expect(frames.map((f) => f.ops.end > FRAGMENT_BYTES)).toEqual([false, true, false])
   await clerk.close()
 })
 

@@ -29,6 +29,7 @@ import {
   encodeKeepAlive,
   encodeIndexAgo,
   encodeOpenSession,
+  encodeRevokeLeases,
   encodePastOfKey,
   encodePastRange,
   encodeEntries,
@@ -149,6 +150,7 @@ const OPERATIONS: readonly Case[] = [
     needs: ['read', 'write'],
     make: (n) => encodeMerge([mergeOf(n('a')), mergeOf(n('b'))], [{ lock: n('l'), fence: 3 }]),
   },
+  { of: 'revoke leases', needs: ['write'], make: (n) => encodeRevokeLeases([n('a'), n('b')]) },
   {
     of: 'delete a range',
     needs: ['read', 'write'],

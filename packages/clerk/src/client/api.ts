@@ -31,6 +31,32 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined
 }
 
+/** Options of one write. */
+export interface SubmitOptions extends CallOptions {
+  /**
+   * False: the write may overtake earlier writes of this clerk and be overtaken by later ones. It then
+   * waits for no large operation, and delays no other write. Default: the clerk's setting.
+   */
+  readonly ordered?: boolean | undefined
+  /**
+   * Called with the reply or the error before the clerk sends anything else, and so in time for
+   * `pauseWrites`. Only `submit` calls it.
+   * @internal
+   */
+  readonly onSettled?: ((result: unknown) => void) | undefined
+}
+
+/**
+ * A pause of a clerk's ordered writes.
+ * @internal
+ */
+export interface WritePause {
+  /** Up to `limit` of the operations that wait, in their order. */
+  waiting(limit: number): Uint8Array[]
+  /** Ends this pause. Must be called exactly once. */
+  resume(): void
+}
+
 /** Of one read. */
 export interface ReadOptions extends CallOptions {
   /** `primary`: only there. `any` (default): the clerk's read replica, equally linearizable. */
@@ -110,7 +136,7 @@ export interface Space {
 export interface DirectCalls {
   readonly operations: Space
   readonly queries: Space
-  submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: CallOptions): Promise<T>
+  submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: SubmitOptions): Promise<T>
   read<T, C>(end: number, decode: Decode<T, C>, context: C, options?: ReadOptions): Promise<T>
 }
 
@@ -168,7 +194,7 @@ export interface ClerkLike {
   readonly random: Random
   /** Timeout of calls that name none, ms. */
   readonly timeoutMs: number
-  /** clerkId of the session for small operations; 0 until it is registered. */
+  /** clerkId of the session that carries this clerk's writes by default; 0 until it is registered. */
   readonly clerkId: ClerkId
   /** The newest configuration this clerk has learned. */
   readonly configuration: Configuration | undefined
@@ -178,13 +204,19 @@ export interface ClerkLike {
   now(): Millis
   /**
    * Applies `operation` exactly once and resolves with the machine's reply. Calls of one turn
-   * travel together. When more than maxInFlight are under way the call waits its turn; it does not
+   * travel together, and are applied in the order of the calls whatever their size. When more than maxInFlight are under way the call waits its turn; it does not
    * throw. The bytes must not change before that: they may be sent again. Errors: TIMEOUT,
    * UNAVAILABLE, OVERLOADED, ABORTED, CLOSED, SESSION_EXPIRED, INVALID_ARGUMENT, UNAUTHORIZED; TOO_LARGE with
    * outcome `applied` when it was applied but its reply was too large to be kept for the repetition
    * that asked for it.
    */
-  submit(operation: Uint8Array, options?: CallOptions): Promise<Uint8Array>
+  submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array>
+  /**
+   * Holds back the ordered writes that have not been executed yet, while an earlier one is repeated. Returns
+   * undefined if that one, whose option was `ordered`, has no place in the order. See `WriteSlot`.
+   * @internal
+   */
+  pauseWrites?(ordered: boolean | undefined): WritePause | undefined
   /** A linearizable read (unless `stale`): sees everything this clerk wrote. */
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array>
   /** The same with age and index of the answer. */
@@ -242,6 +274,8 @@ export interface ClerkOptions {
   readonly awaitGroup?: boolean | undefined
   /** Default 10,000. */
   readonly timeoutMs?: number | undefined
+  /** False: writes are unordered unless a call says otherwise. Default true. */
+  readonly ordered?: boolean | undefined
   /** Requests under way at once, per session; default 1,024, at most CLERK_WINDOW. */
   readonly maxInFlight?: number | undefined
   /** Bytes of them; a larger operation goes alone. Default 16 MiB. */

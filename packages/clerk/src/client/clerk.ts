@@ -1,7 +1,6 @@
 // The clerk: one user's way to a replicated state machine (PROTOCOL 6). It begins and ends calls,
 // hands messages to the session or the reads they belong to, and sends at the end of each turn.
-// Small and large operations have a session each.
-import { BULK_OPERATION_BYTES, DecodeError, EMPTY_BYTES, isPermanent } from '@coppice/protocol'
+import { DecodeError, EMPTY_BYTES, isPermanent } from '@coppice/protocol'
 import type {
   AbortSignalLike,
   ClerkId,
@@ -26,12 +25,14 @@ import type {
   ReadOptions,
   RequestName,
   Resolution,
+  SubmitOptions,
   TimeRange,
   WatchFilter,
   WatchHandle,
   WatchHandler,
+  WritePause,
 } from './api.js'
-import { type Call, newCall } from './calls/call.js'
+import { type Call, newCall, observeEnd } from './calls/call.js'
 import { DirectPath } from './calls/direct.js'
 import { failure, refusalAtOnce, refusedCall, timeoutMessage } from './calls/failures.js'
 import { Fates, ambiguous } from './writes/fates.js'
@@ -43,6 +44,7 @@ import { Times } from './reads/times.js'
 import { withCurrentReason } from './routing/refusal.js'
 import { Routing } from './routing/routing.js'
 import { Session } from './writes/session.js'
+import { Sessions } from './writes/sessions.js'
 import { settingsOf } from './settings.js'
 import { Watches } from './watches.js'
 
@@ -63,7 +65,8 @@ export class Clerk implements ClerkLike {
   readonly #reads: Reads
   readonly #times: Times
   readonly #watches: Watches
-  readonly #sessions: readonly [small: Session, bulk: Session]
+  readonly #writes: Sessions
+  readonly #sessions: readonly Session[]
   readonly #silenceMs: number
   readonly #hold: ClerkPorts['hold']
   readonly #readiness: Readiness
@@ -105,9 +108,8 @@ export class Clerk implements ClerkLike {
     this.#times = new Times({ clock, routing, calls, schedule, silenceMs })
     const onTokenDenied = (message: string): void => this.#endLongLived(() => refusedCall('UNAUTHORIZED', message))
     const sessionPorts = { clock, random, routing, calls, fates: this.#fates, schedule, onTokenDenied }
-    const small = new Session(sessionPorts, { bulk: false, maxInFlight, maxInFlightBytes, silenceMs })
-    const bulk = new Session(sessionPorts, { bulk: true, maxInFlight, maxInFlightBytes, silenceMs })
-    this.#sessions = [small, bulk]
+    this.#writes = new Sessions(sessionPorts, { maxInFlight, maxInFlightBytes, silenceMs }, options.ordered ?? true)
+    this.#sessions = this.#writes.all
     this.#watches = new Watches({
       clock,
       random,
@@ -119,14 +121,14 @@ export class Clerk implements ClerkLike {
       releaseMoments: (moments) => this.#sessions.forEach((session, i) => session.moments.release(moments[i]!)),
     })
     const begin = (call: Call, options: CallOptions | undefined): boolean => this.#begin(call, options)
-    this.direct = new DirectPath({ small, bulk, reads: this.#reads, begin })
+    this.direct = new DirectPath({ sessions: this.#writes, reads: this.#reads, begin })
     this.#readiness = new Readiness(calls)
     routing.start()
     this.#hold?.(true)
   }
 
   get clerkId(): ClerkId {
-    return this.#sessions[0].clerkId
+    return this.#writes.usual.clerkId
   }
   get configuration(): Configuration | undefined {
     return this.#routing.configuration
@@ -165,11 +167,17 @@ export class Clerk implements ClerkLike {
     return promise
   }
 
-  submit(operation: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    const session = this.#sessions[operation.length > BULK_OPERATION_BYTES ? 1 : 0]
+  submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array> {
+    const session = this.#writes.choose(operation.length, options?.ordered)
     const { promise, call } = newCall<Uint8Array>(session, operation)
+    if (options?.onSettled !== undefined) observeEnd(call, options.onSettled)
     if (this.#begin(call, options)) session.submit(call)
     return promise
+  }
+
+  /** @internal */
+  pauseWrites(ordered: boolean | undefined): WritePause | undefined {
+    return this.#writes.pause(ordered)
   }
 
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array> {

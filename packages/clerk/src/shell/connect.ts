@@ -46,6 +46,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       group,
       awaitGroup: options.awaitGroup,
       timeoutMs: optionalMs(options.timeout),
+      ordered: options.ordered,
       maxInFlight: options.maxInFlight,
       maxInFlightBytes: options.maxInFlightBytes,
       silenceMs: optionalMs(options.silence),

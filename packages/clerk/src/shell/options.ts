@@ -22,6 +22,7 @@ const optionsSchema = z.strictObject({
   group: z.string().refine(isName, 'must be 1–64 of a–z 0–9 . _ -').optional(),
   awaitGroup: z.boolean().optional(),
   timeout: duration.optional(),
+  ordered: z.boolean().optional(),
   maxInFlight: z.number().int().min(1).max(CLERK_WINDOW).optional(),
   maxInFlightBytes: z.number().int().min(1).optional(),
   silence: duration.optional(),
@@ -45,6 +46,11 @@ export interface ConnectOptions {
   readonly awaitGroup?: boolean | undefined
   /** Of each call, and of connecting. A number is milliseconds; default '10s'. */
   readonly timeout?: Duration | undefined
+  /**
+   * False: concurrent writes may take effect in any order, so that none waits for a large or a delayed
+   * one. Suits a connection that many independent callers share. Default true.
+   */
+  readonly ordered?: boolean | undefined
   /** Requests under way at once; the next call waits. Default 1,024, at most 4,096. */
   readonly maxInFlight?: number | undefined
   /** Bytes of them. Default 16 MiB. */

@@ -7,6 +7,8 @@ export interface CallOptions {
   readonly signal?: AbortSignalLike | undefined
   /** Covers the whole call, connecting and retrying included; default: the connection's (10 s). */
   readonly timeout?: Duration | undefined
+  /** False: the command may overtake earlier commands of this connection, and be overtaken by later ones. */
+  readonly ordered?: boolean | undefined
 }
 
 /** The process that calls. */

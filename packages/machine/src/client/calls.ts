@@ -1,5 +1,6 @@
 // Calls to a machine, typed by its definition: commands are done exactly once, queries are answered by
 // any replica.
+import { WriteSlot } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { Data } from '../core/data/data.js'
 import {
@@ -10,7 +11,7 @@ import {
   type Command,
   type Query,
 } from '../core/definition.js'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock, type Reply } from '../core/wire.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
 import { clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
@@ -74,12 +75,17 @@ export async function submit(
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const operation = (): Uint8Array => encodeCall(name, input, nonce(), bytes)
   const call = clerkOptions(options)
-  const reply = decodeReply(await clerk.submit(operation(), call), bytes)
-  if (reply.kind !== 'noClock') return valueOf(reply)
-  // The first caller of all says what time it is: by the servers' clocks, where somebody vouches for them.
-  const { earliest } = (await clerk.time?.(call)) ?? { earliest: 0 }
-  await clerk.submit(encodeSetClock(Math.floor(earliest > 0 ? earliest : wallMs()), nonce()), call)
-  return valueOf(decodeReply(await clerk.submit(operation(), call), bytes))
+  const slot = new WriteSlot(clerk, options?.ordered)
+  try {
+    const reply = decodeReply(await slot.submit(operation(), call, isNoClock), bytes)
+    if (reply.kind !== 'noClock') return valueOf(reply)
+    // The first caller of all says what time it is: by the servers' clocks, where somebody vouches for them.
+    const { earliest } = (await clerk.time?.(call)) ?? { earliest: 0 }
+    await slot.submit(encodeSetClock(Math.floor(earliest > 0 ? earliest : wallMs()), nonce()), call, isNoClock)
+    return valueOf(decodeReply(await slot.submit(operation(), call, isNoClock), bytes))
+  } finally {
+    slot.release()
+  }
 }
 
 export async function ask(

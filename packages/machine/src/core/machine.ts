@@ -3,6 +3,7 @@ import { DecodeError, unreachable, type BytesPort, type Index, type Millis, Writ
 import type {
   ChangeSink,
   EntryDeeds,
+  RepeatRules,
   StateCapture,
   StateHashing,
   StateLoader,
@@ -36,6 +37,7 @@ import {
   decodeReply,
   encodeDone,
   encodeNoClock,
+  isNoClock,
   type Operation,
   type Reply,
 } from './wire.js'
@@ -103,6 +105,11 @@ export class DefinedMachine implements StateMachine {
   }
   get versions(): readonly string[] {
     return this.#versions.titles
+  }
+
+  readonly repeats: RepeatRules = {
+    isPossible: () => this.#whole.clock === undefined,
+    isNeeded: (_buffer, _start, reply) => isNoClock(reply),
   }
 
   get problem(): string | undefined {

@@ -120,6 +120,10 @@ export function encodeNoClock(out: Writer): void {
   out.u8(NO_CLOCK)
 }
 
+export function isNoClock(reply: Uint8Array): boolean {
+  return reply[0] === NO_CLOCK
+}
+
 /** Throws a DecodeError. */
 export function decodeReply(bytes: Uint8Array, port: BytesPort): Reply {
   const from = new Reader(bytes)

@@ -6,7 +6,14 @@ import type { RefusalReason } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
 import type { TextPort } from '../ports.js'
 import { checkOps, NONCE_BYTES, RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../record.js'
-import { KIND_READS, KIND_READ_REPLIES, KIND_REFUSED, KIND_REGISTERED, KIND_REPLIES } from './kinds.js'
+import {
+  KIND_ORDERED_REQUESTS,
+  KIND_READS,
+  KIND_READ_REPLIES,
+  KIND_REFUSED,
+  KIND_REGISTERED,
+  KIND_REPLIES,
+} from './kinds.js'
 
 const REASONS: readonly RefusalReason[] = [
   'moved',
@@ -22,13 +29,14 @@ const REASONS: readonly RefusalReason[] = [
   'denied',
   'noSpace',
   'unsupported',
+  'wait',
 ]
 const REFUSED_OF = ['requests', 'register', 'skip', 'reads'] as const
 
 export function encodeRequests(message: Extract<Message, { kind: 'requests' }>): Uint8Array {
   const n = message.ops.end - message.ops.start
   const w = new Writer(33 + n)
-  w.u8(RUN_REQUESTS)
+  w.u8(message.ordered === true ? KIND_ORDERED_REQUESTS : RUN_REQUESTS)
   w.u53(message.clerkId)
   w.u53(message.firstRequestId)
   w.u53(message.firstIncomplete)
@@ -38,7 +46,7 @@ export function encodeRequests(message: Extract<Message, { kind: 'requests' }>):
   return w.view()
 }
 
-export function decodeRequests(r: Reader): Message {
+export function decodeRequests(r: Reader, ordered: true | undefined): Message {
   const clerkId = r.u53()
   const firstRequestId = r.u53()
   const firstIncomplete = r.u53()
@@ -48,7 +56,7 @@ export function decodeRequests(r: Reader): Message {
   r.finish()
   checkOps(r.buffer, start, start + n, count, MAX_OPERATION_BYTES)
   const ops = { buffer: r.buffer, start, end: start + n }
-  return { kind: 'requests', clerkId, firstRequestId, firstIncomplete, count, ops }
+  return { kind: 'requests', clerkId, firstRequestId, firstIncomplete, count, ops, ordered }
 }
 
 export function encodeRegister(message: Extract<Message, { kind: 'register' }>): Uint8Array {

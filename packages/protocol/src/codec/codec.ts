@@ -59,6 +59,7 @@ import {
   KIND_CONTROL,
   KIND_CREDIT,
   KIND_LOG_CHUNK,
+  KIND_ORDERED_REQUESTS,
   KIND_PING,
   KIND_PONG,
   KIND_READS,
@@ -81,6 +82,7 @@ import {
 export function isUsedAtOnce(bytes: Uint8Array): boolean {
   switch (bytes[0]) {
     case RUN_REQUESTS:
+    case KIND_ORDERED_REQUESTS:
     case KIND_READS:
     case KIND_APPEND:
     case KIND_APPEND_ACK:
@@ -191,7 +193,9 @@ export function decodeMessage(bytes: Uint8Array, link: LinkKind, text: TextPort)
 function decodeClientReplica(kind: number, r: Reader, text: TextPort): Message {
   switch (kind) {
     case RUN_REQUESTS:
-      return decodeRequests(r)
+      return decodeRequests(r, undefined)
+    case KIND_ORDERED_REQUESTS:
+      return decodeRequests(r, true)
     case RUN_REGISTER:
       return decodeRegister(r)
     case RUN_SKIP:

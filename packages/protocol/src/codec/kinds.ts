@@ -12,6 +12,8 @@ export const KIND_UNWATCH = 22
 export const KIND_CREDIT = 23
 export const KIND_CHANGES = 24
 export const KIND_WATCH_END = 25
+/** Requests of an ordered session, in the layout of RUN_REQUESTS. Since protocol 8. */
+export const KIND_ORDERED_REQUESTS = 26
 export const KIND_APPEND = 32
 export const KIND_APPEND_ACK = 33
 export const KIND_COMMIT = 34

@@ -9,7 +9,7 @@
 // answer repeats, and servers tolerate reordering among themselves.
 import { readU53 } from '../bytes.js'
 import { RUN_REQUESTS, RUN_SKIP } from '../record.js'
-import { KIND_CHANGES, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
+import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
 
 /**
  * The stream of a message that belongs to none.
@@ -25,6 +25,7 @@ export const NO_STREAM = 0
 export function streamOf(encoded: Uint8Array): number {
   switch (encoded[0]) {
     case RUN_REQUESTS:
+    case KIND_ORDERED_REQUESTS:
     case RUN_SKIP:
     case KIND_REPLIES:
       return readU53(encoded, 1)

@@ -30,6 +30,8 @@ export interface RequestsMessage {
   readonly firstIncomplete: RequestId
   readonly count: number
   readonly ops: Ops
+  /** Requests after one that the clerk has to repeat are refused with `wait` (rule O3). Since protocol 8. */
+  readonly ordered?: true | undefined
 }
 /** Clerk → primary: make me a clerkId. The same nonce gets the same id. */
 export interface RegisterMessage {
@@ -141,6 +143,7 @@ export type RefusalReason =
   | 'denied' // the token does not allow it; `message` says why. Since protocol 5
   | 'noSpace' // it needs room, and the group has none; `message` says where. Since protocol 6
   | 'unsupported' // as `invalid`, but only until the group runs a newer state machine version. Since protocol 8
+  | 'wait' // send it again once all requests below `expected` are answered. Only for ordered requests
 /** Replica → clerk: the requests from `firstId` on (count of them) were refused. */
 export interface RefusedMessage {
   readonly kind: 'refused'
@@ -156,7 +159,7 @@ export interface RefusedMessage {
    */
   readonly count: number
   readonly reason: RefusalReason
-  /** For outOfOrder, invalid, noSpace and one denied operation: the requestId to send next. Otherwise 0. */
+  /** For outOfOrder, invalid, unsupported, noSpace, wait and one denied operation: the requestId to send next. Otherwise 0. */
   readonly expected: RequestId
   readonly epoch: Epoch
   readonly primary: NodeId | ''

@@ -9,6 +9,7 @@ import type {
   LogPosition,
   MachineSize,
   NotAllowed,
+  RepeatRules,
   StateCapture,
   StateHashing,
   StateLoader,
@@ -64,6 +65,9 @@ export class WitnessedMachine implements StateMachine {
   }
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.validateOperation(buffer, start, end)
+  }
+  get repeats(): RepeatRules {
+    return this.#machine.repeats
   }
   readsTime(buffer: Uint8Array, start: number): boolean {
     return this.#machine.readsTime(buffer, start)

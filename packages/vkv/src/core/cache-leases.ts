@@ -20,6 +20,7 @@ import {
   LEASE_NEVER,
   LEASE_REFUSED,
   LEASE_UNKNOWN,
+  LEASED_KEY_AT,
   OP_CACHE_CLOSE,
   OP_CACHE_DROP,
   OP_CACHE_FORGET,
@@ -101,7 +102,7 @@ export class CacheLeases {
       case OP_CACHE_KEEP:
         return this.#keep(index, now, holder, out)
       case OP_CACHE_LEASE:
-        return this.#lease(index, now, holder, b, start + 11, end, out)
+        return this.#lease(index, now, holder, b, start + LEASED_KEY_AT, end, out)
       case OP_CACHE_FORGET: {
         let at = start + 11
         for (let left = readU16(b, start + 9); left > 0; left--) {
@@ -164,6 +165,17 @@ export class CacheLeases {
     each((start, end) => (waitMs = Math.max(waitMs, this.revoke(index, now, b, start, end, changes))))
     each((start, end) => (waitMs < 0 ? this.unmark(index, b, start, end) : this.mark(index, now, b, start, end)))
     return waitMs
+  }
+
+  /** Whether some holder has a lease on the key, revoked or not. */
+  isLeased(b: Uint8Array, keyStart: number, keyEnd: number): boolean {
+    const { buffer, length } = this.#interestName(b, keyStart, keyEnd, undefined)
+    let found = false
+    this.interests.scan(buffer, 0, length, false, (handle) => {
+      found = this.interests.hasPrefix(handle, buffer, 0, length)
+      return false
+    })
+    return found
   }
 
   /** No writer waits for the key any more. */

@@ -9,6 +9,7 @@ import type {
   LogPosition,
   MachineSize,
   NotAllowed,
+  RepeatRules,
   StateCapture,
   StateHashing,
   StateLoader,
@@ -68,6 +69,8 @@ import { readCount, readRange, type TtlMsOf } from './range.js'
 import { showsEnded } from './lifetimes/shows-ended.js'
 import { readMany } from './read-many.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
+import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
+import { Repeats } from './repeats.js'
 import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './wire/session-operations.js'
 import type { SessionTable } from './lifetimes/session-table.js'
 import type { Table } from './table/table.js'
@@ -83,6 +86,8 @@ import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 export class KvMachine implements StateMachine {
   /** What operations and queries are called in metrics. */
   readonly names = NAMES
+  /** @internal */
+  readonly repeats: RepeatRules
   #digest: string
   readonly #bytes: BytesPort
   readonly #registry: MergeRegistry
@@ -103,6 +108,7 @@ export class KvMachine implements StateMachine {
     this.#bytes = bytes
     this.#registry = new MergeRegistry(own, bytes)
     this.#digest = this.versions[0]!
+    this.repeats = new Repeats(bytes, { caches: () => this.#store.caches, lastIndex: () => this.#lastIndex })
     this.#historyBytes = historyBytes
     this.#store = new KeyStore(bytes, 0, historyBytes)
     this.#merges = new Merges(this.#store, this.#registry, bytes)
@@ -272,6 +278,13 @@ export class KvMachine implements StateMachine {
         return
       case OP_DELETE_RANGE:
         return applyDeleteRange(op.deleteRange, index, buffer, store, out, changes)
+      case OP_REVOKE_LEASES:
+        eachRevokedKey(buffer, start, (keyStart, keyEnd) => {
+          const { caches } = store
+          if (caches.revoke(index, now, buffer, keyStart, keyEnd, changes) >= 0)
+            caches.mark(index, now, buffer, keyStart, keyEnd)
+        })
+        return out.u8(WRITE_OK)
       case OP_ACQUIRE:
         op.session = owners.own(op.session)
         return store.locks.at(index, now, changes).acquire(op, buffer, out)

@@ -128,6 +128,19 @@ export function newCall<T>(
   return { promise, call }
 }
 
+/** Calls `observer` with the value or the error at the moment when the call is settled. */
+export function observeEnd(call: Call, observer: (result: unknown) => void): void {
+  const { resolve, reject } = call
+  call.resolve = (value) => {
+    observer(value)
+    resolve(value)
+  }
+  call.reject = (error) => {
+    observer(error)
+    reject(error)
+  }
+}
+
 /** First in, first out; a call in the middle leaves at no cost. */
 export class CallQueue {
   head: Call | undefined = undefined

@@ -1,14 +1,12 @@
 // The hot path: operations are written where they are sent from, and answers are read where they
 // arrived. Clerks without this way get one over bytes.
-import { BULK_OPERATION_BYTES } from '@coppice/protocol'
-import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions } from '../api.js'
+import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions, SubmitOptions } from '../api.js'
+import type { Sessions } from '../writes/sessions.js'
 import type { Call, CallOwner } from './call.js'
 import { CallSpace } from './space.js'
 
 export interface DirectPorts {
-  /** The sessions for small and for large operations. */
-  readonly small: CallOwner & { submit(call: Call): void }
-  readonly bulk: CallOwner & { submit(call: Call): void }
+  readonly sessions: Sessions
   readonly reads: CallOwner & { submit(call: Call, options: ReadOptions | undefined): void }
   /** False: the call was refused before it began. */
   readonly begin: (call: Call, options: CallOptions | undefined) => boolean
@@ -23,10 +21,9 @@ export class DirectPath implements DirectCalls {
     this.#ports = ports
   }
 
-  submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: CallOptions): Promise<T> {
-    const { small, bulk, begin } = this.#ports
-    const bytes = end - this.operations.start
-    const session = bytes > BULK_OPERATION_BYTES ? bulk : small
+  submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: SubmitOptions): Promise<T> {
+    const { sessions, begin } = this.#ports
+    const session = sessions.choose(end - this.operations.start, options?.ordered)
     const { promise, call } = this.operations.take<T, C>(session, end, decode, context)
     if (begin(call, options)) session.submit(call)
     return promise
@@ -50,7 +47,7 @@ class OverBytes implements DirectCalls {
     this.#clerk = clerk
   }
 
-  async submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: CallOptions): Promise<T> {
+  async submit<T, C>(end: number, decode: Decode<T, C>, context: C, options?: SubmitOptions): Promise<T> {
     const { buffer, start } = this.operations
     const reply = await this.#clerk.submit(buffer.slice(start, end), options)
     return decode(reply, 0, reply.length, context)

@@ -22,8 +22,8 @@ export interface SessionPorts {
 }
 
 export interface SessionLimits {
-  /** This session carries large operations. */
-  readonly bulk: boolean
+  /** This session carries the clerk's ordered writes. */
+  readonly ordered: boolean
   readonly maxInFlight: number
   readonly maxInFlightBytes: number
   /** Without an answer for so long, requests are sent again. */

@@ -45,6 +45,11 @@ export class Registration {
     this.#doubted = true
   }
 
+  /** A server has answered requests, so it leads. */
+  confirm(): void {
+    this.#doubted = false
+  }
+
   /** False: this answers no question of this session. */
   accept(message: RegisteredMessage): boolean {
     if (!this.#asked || !sameBytes(message.nonce, this.#nonce)) return false

@@ -1,7 +1,7 @@
 // What a session sends (PROTOCOL 6): its registration first, then requests under ids in the order
 // of frames, pipelined inside the window; after a failover all again in order, and a Skip for each
 // id whose user stopped waiting.
-import { FRAGMENT_BYTES, latestOf, MAX_RUN_REQUESTS } from '@coppice/protocol'
+import { BULK_OPERATION_BYTES, FRAGMENT_BYTES, latestOf, MAX_RUN_REQUESTS } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { SessionParts, SessionPorts, SessionLimits } from './parts.js'
 import type { Call, CallQueue } from '../calls/call.js'
@@ -12,8 +12,7 @@ import type { ReplicaLink } from '../routing/members.js'
 import type { RequestWindow } from './window.js'
 import { buildOps } from '../calls/run-builder.js'
 
-// A frame that the wire does not cut keeps its place among its neighbours; so a session for small
-// operations sends no larger one.
+// Small operations travel in frames that need no fragments, and so no reassembly.
 const FRAME_HEADER_BYTES = 64
 const WHOLE_FRAME_BYTES = FRAGMENT_BYTES - FRAME_HEADER_BYTES
 const BULK_FRAME_BYTES = 1024 * 1024
@@ -24,6 +23,8 @@ const BULK_FRAME_BYTES = 1024 * 1024
 const IDLE_PART = 0.5
 
 export class Sender {
+  /** The number of earlier writes that are being repeated. No request is sent while it is above 0. */
+  holds = 0
   readonly #ports: SessionPorts
   readonly #limits: SessionLimits
   readonly #queue: CallQueue
@@ -37,11 +38,8 @@ export class Sender {
   #cursor: RequestId = 1
   /** Abandoned ids below `#cursor` whose Skip is still to be sent. */
   #skips: RequestId[] = []
-  /**
-   * Highest id in a frame that the wire cuts into fragments, on this link: smaller frames would
-   * overtake it.
-   */
-  #lastCut: RequestId = 0
+  /** The primary refuses requests from this id on until all below are answered (rule O3); 0: it has not said so. */
+  #awaited: RequestId = 0
   #cancelPause: (() => void) | undefined = undefined
   readonly #run: Call[] = []
 
@@ -80,7 +78,7 @@ export class Sender {
     this.#maybeReplaceIdle()
     const { clerkId, doubted } = this.#registration
     // A repeated registration changes nothing and is small; whoever answers it takes requests too.
-    if (clerkId === 0 || (this.#limits.bulk && doubted)) {
+    if (clerkId === 0 || (doubted && this.#hasLarge)) {
       this.#maybeRegister(link)
       return
     }
@@ -105,6 +103,27 @@ export class Sender {
     this.#ports.schedule()
   }
 
+  /** Sends no request from `id` on until all below are answered. */
+  awaitAnswersBelow(id: RequestId): void {
+    this.#awaited = id
+  }
+
+  get awaitsAnswers(): boolean {
+    return this.#awaited !== 0
+  }
+
+  /** Up to `limit` of the operations that are still to be sent, in their order. */
+  unsent(limit: number): Uint8Array[] {
+    const calls: Call[] = []
+    for (let id = this.#cursor; id < this.#window.nextId && calls.length < limit; id++) {
+      const call = this.#window.get(id)
+      if (call !== undefined && !call.skipped) calls.push(call)
+    }
+    for (let call = this.#queue.head; call !== undefined && calls.length < limit; call = call.queueNext)
+      calls.push(call)
+    return calls.map(({ buffer, start, end }) => buffer.subarray(start, end))
+  }
+
   /** Sends no request for a while; Skips at the head still go. */
   pause(ms: number): void {
     this.#cancelPause?.()
@@ -120,7 +139,7 @@ export class Sender {
     this.#contact.forgetRefusal()
     this.#cursor = 1
     this.#skips = []
-    this.#lastCut = 0
+    this.#awaited = 0
     const calls = this.#window.reset()
     this.#moments.renew()
     this.#ports.schedule()
@@ -130,6 +149,10 @@ export class Sender {
   close(): void {
     this.#cancelPause?.()
     this.#cancelPause = undefined
+  }
+
+  get #hasLarge(): boolean {
+    return this.#window.liveLarge > 0 || (this.#queue.head?.size ?? 0) > BULK_OPERATION_BYTES
   }
 
   get #owed(): boolean {
@@ -142,7 +165,7 @@ export class Sender {
     this.#cursor = this.#window.firstIncomplete
     this.#registration.forgetQuestion()
     this.#skips = []
-    this.#lastCut = 0
+    this.#awaited = 0
     this.#contact.moved(this.#ports.clock.now())
     // A pause asked for by another server does not hold here.
     this.close()
@@ -171,8 +194,7 @@ export class Sender {
       const from = ids[i]!
       let to = from
       while (++i < ids.length && ids[i] === to + 1 && to - from + 1 < MAX_RUN_REQUESTS) to++
-      if (this.#wouldOvertake(from)) for (let id = from; id <= to; id++) this.#skips.push(id)
-      else this.#sendSkip(link, from, to)
+      this.#sendSkip(link, from, to)
     }
   }
 
@@ -186,24 +208,21 @@ export class Sender {
     })
   }
 
-  // A whole frame overtakes one that is cut into fragments and would be refused as out of order; at
-  // the head nothing is before it.
-  #wouldOvertake(id: RequestId): boolean {
-    return this.#window.firstIncomplete <= this.#lastCut && id > this.#window.firstIncomplete
-  }
-
   /** Sends the next frame; false: nothing more may be sent now. */
   #sendNext(link: ReplicaLink): boolean {
     const window = this.#window
     while (this.#cursor < window.nextId && window.get(this.#cursor) === undefined) this.#cursor++
     if (this.#cursor < window.nextId && window.get(this.#cursor)!.skipped) return this.#sendSkipRun(link)
-    if (this.#cancelPause !== undefined) return false
+    if (this.#cancelPause !== undefined || this.holds > 0) return false
+    if (this.#awaited !== 0 && this.#cursor >= this.#awaited) {
+      if (window.firstIncomplete < this.#awaited) return false
+      this.#awaited = 0
+    }
     return this.#sendRequests(link)
   }
 
   #sendSkipRun(link: ReplicaLink): boolean {
     const from = this.#cursor
-    if (this.#wouldOvertake(from)) return false
     let to = from
     while (to - from + 1 < MAX_RUN_REQUESTS && this.#window.get(to + 1)?.skipped === true) to++
     this.#sendSkip(link, from, to)
@@ -215,17 +234,15 @@ export class Sender {
     const window = this.#window
     const queue = this.#queue
     const run = this.#run
-    const limit = this.#limits.bulk ? BULK_FRAME_BYTES : WHOLE_FRAME_BYTES
     let bytes = 0
     for (let id = this.#cursor; run.length < MAX_RUN_REQUESTS; id++) {
       const fresh = id === window.nextId
       const call = fresh ? queue.head : window.get(id)
       if (call === undefined || (fresh ? !this.#hasRoomFor(call) : call.skipped)) break
       const size = 4 + call.size
-      if (run.length > 0 && bytes + size > limit) break
+      if (run.length > 0 && bytes + size > (call.size > BULK_OPERATION_BYTES ? BULK_FRAME_BYTES : WHOLE_FRAME_BYTES))
+        break
       if (fresh) {
-        const cut = bytes + size > WHOLE_FRAME_BYTES
-        if (run.length === 0 && !cut && this.#wouldOvertake(id)) break
         queue.remove(call)
         window.add(call)
       }
@@ -233,10 +250,6 @@ export class Sender {
       bytes += size
     }
     if (run.length === 0) return false
-    if (bytes <= WHOLE_FRAME_BYTES && this.#wouldOvertake(this.#cursor)) {
-      run.length = 0
-      return false
-    }
     this.#send(link, bytes)
     return true
   }
@@ -246,7 +259,6 @@ export class Sender {
     const firstRequestId = run[0]!.id
     for (let i = 0; i < run.length; i++) run[i]!.attempts++
     this.#cursor = firstRequestId + run.length
-    if (bytes > WHOLE_FRAME_BYTES) this.#lastCut = this.#cursor - 1
     link.send({
       kind: 'requests',
       clerkId: this.#registration.clerkId,
@@ -254,6 +266,7 @@ export class Sender {
       firstIncomplete: this.#window.firstIncomplete,
       count: run.length,
       ops: buildOps(run, bytes),
+      ordered: this.#limits.ordered ? true : undefined,
     })
     run.length = 0
   }

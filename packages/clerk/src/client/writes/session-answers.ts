@@ -19,7 +19,7 @@ import type { Moments } from './moments.js'
 import type { Registration } from './registration.js'
 import type { RequestWindow } from './window.js'
 import type { Sender } from './sender.js'
-import type { SessionLimits, SessionParts, SessionPorts } from './parts.js'
+import type { SessionParts, SessionPorts } from './parts.js'
 
 const OVERLOAD_BASE_MS = 5
 const OVERLOAD_MAX_MS = 500
@@ -34,7 +34,6 @@ const BULK_PATIENCE = 4
 
 export class SessionAnswers {
   readonly #ports: SessionPorts
-  readonly #limits: SessionLimits
   readonly #queue: CallQueue
   readonly #window: RequestWindow
   readonly #moments: Moments
@@ -47,9 +46,8 @@ export class SessionAnswers {
   #resentAt: Millis = -Infinity
   #cancelRecheck: (() => void) | undefined = undefined
 
-  constructor({ ports, limits, queue, window, moments, registration, contact }: SessionParts, sender: Sender) {
+  constructor({ ports, queue, window, moments, registration, contact }: SessionParts, sender: Sender) {
     this.#ports = ports
-    this.#limits = limits
     this.#queue = queue
     this.#window = window
     this.#moments = moments
@@ -81,7 +79,8 @@ export class SessionAnswers {
     }
     if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
     if (this.#moments.any) this.#moments.onReplies(message)
-    if (this.#queue.size > 0) this.#ports.schedule()
+    this.#registration.confirm()
+    if (this.#queue.size > 0 || this.#sender.awaitsAnswers) this.#ports.schedule()
   }
 
   onRefused(member: Member, message: RefusedMessage): void {
@@ -109,6 +108,10 @@ export class SessionAnswers {
       case 'window':
       case 'retry':
         this.#onOverloaded(message)
+        return
+      case 'wait':
+        this.#sender.awaitAnswersBelow(message.expected)
+        this.#sender.rewind(message.firstId)
         return
       case 'stale':
         this.#onStale(message)
@@ -151,7 +154,7 @@ export class SessionAnswers {
     this.#registration.forgetQuestion()
     // First the requests are repeated on the same link, large ones not so lightly; in the end the
     // link is given up. The wire finds out on its own, and sooner, when nobody is at the other end.
-    const { bulk } = this.#limits
+    const bulk = this.#window.liveLarge > 0
     const patience = bulk ? BULK_PATIENCE : SMALL_PATIENCE
     if (!bulk || silences % patience === patience - 1) this.#sender.rewind(0)
     routing.onSilent(member, silences % patience === 0)
@@ -219,7 +222,7 @@ export class SessionAnswers {
   #onOverloaded(message: RefusedMessage): void {
     const { random } = this.#ports
     // What is large costs the primary much before it can refuse it again.
-    const factor = this.#limits.bulk ? BULK_OVERLOAD_FACTOR : 1
+    const factor = this.#window.liveLarge > 0 ? BULK_OVERLOAD_FACTOR : 1
     this.#sender.pause(backoffMs(this.#overloads++, factor * OVERLOAD_BASE_MS, factor * OVERLOAD_MAX_MS, random))
     this.#sender.rewind(message.of === 'register' ? 0 : message.firstId)
   }

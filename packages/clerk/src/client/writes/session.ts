@@ -11,6 +11,7 @@ import type {
   RepliesMessage,
   RequestId,
 } from '@coppice/protocol'
+import type { WritePause } from '../api.js'
 import { type Call, type CallOwner, CallQueue } from '../calls/call.js'
 import { Contact } from './contact.js'
 import type { Member } from '../routing/members.js'
@@ -69,6 +70,22 @@ export class Session implements CallOwner {
   /** Nothing is owed to anybody. */
   get idle(): boolean {
     return this.#queue.size === 0 && this.#window.size === 0
+  }
+
+  get paused(): boolean {
+    return this.#sender.holds > 0
+  }
+
+  /** Sends no request until the pause is resumed. Skips are still sent. */
+  pause(): WritePause {
+    this.#sender.holds++
+    return {
+      waiting: (limit) => this.#sender.unsent(limit),
+      resume: () => {
+        this.#sender.holds--
+        this.#schedule()
+      },
+    }
   }
 
   /** The request with this id, while its fate is not known. */

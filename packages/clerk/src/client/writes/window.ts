@@ -1,6 +1,6 @@
 // The window of one session (PROTOCOL 6): requests that have an id and whose fate is not known yet,
 // in a ring. An abandoned request keeps its place until the reply to its Skip tells its fate.
-import { CLERK_WINDOW, RangeCounter, assert } from '@coppice/protocol'
+import { BULK_OPERATION_BYTES, CLERK_WINDOW, RangeCounter, assert } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { Call } from '../calls/call.js'
 
@@ -12,10 +12,13 @@ export class RequestWindow {
   /** Requests with an id whose users still wait, and the bytes of their operations. */
   live = 0
   liveBytes = 0
+  /** The number of these whose operation is large. */
+  liveLarge = 0
   /** Incomplete requests, abandoned ones included. */
   size = 0
   readonly #complete = new RangeCounter(1, CLERK_WINDOW)
-  readonly #ring: (Call | undefined)[] = NONE.slice()
+  /** Allocated with the first request, because most sessions of most clerks are never used. */
+  #ring: (Call | undefined)[] | undefined = undefined
 
   /** All ids below are complete. */
   get firstIncomplete(): RequestId {
@@ -30,30 +33,33 @@ export class RequestWindow {
   /** The incomplete request with this id. */
   get(id: RequestId): Call | undefined {
     if (id < this.firstIncomplete || id >= this.nextId) return undefined
-    return this.#ring[id % CLERK_WINDOW]
+    return this.#ring![id % CLERK_WINDOW]
   }
 
   /** Gives the next id. */
   add(call: Call): void {
     assert(this.open && call.id === 0, 'a request gets one id, inside the window')
     call.id = this.nextId++
+    this.#ring ??= NONE.slice()
     this.#ring[call.id % CLERK_WINDOW] = call
     this.size++
     this.live++
     this.liveBytes += call.size
+    if (call.size > BULK_OPERATION_BYTES) this.liveLarge++
   }
 
   /** Its user waits no longer; to be called before the bytes are dropped. */
   abandon(call: Call): void {
     this.live--
     this.liveBytes -= call.size
+    if (call.size > BULK_OPERATION_BYTES) this.liveLarge--
   }
 
   /** Its fate is known. `settled`: it was abandoned before. */
   complete(call: Call): void {
     assert(this.get(call.id) === call, 'a request completes once')
     if (!call.settled) this.abandon(call)
-    this.#ring[call.id % CLERK_WINDOW] = undefined
+    this.#ring![call.id % CLERK_WINDOW] = undefined
     this.size--
     this.#complete.add(call.id, call.id + 1)
   }
@@ -62,15 +68,16 @@ export class RequestWindow {
   reset(): Call[] {
     const calls: Call[] = []
     for (let id = this.firstIncomplete; id < this.nextId; id++) {
-      const call = this.#ring[id % CLERK_WINDOW]
+      const call = this.#ring![id % CLERK_WINDOW]
       if (call === undefined) continue
       calls.push(call)
-      this.#ring[id % CLERK_WINDOW] = undefined
+      this.#ring![id % CLERK_WINDOW] = undefined
     }
     this.#complete.reset(1)
     this.nextId = 1
     this.live = 0
     this.liveBytes = 0
+    this.liveLarge = 0
     this.size = 0
     return calls
   }

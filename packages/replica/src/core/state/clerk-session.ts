@@ -45,6 +45,10 @@ export class ClerkSession {
   token: Index = 0
   /** Where it was heard last at this server; not part of the state. */
   connection: ConnectionId = NO_CONNECTION
+  /** Ordered requests are admitted only if the clerk has the answer to this one (rule O3). Not part of the state. */
+  barrier: RequestId = 0
+  /** The newest request that was refused as unsupported, and why. Not part of the state. */
+  unsupported: { readonly id: RequestId; readonly problem: string } | undefined = undefined
 
   constructor(clerkId: ClerkId, nonce: string, lastSeenMs: Millis) {
     this.clerkId = clerkId

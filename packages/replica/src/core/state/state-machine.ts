@@ -162,6 +162,12 @@ export interface MachineRules {
    * or keeps what is there. Depends on the bytes only. No such method: none is.
    */
   needsNoRoom?(buffer: Uint8Array, start: number, end: number): boolean
+  /**
+   * For a machine that may tell a client to repeat an operation. The primary then holds back the later
+   * writes of that client, so that they keep their order.
+   * @internal
+   */
+  readonly repeats?: RepeatRules | undefined
   /** Why the query in [start, end) cannot be answered, or undefined. */
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
@@ -275,4 +281,19 @@ export interface StateMachine extends MachineRules {
    * The same hash, in slices. No such method: `hash` is called, and everything else waits for it.
    */
   hashing?(): StateHashing
+}
+
+/**
+ * Which operations are not finished by their reply (PROTOCOL 6, rule O3). Only the primary asks, and the
+ * answers are no part of the replicated state.
+ * @internal
+ */
+export interface RepeatRules {
+  /**
+   * Called for each valid operation, in log order, when it is given `index`. Earlier entries may not be
+   * applied yet. Must be true if `isNeeded` can be; a false alarm costs a little throughput.
+   */
+  isPossible(index: Index, buffer: Uint8Array, start: number, end: number): boolean
+  /** Whether this reply makes the client repeat or continue the operation that begins at `start`. */
+  isNeeded(buffer: Uint8Array, start: number, reply: Uint8Array): boolean
 }

@@ -33,6 +33,7 @@ import type { PendingReplies } from './pending-replies.js'
 import { movedMessage, refusedMessage, storedReplies } from './replies.js'
 import type { Replication } from './replication.js'
 import type { Shared } from '../shared.js'
+import { isBeforeBarrier, lastNeedsRepeat, waitMessage } from './write-order.js'
 import type { WritesByZone } from './writes-by-zone.js'
 
 export class Primary {
@@ -152,7 +153,13 @@ export class Primary {
     }
     if (staleTo > first) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, first, staleTo - first, 'stale'))
     if (knownTo > staleTo) this.#answerKnown(connection, session, staleTo, knownTo)
-    if (newTo > knownTo) this.#admit(connection, session, m, knownTo, newTo, permit)
+    if (newTo > knownTo) {
+      // The clerk repeats an unsupported request under another number, so no later copy of it may be admitted.
+      if (session.unsupported?.id === knownTo)
+        return this.#refuseSome(connection, m, knownTo, 1, end, 'unsupported', session.unsupported.problem)
+      if (isBeforeBarrier(s, session, m)) return s.reply(connection, waitMessage(s, session, knownTo, end))
+      this.#admit(connection, session, m, knownTo, newTo, permit)
+    }
     if (newTo < end) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, newTo, end - newTo, 'window'))
   }
 
@@ -318,6 +325,7 @@ export class Primary {
     this.#writes.admitted(connection, to - from)
     const { operations } = s.counts
     const isOlder = s.olderClients.has(connection)
+    const { repeats } = s.rules
     let id = from
     while (id < to) {
       this.#room(4 + readU32(buffer, at))
@@ -330,7 +338,9 @@ export class Primary {
       let problem: string | undefined
       let refusal: Refusal | undefined
       let noRoom = false
-      while (id < to && id - runFirst < maxEntries) {
+      /** Where the run's last operation begins, if its reply must be seen before more are admitted; else 0. */
+      let doubtful = 0
+      while (id < to && id - runFirst < maxEntries && doubtful === 0) {
         const next = at + 4 + readU32(buffer, at)
         // An operation larger than a record makes a record of its own.
         if (next - runStart > room && id > runFirst) break
@@ -344,6 +354,8 @@ export class Primary {
         late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true
         if (late) break
         if (next > at + 4) operations[buffer[at + 4]!]!++
+        const mayRepeat = repeats?.isPossible(s.log.nextIndex + id - runFirst, buffer, at + 4, next) === true
+        if (mayRepeat && m.ordered === true) doubtful = at + 4
         at = next
         id++
       }
@@ -352,12 +364,18 @@ export class Primary {
         this.#addRun(connection, session, m, runFirst, id - runFirst, runStart, at)
         this.#shares.take(token, index, s.log.nextIndex, at - runStart)
       }
+      if (doubtful !== 0 && lastNeedsRepeat(s, buffer, doubtful)) {
+        session.barrier = id - 1
+        if (id < to) s.reply(connection, waitMessage(s, session, id, to))
+        return
+      }
       if (problem !== undefined) {
         // There is no way back from it, so whoever may not write does not bring it about.
         const mayWrite = allowed === undefined || allowed.write
         const needsNewer = s.rules.needsNewer?.(buffer, at + 4, at + 4 + readU32(buffer, at)) === true
         if (mayWrite && needsNewer) s.versions.needMachine()
-        return this.#refuseSome(connection, m, id, 1, to, needsNewer ? 'unsupported' : 'invalid', problem)
+        if (needsNewer) return this.#refuseUnsupported(connection, session, m, id, to, problem)
+        return this.#refuseSome(connection, m, id, 1, to, 'invalid', problem)
       }
       if (refusal !== undefined) return this.#refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
       if (noRoom) return this.#refuseFull(connection, m, at, id, to)
@@ -420,6 +438,24 @@ export class Primary {
       if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#needsNoRoom(buffer, start, next)) break
     }
     this.#refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
+  }
+
+  /** The clerk will repeat this request on another session, so all earlier ones must be committed first (rule O3). */
+  #refuseUnsupported(
+    connection: ConnectionId,
+    session: ClerkSession,
+    m: RequestsMessage,
+    id: RequestId,
+    to: RequestId,
+    problem: string,
+  ): void {
+    if (m.ordered === true && m.firstIncomplete < id) {
+      session.barrier = id - 1
+      return this.#s.reply(connection, waitMessage(this.#s, session, id, to))
+    }
+    session.barrier = id
+    session.unsupported = { id, problem }
+    this.#refuseSome(connection, m, id, 1, to, 'unsupported', problem)
   }
 
   /** The clerk learns why, skips so many ids, and sends the rest again. */

@@ -33,6 +33,9 @@ const MIN_IDLE_MS = 10_000
  */
 const LAZY_FORGETS = 100
 
+/** A write of this connection may be waiting for these very leases, so their upkeep must not wait for it. */
+const UNORDERED = { ordered: false } as const
+
 /** What the holder tells its cache. */
 export interface LeaseEvents {
   /**
@@ -94,7 +97,7 @@ export class CacheHolder {
 
   async #open(): Promise<Index> {
     const sentAt = latestOf(this.#clerk.clock)
-    const id = decodeCacheOpened(await this.#clerk.submit(encodeCacheOpen(this.ttlMs)))
+    const id = decodeCacheOpened(await this.#clerk.submit(encodeCacheOpen(this.ttlMs), UNORDERED))
     if (id === 0) return 0
     if (this.#unwanted) {
       this.#closeInStore(id)
@@ -146,14 +149,14 @@ export class CacheHolder {
     this.#clerk.clock.endOfTurn(() => this.flush())
   }
 
-  /** Sends what is to be given back. */
-  flush(): void {
+  /** Returns the leases that were forgotten. `ordered`: they must arrive before the next write of this connection. */
+  flush(ordered = false): void {
     this.#flushing = false
     const id = this.#id
     while (id !== 0 && this.#forgets.length > 0) {
       const some = this.#forgets.splice(0, MAX_FORGET)
       // A lease that cannot be given back holds a writer up: then all end together.
-      this.#clerk.submit(encodeCacheForget(id, some)).catch(() => this.lose(id))
+      this.#clerk.submit(encodeCacheForget(id, some), ordered ? undefined : UNORDERED).catch(() => this.lose(id))
     }
     this.#forgets = []
   }
@@ -167,7 +170,8 @@ export class CacheHolder {
     this.#closed = true
     const id = this.#id
     this.#end()
-    if (id !== 0) await belongingsOf(this.#clerk).returning(this.#clerk.submit(encodeCacheClose(id), options))
+    if (id !== 0)
+      await belongingsOf(this.#clerk).returning(this.#clerk.submit(encodeCacheClose(id), { ...options, ...UNORDERED }))
   }
 
   #onChanges(id: Index, batch: readonly Change[]): void {
@@ -193,14 +197,14 @@ export class CacheHolder {
     this.flush()
     try {
       const { status, index } = decodeKeepReply(
-        await this.#clerk.submit(encodeCacheKeep(id), { timeoutMs: Math.max(this.ttlMs, 1_000) }),
+        await this.#clerk.submit(encodeCacheKeep(id), { timeoutMs: Math.max(this.ttlMs, 1_000), ...UNORDERED }),
       )
       if (id !== this.#id) return
       if (status === KEEP_UNKNOWN) return this.lose(id)
       if (status === KEEP_REVOKED) {
         // What the watch should have told was lost or is late: the writers must not wait for it.
         this.#events.allRevoked(index)
-        this.#clerk.submit(encodeCacheDrop(id, index)).catch(() => this.lose(id))
+        this.#clerk.submit(encodeCacheDrop(id, index), UNORDERED).catch(() => this.lose(id))
       }
       this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
       this.#keepLater(id, this.ttlMs / KEEPS)
@@ -221,7 +225,7 @@ export class CacheHolder {
 
   #closeInStore(id: Index): void {
     belongingsOf(this.#clerk)
-      .track(this.#clerk.submit(encodeCacheClose(id)))
+      .track(this.#clerk.submit(encodeCacheClose(id), UNORDERED))
       .catch(() => {
         // It ends by the log's time.
       })

@@ -18,7 +18,7 @@ import { CacheHolder } from './cache-holder.js'
 import { invalid } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { Kv } from '../kv/kv.js'
+import type { Kv, OrderOptions } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
 
 /** Options of `db.cached`. */
@@ -115,13 +115,13 @@ export class Cache<V = string> {
   }
 
   /** Writes the key, after other clients have given up their cached values of it. */
-  async put(key: string, value: V, options?: Options): Promise<void> {
+  async put(key: string, value: V, options?: Options & OrderOptions): Promise<void> {
     this.#giveBack(key)
     await this.#kv.put(key, value, options)
   }
 
   /** Deletes the key, after other clients have given up their cached values of it. */
-  async delete(key: string, options?: Options): Promise<void> {
+  async delete(key: string, options?: Options & OrderOptions): Promise<void> {
     this.#giveBack(key)
     await this.#kv.delete(key, options)
   }
@@ -153,7 +153,7 @@ export class Cache<V = string> {
     try {
       const sentAt = latestOf(this.#clerk.clock)
       const reply = decodeLeaseReply(
-        await this.#clerk.submit(encodeCacheLease(holder, keyBytes), budget.next('cached read')),
+        await this.#clerk.submit(encodeCacheLease(holder, keyBytes), { ...budget.next('cached read'), ordered: false }),
       )
       if (reply.status === LEASE_UNKNOWN) this.#holder.lose(holder)
       // The answer leaves out a value that is too large to be leased, also to a holder that has ended.
@@ -212,7 +212,7 @@ export class Cache<V = string> {
     this.#entries.delete(name)
     // Only the lease that is known: one that is asked for later may be granted before this arrives.
     this.#holder.forget(this.#ports.text.encode(name), cached.index, true)
-    this.#holder.flush()
+    this.#holder.flush(true)
   }
 
   #revoked(name: string, index: Index): void {

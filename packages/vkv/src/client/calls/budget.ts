@@ -8,8 +8,9 @@ import {
   type Millis,
   type Duration,
 } from '@coppice/protocol'
-import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
+import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
 import { durationMs } from './duration.js'
+import { invalid, kindOf } from '../values/codecs.js'
 import type { KvPorts } from '../ports.js'
 
 /** Options of every call. */
@@ -30,15 +31,21 @@ export interface Tried {
 export class Budget {
   readonly signal: AbortSignalLike | undefined
   readonly deadline: Millis
+  /** The option of a write; undefined for a read, and for a write that leaves it to the connection. */
+  readonly ordered: boolean | undefined
   readonly #clerk: ClerkLike
   readonly #hold: KvPorts['hold']
   /** Calls of the clerk that this one has begun. */
   #calls = 0
 
-  constructor(clerk: ClerkLike, ports: KvPorts, options: Options = {}, extraMs = 0) {
+  constructor(clerk: ClerkLike, ports: KvPorts, options: Options & { readonly ordered?: unknown } = {}, extraMs = 0) {
     this.#clerk = clerk
     this.#hold = ports.hold
     this.signal = options.signal
+    const { ordered } = options
+    if (ordered !== undefined && typeof ordered !== 'boolean')
+      throw invalid(`ordered must be true or false, not ${kindOf(ordered)}`)
+    this.ordered = ordered
     const timeoutMs = options.timeout === undefined ? clerk.timeoutMs : durationMs(options.timeout, 'timeout')
     this.deadline = clerk.clock.now() + timeoutMs + extraMs
   }
@@ -56,11 +63,11 @@ export class Budget {
   /**
    * Options of the next call. Throws TIMEOUT when the time is up; `what` says what was being done.
    */
-  next(what: string): CallOptions {
+  next(what: string): SubmitOptions {
     const timeoutMs = this.deadline - this.#clerk.clock.now()
     if (timeoutMs <= 0) throw this.timedOut(what)
     this.#calls++
-    return { signal: this.signal, timeoutMs }
+    return { signal: this.signal, timeoutMs, ordered: this.ordered }
   }
 
   /** The same for a call of this SDK. */

@@ -7,7 +7,7 @@ const READ = [...CALL, 'consistency', 'from']
 const SPAN = ['prefix', 'start', 'after', 'end', 'through']
 const LOCK = [...CALL, 'ttl', 'wait']
 const LIFETIME = ['ttl', 'session']
-const ONCE = ['idempotencyKey', 'idempotencyTtl']
+const ONCE = ['idempotencyKey', 'idempotencyTtl', 'ordered']
 
 /** Options of each kind of call. */
 export const KNOWN = {
@@ -19,7 +19,7 @@ export const KNOWN = {
   update: new Set([...CALL, ...LIFETIME, ...ONCE]),
   increment: new Set([...CALL, ...ONCE, 'ttl']),
   count: new Set([...READ, ...SPAN]),
-  deleteRange: new Set([...CALL, ...SPAN]),
+  deleteRange: new Set([...CALL, ...SPAN, 'ordered']),
   range: new Set([...READ, ...SPAN, 'limit', 'reverse', 'pageSize', 'at']),
   changed: new Set([...READ, ...SPAN, 'since']),
   step: new Set(LIFETIME),

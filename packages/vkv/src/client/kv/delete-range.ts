@@ -1,12 +1,11 @@
 // Deletes all keys of a range: one entry of the log after the other, each of a bounded number of keys,
 // until all that were there at the first one are gone.
 import type { Index } from '@coppice/protocol'
-import { decodeDeleteRangeReply, encodeDeleteRange } from '../../core/wire/delete-range.js'
+import { decodeDeleteRangeReply, encodeDeleteRange, isRangeUnfinished } from '../../core/wire/delete-range.js'
 import type { KeySpan } from '../../core/wire/queries.js'
 import type { Budget } from '../calls/budget.js'
 import { fencedError } from './fenced.js'
-import { HeldUp } from './held-up.js'
-import { submitOnceKnown } from './until-known.js'
+import { WriteCall } from './write-call.js'
 import type { Writing } from './submit-write.js'
 
 const WHAT = 'deleteRange'
@@ -27,21 +26,20 @@ export async function deleteRange(
   span: KeySpan,
   budget: Budget,
 ): Promise<DeletedRange> {
-  const held = new HeldUp(budget)
+  const call = new WriteCall(clerk, budget, WHAT)
   let rest = span
   let deleted = 0
   let first = 0
-  for (;;) {
-    const operation = encodeDeleteRange(rest, first, guards)
-    const reply = decodeDeleteRangeReply(await submitOnceKnown(clerk, operation, budget, WHAT))
-    if (reply.kind === 'fenced') throw fencedError(text, WHAT, guards[reply.guard]!, reply.fence, budget.tried)
-    if (reply.kind === 'blocked') {
-      await held.pause(reply.waitMs, WHAT)
-      continue
+  try {
+    for (;;) {
+      const reply = await call.submit(encodeDeleteRange(rest, first, guards), decodeDeleteRangeReply, isRangeUnfinished)
+      if (reply.kind === 'fenced') throw fencedError(text, WHAT, guards[reply.guard]!, reply.fence, budget.tried)
+      deleted += reply.deleted
+      if (first === 0) first = reply.index
+      if (reply.last === undefined) return { deleted, first, version: reply.index }
+      rest = { ...rest, after: reply.last }
     }
-    deleted += reply.deleted
-    if (first === 0) first = reply.index
-    if (reply.last === undefined) return { deleted, first, version: reply.index }
-    rest = { ...rest, after: reply.last }
+  } finally {
+    call.end()
   }
 }

@@ -25,6 +25,7 @@ import {
 } from '../../core/wire/replies.js'
 import { asBytes, bytesCodec, checkValue, placeCodec, valueBytes, type PlaceCodec } from '../values/codecs.js'
 import type { KeyLike } from './kv-types.js'
+import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
 
 /**
@@ -57,6 +58,7 @@ type DecodePut<K, V> = (
 ) => Written<K, V> | Promise<Written<K, V>>
 
 export class HotPath<K, V> {
+  readonly #clerk: ClerkLike
   readonly #direct: DirectCalls
   readonly #view: View<K, V>
   readonly #text: TextPort
@@ -71,14 +73,12 @@ export class HotPath<K, V> {
   readonly #again: WriteAgain<K, V>
   readonly #decodePut: DecodePut<K, V>
 
-  /**
-   * `again`: does a put the longer way that the leases of caches have held up, or that a mergeable
-   * value has refused.
-   */
+  /** `again` repeats a put that cache leases have blocked. It must take the put's place in the order at once. */
   constructor(clerk: ClerkLike, view: View<K, V>, again: WriteAgain<K, V>) {
     const { text, keys, values, prefix } = view
     this.#again = again
     this.#decodePut = this.#decoderOfPut(undefined, undefined)
+    this.#clerk = clerk
     this.#direct = directOf(clerk)
     this.#view = view
     this.#text = text
@@ -159,10 +159,12 @@ export class HotPath<K, V> {
 
   #decoderOfPut(budget: Budget | undefined, made: string | Uint8Array | undefined): DecodePut<K, V> {
     // A promise that is given for an answer settles the call as it settles itself.
-    return (buffer, start, end, written) =>
-      buffer[start] === WRITE_BLOCKED || buffer[start] === WRITE_MERGEABLE
-        ? this.#again(written, budget, made === undefined ? undefined : bytesOf(made, this.#text))
-        : decodePut(buffer, start, end, written)
+    return (buffer, start, end, written) => {
+      if (buffer[start] === WRITE_BLOCKED)
+        return this.#again(written, budget, made === undefined ? undefined : bytesOf(made, this.#text))
+      if (buffer[start] !== WRITE_MERGEABLE) return decodePut(buffer, start, end, written)
+      throw refusal({ kind: 'mergeable' }, 'put', { attempts: 1, epoch: this.#clerk.configuration?.epoch })
+    }
   }
 
   #valuePart(key: K | KeyLike, value: V): string | Uint8Array {

@@ -4,10 +4,9 @@ import { decodeIncrementReply, encodeIncrement } from '../../core/wire/increment
 import type { Budget } from '../calls/budget.js'
 import { invalid, shown } from '../values/codecs.js'
 import { fencedError } from './fenced.js'
-import { HeldUp } from './held-up.js'
 import type { IncrementOptions } from './kv-types.js'
 import type { Writing } from './submit-write.js'
-import { submitOnceKnown } from './until-known.js'
+import { submitOperation } from './write-call.js'
 import { refusal, ttlMsOf, underKey } from './write-options.js'
 
 const WHAT = 'increment'
@@ -33,31 +32,25 @@ export async function increment(
   if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is not an integer below 2^53`)
   const ttlMs = options.ttl === undefined || options.ttl === null ? undefined : ttlMsOf(options.ttl, 'ttl')
   const operation = underKey(encodeIncrement(key, by, ttlMs, guards), options, text)
-  const held = new HeldUp(budget)
-  for (;;) {
-    const reply = decodeIncrementReply(await submitOnceKnown(clerk, operation, budget, WHAT))
-    switch (reply.kind) {
-      case 'counted': {
-        const { value, version } = reply
-        const counted = { value, version, next: version + 1 }
-        return reply.ttlMs === undefined ? counted : { ...counted, ttlMs: reply.ttlMs }
-      }
-      case 'blocked':
-        await held.pause(reply.waitMs, WHAT)
-        continue
-      case 'fenced':
-        throw fencedError(text, WHAT, guards[reply.guard]!, reply.fence, budget.tried)
-      case 'noNumber':
-      case 'outOfRange': {
-        const why =
-          reply.kind === 'noNumber'
-            ? 'has a value that is not an integer; write one, or delete the key'
-            : `would leave the whole numbers below 2^53 by ${by}; it stays as it was`
-        const details = { code: 'CONFLICT', outcome: 'not-applied', ...budget.tried } as const
-        throw new CoppiceError(`increment: key ${shown(key, text)} ${why}`, details)
-      }
-      default:
-        throw refusal(reply, WHAT, budget.tried)
+  const reply = await submitOperation(clerk, operation, budget, WHAT, decodeIncrementReply)
+  switch (reply.kind) {
+    case 'counted': {
+      const { value, version } = reply
+      const counted = { value, version, next: version + 1 }
+      return reply.ttlMs === undefined ? counted : { ...counted, ttlMs: reply.ttlMs }
     }
+    case 'fenced':
+      throw fencedError(text, WHAT, guards[reply.guard]!, reply.fence, budget.tried)
+    case 'noNumber':
+    case 'outOfRange': {
+      const why =
+        reply.kind === 'noNumber'
+          ? 'has a value that is not an integer; write one, or delete the key'
+          : `would leave the whole numbers below 2^53 by ${by}; it stays as it was`
+      const details = { code: 'CONFLICT', outcome: 'not-applied', ...budget.tried } as const
+      throw new CoppiceError(`increment: key ${shown(key, text)} ${why}`, details)
+    }
+    default:
+      throw refusal(reply, WHAT, budget.tried)
   }
 }

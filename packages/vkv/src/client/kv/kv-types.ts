@@ -50,8 +50,16 @@ export interface LifetimeOptions {
   /** The key is gone when this session ends. SESSION_ENDED if it has. */
   readonly session?: { readonly id: Index } | Index | undefined
 }
+/** Whether a write takes part in the order of its connection's writes. */
+export interface OrderOptions {
+  /**
+   * False: the write may overtake earlier writes and be overtaken by later ones. It then waits for no large
+   * value and delays no other write. Default: the connection's setting, which is true by default.
+   */
+  readonly ordered?: boolean | undefined
+}
 /** Makes a write happen once, whoever asks for it how often, also from another process. */
-export interface OnceOptions {
+export interface OnceOptions extends OrderOptions {
   /**
    * The caller's own name for this write, up to 128 bytes: who repeats the write with it gets the
    * first one's answer, and nothing is written twice. IDEMPOTENCY_CONFLICT if it was used for

@@ -27,6 +27,7 @@ import {
   type KeyLike,
   type KvEntry,
   type OnceOptions,
+  type OrderOptions,
   type PlainOptions,
   type PutEntry,
   type PutOptions,
@@ -47,7 +48,7 @@ import { Txn, type TxnPart } from './txn.js'
 import { schemaCodec, type Schema } from '../values/typed.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
-import { submitWrite, type Written, type Writing } from './submit-write.js'
+import { submitWrite, type Writing } from './submit-write.js'
 import { update } from './update.js'
 import { deleteMany, putMany, type DeletedMany, type WrittenMany } from './write-many.js'
 import { deleteOne, mismatch, putOne } from './write-one.js'
@@ -74,7 +75,7 @@ export class Kv<K = string, V = string> {
     this.#hot = new HotPath(clerk, view, async (written, budget, made) => {
       const key = view.key(written.key)
       const operation = encodePut(key, made ?? view.value(key, written.value, 'value'))
-      const reply = await this.#write(operation, budget ?? this.#budget(undefined), 'put')
+      const reply = await submitWrite(this.#writing, operation, budget ?? this.#budget(undefined), 'put', true)
       if (reply.kind === 'mismatch') throw new CoppiceError('put: compared, though it asked for nothing', INTERNAL)
       return { ...written, version: reply.version, next: reply.version + 1 }
     })
@@ -322,7 +323,7 @@ export class Kv<K = string, V = string> {
    * are told of each. At least one bound is needed: `{ prefix: '' }` is every key. Errors: those of
    * any write; what was deleted before one stays deleted, and the call can be repeated.
    */
-  async deleteRange(span: SpanOptions<K> & Options): Promise<DeletedRange> {
+  async deleteRange(span: SpanOptions<K> & Options & OrderOptions): Promise<DeletedRange> {
     checkOptions(span, KNOWN.deleteRange, 'deleteRange')
     const { prefix, start, after, end, through } = span ?? {}
     // A misspelt variable must not empty the store.
@@ -404,10 +405,6 @@ export class Kv<K = string, V = string> {
   async getMergeable(key: K | KeyLike, options?: ReadOptions): Promise<StoredValue | undefined> {
     checkOptions(options, KNOWN.read, 'getMergeable')
     return getMergeable(this.#writing, this.#view.key(key), readOptions(this.#budget(options), options))
-  }
-
-  #write(operation: Uint8Array, budget: Budget, what: string): Promise<Written> {
-    return submitWrite(this.#writing, operation, budget, what)
   }
 
   get #writing(): Writing {

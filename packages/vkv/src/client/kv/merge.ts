@@ -10,9 +10,8 @@ import { encodeGetMergeable } from '../../core/wire/queries.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid, kindOf } from '../values/codecs.js'
 import { fencedError } from './fenced.js'
-import { HeldUp } from './held-up.js'
 import type { OnceOptions } from './kv-types.js'
-import { submitOnceKnown } from './until-known.js'
+import { submitOperation } from './write-call.js'
 import type { Writing } from './submit-write.js'
 import { refusal, underKey } from './write-options.js'
 
@@ -35,15 +34,11 @@ export async function merge(
     options,
     text,
   )
-  const held = new HeldUp(budget)
-  for (;;) {
-    const reply = decodeMergeReply(await submitOnceKnown(clerk, operation, budget, 'merge'), text)
-    if (reply.kind === 'answers')
-      return await Promise.all(reply.answers.map((each, i) => whole(writing, each, edits[i]!, budget)))
-    if (reply.kind === 'blocked') await held.pause(reply.waitMs, 'merge')
-    else if (reply.kind === 'fenced') throw fencedError(text, 'merge', guards[reply.guard]!, reply.fence, budget.tried)
-    else throw refusal(reply, 'merge', budget.tried)
-  }
+  const reply = await submitOperation(clerk, operation, budget, 'merge', (bytes) => decodeMergeReply(bytes, text))
+  if (reply.kind === 'answers')
+    return Promise.all(reply.answers.map((each, i) => whole(writing, each, edits[i]!, budget)))
+  if (reply.kind === 'fenced') throw fencedError(text, 'merge', guards[reply.guard]!, reply.fence, budget.tried)
+  throw refusal(reply, 'merge', budget.tried)
 }
 
 /** The value of a mergeable key; undefined: the key is missing. */

@@ -6,8 +6,7 @@ import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeWriteReply, type WriteReply } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { fencedError } from './fenced.js'
-import { HeldUp } from './held-up.js'
-import { UntilKnown } from './until-known.js'
+import { WriteCall } from './write-call.js'
 import { refusal } from './write-options.js'
 
 /** What was done, or why not. */
@@ -21,39 +20,38 @@ export interface Writing {
 }
 
 /**
- * Submits a write before it returns its promise. A broken guard is the FENCED error, a refusal one
- * of its own.
+ * Submits a write before it returns its promise. Rejects with FENCED if a guard is broken. `wasBlocked`: a
+ * first attempt was blocked by cache leases in this very tick.
  */
 export async function submitWrite(
   { clerk, text, guards }: Writing,
   operation: Uint8Array,
   budget: Budget,
   what: string,
+  wasBlocked = false,
 ): Promise<Written> {
-  const held = new HeldUp(budget)
-  let untilKnown: UntilKnown | undefined
-  for (;;) {
-    let bytes: Uint8Array
-    try {
-      bytes = await clerk.submit(operation, budget.next(what))
-    } catch (error) {
-      // Only the answer of a failed comparison is ever too large to be kept, because it holds the
-      // present value: nothing was written, so the comparison is made again under a new request
-      // (PROTOCOL 6).
-      if (error instanceof CoppiceError && error.code === 'TOO_LARGE' && error.outcome === 'applied') continue
-      untilKnown ??= new UntilKnown(budget)
-      await untilKnown.after(error)
-      continue
+  const call = new WriteCall(clerk, budget, what)
+  if (wasBlocked) call.wasBlocked()
+  try {
+    for (;;) {
+      const reply = await call.submit(operation, decodeWriteReply).catch(unlessForgotten)
+      if (reply === undefined) continue
+      if (reply.kind === 'ok' || reply.kind === 'mismatch') return reply
+      if (reply.kind !== 'fenced') throw refusal(reply, what, budget.tried)
+      throw fencedError(text, what, guards[reply.guard]!, reply.fence, budget.tried)
     }
-    const reply = decodeWriteReply(bytes)
-    if (reply.kind === 'blocked') {
-      await held.pause(reply.waitMs, what)
-      continue
-    }
-    if (reply.kind === 'ok' || reply.kind === 'mismatch') return reply
-    if (reply.kind !== 'fenced') throw refusal(reply, what, budget.tried)
-    throw fencedError(text, what, guards[reply.guard]!, reply.fence, budget.tried)
+  } finally {
+    call.end()
   }
+}
+
+/**
+ * Only the reply to a failed comparison can be too large to be stored, because it holds the current value.
+ * Nothing was written, so the comparison is repeated under a new request (PROTOCOL 6).
+ */
+function unlessForgotten(error: unknown): undefined {
+  if (error instanceof CoppiceError && error.code === 'TOO_LARGE' && error.outcome === 'applied') return undefined
+  throw error
 }
 
 /**

@@ -22,13 +22,12 @@ import {
 import { Budget, type Options, type Tried } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
 import { fencedError } from './fenced.js'
-import { HeldUp } from './held-up.js'
 import type { KeyLike, KvEntry, LifetimeOptions, OnceOptions, SpanOptions } from './kv-types.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { checkIndex } from './past.js'
 import { spanOf } from './range.js'
 import { unchanged, type UnchangedRange } from './unchanged.js'
-import { submitOnceKnown } from './until-known.js'
+import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
 import type { View } from '../values/view.js'
@@ -212,7 +211,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   async commit(options: Options & OnceOptions = {}): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
-    const ranges = await unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
+    const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
+    // Awaiting a value that is already there would let later writes overtake this one.
+    const ranges = Array.isArray(counted) ? counted : await counted
     const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) =>
       this.#submit(this.#encode(comparisons, success, failure, budget.tried), options, budget)
     const all = [...this.#comparisons, ...ranges]
@@ -277,18 +278,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     }
   }
 
-  async #submit(
-    steps: Uint8Array,
-    options: OnceOptions,
-    budget: Budget,
-  ): Promise<Exclude<TxnReply, { kind: 'blocked' }>> {
+  #submit(steps: Uint8Array, options: OnceOptions, budget: Budget): Promise<Exclude<TxnReply, { kind: 'blocked' }>> {
     const operation = underKey(steps, options, this.#ports.text)
-    const held = new HeldUp(budget)
-    for (;;) {
-      const reply = decodeTxnReply(await submitOnceKnown(this.#clerk, operation, budget, 'txn'))
-      if (reply.kind !== 'blocked') return reply
-      await held.pause(reply.waitMs, 'txn')
-    }
+    return submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
   }
 
   #encode(

@@ -20,29 +20,47 @@ export interface UnchangedRange {
 }
 
 /**
- * The conditions of all ranges of one transaction. `isNamed`: it has an idempotency key. Errors: those of
- * any read; COMPACTED; TOO_LARGE for too many keys.
+ * The conditions for all ranges of one transaction: at once if all numbers of keys are known, else as a
+ * promise. `isNamed`: it has an idempotency key. Errors: those of any read; COMPACTED; TOO_LARGE for too many keys.
  */
-export async function unchanged(
+export function unchanged(
   clerk: ClerkLike,
   ranges: readonly UnchangedRange[],
   isNamed: boolean,
   budget: Budget,
-): Promise<Comparison[]> {
-  const comparisons: Comparison[] = []
-  let room = MAX_UNCHANGED_KEYS
-  for (const { span, since, keys: known } of ranges) {
-    const asked = (): Promise<number> =>
-      countAt(clerk, span, since, room, budget).catch((error: unknown) => {
-        throw isNamed && error instanceof CompactedError ? maybeDone(error, budget) : error
-      })
-    const keys = known ?? (await asked())
-    room -= keys
-    if (room < 0) throw tooMany(budget)
+): Comparison[] | Promise<Comparison[]> {
+  if (ranges.every(isCounted)) return comparisonsOf(ranges, budget)
+  return counted(clerk, ranges, budget).then(
+    (all) => comparisonsOf(all, budget),
+    (error: unknown) => {
+      throw isNamed && error instanceof CompactedError ? maybeDone(error, budget) : error
+    },
+  )
+}
+
+type CountedRange = UnchangedRange & { readonly keys: number }
+
+function isCounted(range: UnchangedRange): range is CountedRange {
+  return range.keys !== undefined
+}
+
+function comparisonsOf(ranges: readonly CountedRange[], budget: Budget): Comparison[] {
+  if (ranges.reduce((sum, { keys }) => sum + keys, 0) > MAX_UNCHANGED_KEYS) throw tooMany(budget)
+  return ranges.map(({ span, since, keys }) => {
     const { start, behindStart, end } = boundsOf(span)
-    comparisons.push({ key: start, relation: RANGE_UNCHANGED, behindStart, end, since, keys })
+    return { key: start, relation: RANGE_UNCHANGED, behindStart, end, since, keys }
+  })
+}
+
+async function counted(clerk: ClerkLike, ranges: readonly UnchangedRange[], budget: Budget): Promise<CountedRange[]> {
+  const all: CountedRange[] = []
+  let room = MAX_UNCHANGED_KEYS
+  for (const range of ranges) {
+    const keys = range.keys ?? (await countAt(clerk, range.span, range.since, room, budget))
+    room -= keys
+    all.push({ ...range, keys })
   }
-  return comparisons
+  return all
 }
 
 async function countAt(clerk: ClerkLike, span: KeySpan, at: Index, room: number, budget: Budget): Promise<number> {

@@ -228,7 +228,8 @@ export class HeldLock {
     let nextMs = ttlMs / RENEWALS
     this.#renewing = true
     try {
-      const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs) }
+      // A renewal must not wait for the application's writes.
+      const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs), ordered: false }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
       if (!held) return this.#lose('another client has acquired it')
       // For as long as was asked for: it may have been extended meanwhile.

@@ -198,8 +198,9 @@ class Attempt {
     const { lock, owner, ttlMs, what } = this.#holding
     const sentAt = latestOf(this.#clerk.clock)
     const renewal = encodeRenew(lock, owner, grant.fence, ttlMs, this.#value)
+    const options = { ...this.#budget.next(what), ordered: false }
     // False: the confirmation came too late, and the next one has it.
-    if (!decodeDone(await this.#clerk.submit(renewal, this.#budget.next(what)))) return undefined
+    if (!decodeDone(await this.#clerk.submit(renewal, options))) return undefined
     return this.#hold(grant.fence, grant.inherited ? 'expired' : 'free', sentAt)
   }
 

@@ -211,7 +211,8 @@ export class Sessions {
     }
     try {
       const ids = list.map(({ session }) => session.id)
-      const reply = await this.#clerk.submit(encodeKeepAlive(ids), { timeoutMs: Math.max(1, leftMs) })
+      // A keep-alive must not wait for the application's writes.
+      const reply = await this.#clerk.submit(encodeKeepAlive(ids), { timeoutMs: Math.max(1, leftMs), ordered: false })
       const ended = new Set(decodeKeepAliveReply(reply))
       for (const kept of list) {
         kept.nextAt = nextFrom + kept.session.ttlMs / 3

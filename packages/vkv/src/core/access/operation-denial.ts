@@ -18,6 +18,7 @@ import {
   OP_RENEW,
   type ParsedOperation,
 } from '../wire/operations.js'
+import { eachRevokedKey, OP_REVOKE_LEASES } from '../wire/revoke-leases.js'
 import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../wire/session-operations.js'
 import { STEP_GET } from '../wire/step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
@@ -55,6 +56,11 @@ export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: All
       return txnDenial(op.txn, b, allowed)
     case OP_MERGE:
       return mergeDenial(op.merge, b, allowed)
+    case OP_REVOKE_LEASES: {
+      let denial = scopeDenial(allowed, 'revoking leases', 'write')
+      eachRevokedKey(b, keyStart, (start, end) => (denial ??= nameDenial(allowed, 'revoking leases on', b, start, end)))
+      return denial
+    }
     case OP_DELETE_RANGE:
       return deleteRangeDenial(op.deleteRange, b, allowed)
     default:

@@ -30,6 +30,8 @@ export function cacheReadsTime(kind: number): boolean {
 /** Of a holder, ms. */
 export const MIN_HOLDER_TTL_MS = 100
 export const MAX_HOLDER_TTL_MS = 60_000
+/** The offset of the key in a `lease` operation. */
+export const LEASED_KEY_AT = 11
 /** Keys of one `forget`. */
 export const MAX_FORGET = 1_000
 

@@ -71,6 +71,14 @@ export type DeleteRangeReply =
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
   | { readonly kind: 'blocked'; readonly waitMs: number }
 
+/** The offset of `more` in a successful reply. */
+const MORE_AT = 13
+
+/** Whether the reply says that the entry has deleted a part of the range, and that more remains. */
+export function isRangeUnfinished(reply: Uint8Array): boolean {
+  return reply[0] === WRITE_OK && reply[MORE_AT] === 1
+}
+
 /** Throws DecodeError. */
 export function decodeDeleteRangeReply(bytes: Uint8Array): DeleteRangeReply {
   const r = new Reader(bytes)

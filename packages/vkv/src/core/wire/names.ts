@@ -23,6 +23,7 @@ import {
   QUERY_MERGEABLE,
   QUERY_RANGE,
 } from './queries.js'
+import { OP_REVOKE_LEASES } from './revoke-leases.js'
 import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './session-operations.js'
 import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
 
@@ -43,6 +44,7 @@ const operations: OperationNames = {
   [OP_OPEN_SESSION]: 'openSession',
   [OP_KEEP_ALIVE]: 'keepAlive',
   [OP_END_SESSION]: 'endSession',
+  [OP_REVOKE_LEASES]: 'cache',
   [OP_CACHE_OPEN]: 'cache',
   [OP_CACHE_KEEP]: 'cache',
   [OP_CACHE_LEASE]: 'cache',

@@ -16,7 +16,8 @@ import { hasTtl, OP_INCREMENT, parseIncrement } from './increment.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { isSessionOperation, OP_END_SESSION, parseSessionOperation } from './session-operations.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
-import { SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_INCREMENTS, SINCE_MERGES } from './since.js'
+import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
+import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS, SINCE_MERGES } from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
 import { wholeNumber } from './whole-number.js'
@@ -142,7 +143,7 @@ function encodeWrite(
  */
 export class ParsedOperation {
   kind = 0
-  /** The key, or the lock's name. */
+  /** The key, or the lock's name. For OP_REVOKE_LEASES, `keyStart` is the start of the operation. */
   keyStart = 0
   keyEnd = 0
   guards = 0
@@ -224,6 +225,10 @@ export class ParsedOperation {
       case OP_INCREMENT:
         this.since = SINCE_INCREMENTS
         return parseIncrement(this, b, start, end)
+      case OP_REVOKE_LEASES:
+        this.since = SINCE_ETCD
+        this.keyStart = start
+        return revokeLeasesProblem(b, start, end)
       case OP_DELETE_RANGE:
         this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)

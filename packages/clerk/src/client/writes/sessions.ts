@@ -1,0 +1,39 @@
+// The client sessions of one clerk, and which of them carries a write (PROTOCOL 6, rule O2). The primary
+// executes the requests of one session in the order of their numbers, so all ordered writes share one
+// session. Unordered writes use two others, for small and for large operations. A session registers with
+// the cluster when it is first used.
+import { BULK_OPERATION_BYTES } from '@coppice/protocol'
+import type { WritePause } from '../api.js'
+import type { SessionLimits, SessionPorts } from './parts.js'
+import { Session } from './session.js'
+
+export class Sessions {
+  readonly all: readonly Session[]
+  /** The session of small writes that have no options. */
+  readonly usual: Session
+  readonly #ordered: Session
+  readonly #small: Session
+  readonly #large: Session
+  readonly #orderedByDefault: boolean
+
+  constructor(ports: SessionPorts, limits: Omit<SessionLimits, 'ordered'>, orderedByDefault: boolean) {
+    this.#ordered = new Session(ports, { ...limits, ordered: true })
+    this.#small = new Session(ports, { ...limits, ordered: false })
+    this.#large = new Session(ports, { ...limits, ordered: false })
+    this.#orderedByDefault = orderedByDefault
+    this.all = [this.#ordered, this.#small, this.#large]
+    this.usual = orderedByDefault ? this.#ordered : this.#small
+  }
+
+  /** The session for a write of this size and with this option. */
+  choose(bytes: number, ordered = this.#orderedByDefault): Session {
+    if (ordered) return this.#ordered
+    if (bytes > BULK_OPERATION_BYTES) return this.#large
+    // Nothing can delay a write on an idle session, and most clients then never register a second one.
+    return this.usual.idle && !this.usual.paused ? this.usual : this.#small
+  }
+
+  pause(ordered = this.#orderedByDefault): WritePause | undefined {
+    return ordered ? this.#ordered.pause() : undefined
+  }
+}

@@ -1,0 +1,130 @@
+// Submits the operation of one write until the store accepts it. The write is repeated while cache leases
+// block it (PROTOCOL 9), and while the group runs a version that does not support it (docs/design/versions.md).
+// It keeps its place in the order of the connection's writes meanwhile.
+import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
+import { CoppiceError, type Millis } from '@coppice/protocol'
+import { ParsedOperation } from '../../core/wire/operations.js'
+import { WRITE_BLOCKED } from '../../core/wire/replies.js'
+import { encodeRevokeLeases, MAX_REVOKED_KEYS } from '../../core/wire/revoke-leases.js'
+import { eachWrittenKey } from '../../core/wire/written-keys.js'
+import type { Budget } from '../calls/budget.js'
+
+/** The backoff after a blocked attempt. Live caches return their leases within a round trip. */
+const FIRST_BLOCKED_MS = 2
+const MAX_BLOCKED_MS = 50
+/** The pause after an unsupported attempt. A new group learns within a second what its members support. */
+const UNSUPPORTED_MS = 200
+/** With this many writes waiting for a blocked one, their leases are revoked in advance. */
+const MIN_BACKLOG = 16
+
+interface Blocked {
+  readonly kind: 'blocked'
+  /** The longest time for which the leases can still last. */
+  readonly waitMs: Millis
+}
+type Decode<Reply> = (bytes: Uint8Array) => Reply | Blocked
+type Accepted<Reply> = Exclude<Reply, Blocked>
+
+/** Submits a write of one operation. The first attempt is submitted before this returns. */
+export async function submitOperation<Reply extends { readonly kind: string }>(
+  clerk: ClerkLike,
+  operation: Uint8Array,
+  budget: Budget,
+  what: string,
+  decode: Decode<Reply>,
+): Promise<Accepted<Reply>> {
+  const call = new WriteCall(clerk, budget, what)
+  try {
+    return await call.submit(operation, decode)
+  } finally {
+    call.end()
+  }
+}
+
+/** One write, which may consist of several operations. Its owner must call `end`. */
+export class WriteCall {
+  readonly #clerk: ClerkLike
+  readonly #budget: Budget
+  readonly #what: string
+  readonly #slot: WriteSlot
+  #blockedMs = FIRST_BLOCKED_MS
+  /** The message with which the servers last rejected the operation as unsupported. */
+  #unsupported = ''
+
+  constructor(clerk: ClerkLike, budget: Budget, what: string) {
+    this.#clerk = clerk
+    this.#budget = budget
+    this.#what = what
+    this.#slot = new WriteSlot(clerk, budget.ordered)
+  }
+
+  /** Takes over a write whose first attempt was blocked in this very tick. */
+  wasBlocked(): void {
+    this.#slot.hold()
+    this.#revokeForBacklog()
+  }
+
+  /** `continues` tells whether a reply calls for another operation of this write. */
+  async submit<Reply extends { readonly kind: string }>(
+    operation: Uint8Array,
+    decode: Decode<Reply>,
+    continues?: (reply: Uint8Array) => boolean,
+  ): Promise<Accepted<Reply>> {
+    const isUnfinished = (reply: Uint8Array): boolean => reply[0] === WRITE_BLOCKED || continues?.(reply) === true
+    for (;;) {
+      let bytes: Uint8Array
+      try {
+        bytes = await this.#slot.submit(operation, this.#budget.next(this.#what), isUnfinished)
+      } catch (error) {
+        await this.#awaitSupport(error)
+        continue
+      }
+      const reply = decode(bytes)
+      if (reply.kind !== 'blocked') return reply as Accepted<Reply>
+      this.#revokeForBacklog()
+      await this.#budget.pause(Math.min(this.#blockedMs, (reply as Blocked).waitMs + 1), this.#what)
+      this.#blockedMs = Math.min(2 * this.#blockedMs, MAX_BLOCKED_MS)
+    }
+  }
+
+  end(): void {
+    this.#slot.release()
+  }
+
+  /** Pauses if the operation was rejected as unsupported, and otherwise throws. A timeout names the missing version. */
+  async #awaitSupport(error: unknown): Promise<void> {
+    if (!(error instanceof CoppiceError)) throw error
+    if (error.unsupported === true) {
+      this.#unsupported = error.message
+      return this.#budget.pause(UNSUPPORTED_MS, error.message)
+    }
+    const isLate = error.code === 'TIMEOUT' && this.#unsupported !== ''
+    throw isLate ? new CoppiceError(`${error.message}: ${this.#unsupported}`, error) : error
+  }
+
+  /** Without this, a burst of writes to cached keys would take several round trips for each key. */
+  #revokeForBacklog(): void {
+    const clerk = this.#clerk
+    if (revoking.has(clerk)) return
+    const backlog = this.#slot.waiting(MAX_REVOKED_KEYS)
+    if (backlog.length < MIN_BACKLOG) return
+    revoking.add(clerk)
+    // A failure costs only time: each write still revokes the leases on its own keys.
+    const done = (): void => void revoking.delete(clerk)
+    clerk.submit(encodeRevokeLeases(keysOf(backlog)), { ordered: false }).then(done, done)
+  }
+}
+
+/** Clerks that have an advance revocation in flight. */
+const revoking = new WeakSet<ClerkLike>()
+
+function keysOf(operations: readonly Uint8Array[]): Uint8Array[] {
+  const parsed = new ParsedOperation()
+  const keys: Uint8Array[] = []
+  for (const operation of operations) {
+    if (keys.length >= MAX_REVOKED_KEYS) break
+    if (parsed.parse(operation, 0, operation.length) !== undefined) continue
+    eachWrittenKey(parsed, operation, (start, end) => keys.push(operation.subarray(start, end)))
+  }
+  return keys.slice(0, MAX_REVOKED_KEYS)
+}
