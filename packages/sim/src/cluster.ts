@@ -103,6 +103,7 @@ export class Cluster {
       latencyMs: plan.latencyMs,
       fifo: plan.fifo,
       acrossRestarts: plan.acrossRestarts,
+      fragmentBytes: plan.fragmentBytes,
     })
     this.oracle = new Oracle(ports.bytes, () => this.kernel.now)
     this.#makeHosts()
@@ -284,7 +285,8 @@ export class Cluster {
       random: random.fork(),
       versionOfStart: (isFirst) => this.#versionOfStart(isFirst),
       makeMachine: this.#makeMachine && ((isNew) => this.#makeMachine!(this.oracle, isNew)),
-      hasTwoVersions: plan.merges || plan.past || plan.counts || plan.programs !== 'newest',
+      hasTwoVersions:
+        plan.orderedWrites === true || plan.merges || plan.past || plan.counts || plan.programs !== 'newest',
       leaseMs: plan.params.leaseMs,
       poison: plan.poison,
       onEnd: (host) => this.#onEnd(host),

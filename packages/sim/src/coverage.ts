@@ -65,6 +65,8 @@ export const EXPECTED_COVERAGE = [
   'rests',
   'suspendedClocks',
   'toldTimes',
+  'orderedWrites',
+  'overtakenMessages',
 ] as const
 /** A situation that many seeds together must come to. */
 export type CoverageName = (typeof EXPECTED_COVERAGE)[number]
@@ -137,5 +139,7 @@ export function coverageOf(cluster: Cluster, workload: Workload): Coverage {
     rests: oracle.rests,
     suspendedClocks: cluster.clocks.reduce((sum, clock) => sum + clock.sleeps, 0),
     toldTimes: workload.times.told,
+    orderedWrites: workload.order.checked,
+    overtakenMessages: network.overtaken,
   }
 }

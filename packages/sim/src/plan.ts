@@ -1,6 +1,6 @@
 // Everything a run's seed decides before it begins: the machines, their speeds, how messages
 // travel, which faults may happen.
-import { DEFAULT_ELECTION, NEW_GROUP_PARAMS } from '@coppice/protocol'
+import { DEFAULT_ELECTION, FRAGMENT_BYTES, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { ElectionParams, Params } from '@coppice/protocol'
 import type { PassMode } from './kernel/by-value.js'
 import type { Prng } from './kernel/prng.js'
@@ -130,6 +130,10 @@ export interface Plan {
   readonly sleeps: 'none' | 'clients' | 'all' | 'untold'
   /** Wall clocks are wrong by less than this, replicas know it, and clients ask them what time it is. */
   readonly clockErrorMs?: number | undefined
+  /** Client connections use the production framing with this fragment size; undefined: they carry whole messages. */
+  readonly fragmentBytes?: number | undefined
+  /** A client begins bursts of writes of every kind and size, and checks their order. */
+  readonly orderedWrites?: boolean | undefined
 }
 
 /** Bound of I10: what is pending when everything is healed is answered within this, ms. */
@@ -189,6 +193,10 @@ export function planOf(random: Prng): Plan {
   const clockErrorMs = tellsTime ? random.pick([100, 1_000]) : undefined
   // Beside others a group runs on newer programs only.
   const rests = plan.faultsFromMs % 1 < 0.25 && programs === 'newest'
+  const orderedWrites = random.chance(0.25)
+  const fragmentBytes = random.chance(orderedWrites ? 0.7 : 0.15)
+    ? random.pick([100, 300, 1_000, FRAGMENT_BYTES])
+    : undefined
   // What no clock can tell is told by no lease: who runs where that happens reads without them.
   const leaseReads = params.leaseReads && sleeps !== 'untold'
   return {
@@ -209,6 +217,8 @@ export function planOf(random: Prng): Plan {
     programs,
     sleeps,
     clockErrorMs,
+    orderedWrites,
+    fragmentBytes,
     params: { ...params, leaseReads, ...(zoned ? { affinity: QUICK_AFFINITY } : {}) },
   }
 }

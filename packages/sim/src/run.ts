@@ -74,6 +74,8 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           programs: 'newest' as const,
           sleeps: 'none' as const,
           clockErrorMs: undefined,
+          orderedWrites: false,
+          fragmentBytes: undefined,
         }
   const plan: Plan = { ...planOf(random.fork()), ...quiet, ...options.plan }
   const cluster = new Cluster(plan, random, trace, options.ports)

@@ -153,8 +153,8 @@ test('operations_of_every_size_share_one_session_in_their_order', async () => {
   const clerk = await connected(cluster)
   cluster.heard.length = 0
   const sizes = [10, 2_000_000, 70_000, 10]
-  await cluster.time.until(Promise.all(sizes.map((size) => clerk.submit(new Uint8Array(size)))))
-  expect(cluster.primaryModel.executed.slice(-sizes.length).map(({ length }) => length)).toEqual(sizes)
+  await cluster.time.until(Promise.all(sizes.map((size, i) => clerk.submit(new Uint8Array(size).fill(97 + i)))))
+  expect(cluster.primaryModel.executed.slice(-sizes.length).map((op) => op[0])).toEqual(['a', 'b', 'c', 'd'])
   const frames = cluster.heardOf('requests')
   expect(new Set(frames.map((f) => f.clerkId)).size).toBe(1)
   // A small operation is not packed into a frame that has to be cut into fragments.

@@ -104,6 +104,7 @@ export class ConfigHost extends Host {
   }
 
   #makeDurable(write: RegisterWrite): void {
+    this.#oracle.acceptors.written(this.#register, write)
     if (write.kind === 'promised') {
       this.#register = { ...this.#register, promised: write.ballot }
       return
@@ -119,6 +120,7 @@ export class ConfigHost extends Host {
   protected override tellHealth(): void {}
 
   protected override sending(to: NodeId, message: Message): void {
+    this.#oracle.acceptors.sent(this.#register, message)
     this.#oracle.sentByConfig(to, message)
   }
   protected override replying(): void {}

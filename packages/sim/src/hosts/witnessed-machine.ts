@@ -66,6 +66,11 @@ export class WitnessedMachine implements StateMachine {
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.validateOperation(buffer, start, end)
   }
+  /** Every run in which the programs can switch versions does so, whatever its clients call. */
+  readonly switchesEagerly = true
+  needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
+    return this.#machine.needsNewer(buffer, start, end)
+  }
   get repeats(): RepeatRules {
     return this.#machine.repeats
   }

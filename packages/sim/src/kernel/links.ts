@@ -1,9 +1,10 @@
 // Client connections: ordered and reliable while they live, as TCP is. A partition stalls them and,
 // after a while, breaks them for both ends; a dead process refuses or resets them; the nemesis may
 // reset any of them with everything in flight.
-import { commonVersion } from '@coppice/protocol'
+import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
 import { pack, type Parcel } from './by-value.js'
+import { FramedWay } from './framed-way.js'
 import type { Network, NetworkNode } from './network.js'
 import type { Prng } from './prng.js'
 
@@ -41,7 +42,6 @@ interface Way {
 }
 
 export class Link implements ClientLink<Message, Message> {
-  readonly queuedBytes = 0
   readonly version: number
   open = false
   onOpen: (() => void) | undefined
@@ -60,6 +60,8 @@ export class Link implements ClientLink<Message, Message> {
   #clientTold = false
   readonly #up: Way
   readonly #down: Way
+  /** In runs with a fragment size, messages travel as frames. */
+  readonly #framed: { readonly up: FramedWay; readonly down: FramedWay } | undefined
 
   constructor(network: Network, client: LinkClient, server: LinkServer | undefined) {
     this.#network = network
@@ -72,8 +74,24 @@ export class Link implements ClientLink<Message, Message> {
     const serverId = server?.id ?? ''
     this.#up = { from: client.id, to: serverId, queue: [], last: 0 }
     this.#down = { from: serverId, to: client.id, queue: [], last: 0 }
+    const { fragmentBytes } = network.options
+    this.#framed =
+      fragmentBytes === undefined
+        ? undefined
+        : {
+            up: this.#framedWay(this.#up, fragmentBytes, (message) => this.#atServer(message)),
+            down: this.#framedWay(this.#down, fragmentBytes, (message) => this.#atClient(message)),
+          }
     this.#incarnation = server?.incarnation ?? 0
     this.#connect(network.kernel.now)
+  }
+
+  get queuedBytes(): number {
+    return this.#framed?.up.queuedBytes ?? 0
+  }
+
+  get receivedBytes(): number {
+    return this.#framed?.down.receivedBytes ?? 0
   }
 
   get serverId(): string {
@@ -96,11 +114,9 @@ export class Link implements ClientLink<Message, Message> {
   reply(message: Message): void {
     const server = this.#server
     if (server === undefined || this.#broken) return
+    if (this.#framed !== undefined) return this.#sendFramed(this.#framed.down, message)
     const parcel = this.#pack(message)
-    if (parcel === undefined) return
-    this.#enqueue(this.#down, () => {
-      if (!this.#clientTold) this.client.run(() => this.onMessage?.(parcel.open()))
-    })
+    if (parcel !== undefined) this.#enqueue(this.#down, () => this.#atClient(parcel.open()))
   }
 
   /** Ends the connection; each end hears of it in its own time. */
@@ -148,10 +164,34 @@ export class Link implements ClientLink<Message, Message> {
   }
 
   #toServer(message: Message): void {
-    const server = this.#server!
+    if (this.#framed !== undefined) return this.#sendFramed(this.#framed.up, message)
     const parcel = this.#pack(message)
-    if (parcel === undefined) return
-    this.#enqueue(this.#up, () => server.receiveClient(this.#connection, this.version, parcel.open()))
+    if (parcel !== undefined) this.#enqueue(this.#up, () => this.#atServer(parcel.open()))
+  }
+
+  #atServer(message: Message): void {
+    this.#server!.receiveClient(this.#connection, this.version, message)
+  }
+
+  #atClient(message: Message): void {
+    if (!this.#clientTold) this.client.run(() => this.onMessage?.(message))
+  }
+
+  #framedWay(way: Way, fragmentBytes: number, deliver: (message: Message) => void): FramedWay {
+    const network = this.#network
+    return new FramedWay({
+      kind: this.#kind,
+      text: network.options.text,
+      fragmentBytes,
+      transmit: (arrive) => this.#enqueue(way, arrive),
+      deliver,
+      onOvertaking: () => network.overtaken++,
+    })
+  }
+
+  #sendFramed(way: FramedWay, message: Message): void {
+    const known = asKnownBy(message, this.version)
+    if (known !== undefined) way.sendMessage(known)
   }
 
   #pack(message: Message): Parcel | undefined {

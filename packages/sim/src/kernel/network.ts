@@ -34,6 +34,8 @@ export interface NetworkOptions {
   readonly fifo: boolean
   /** Whether a message may reach a later incarnation of the process it was sent to. */
   readonly acrossRestarts: boolean
+  /** Client connections cut messages into fragments of this size; undefined: they carry whole messages. */
+  readonly fragmentBytes?: number | undefined
 }
 
 export class Network {
@@ -48,6 +50,8 @@ export class Network {
   /** Messages sent, by kind; for coverage. */
   readonly sent = new Map<string, number>()
   duplicated = 0
+  /** Messages on client connections that arrived before one that was sent earlier. */
+  overtaken = 0
   /** Handles of client connections are numbered per run. */
   connectionSeq = 0
   lost = 0

@@ -3,7 +3,7 @@
 export class Violation extends Error {
   override readonly name = 'Violation'
   /**
-   * `I1` … `I11`, `core` (an InvariantError or halt inside a core), `disk` (a write against the
+   * `I1` … `I15`, `core` (an InvariantError or halt inside a core), `disk` (a write against the
    * disk's contract), `history`.
    */
   readonly invariant: string

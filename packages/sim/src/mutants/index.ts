@@ -4,6 +4,8 @@ import { CLIENT_MUTANTS } from './clients.js'
 import { CONFIG_MUTANTS } from './config.js'
 import { MERGE_MUTANTS } from './merges.js'
 import type { Mutant } from './mutant.js'
+import { ORDER_MUTANTS } from './order.js'
+import { PAXOS_MUTANTS } from './paxos.js'
 import { PAST_MUTANTS } from './past.js'
 import { COUNT_MUTANTS } from './counts.js'
 import { DISK_MUTANTS } from './disks.js'
@@ -43,4 +45,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...TOKEN_MUTANTS,
   ...RESTORE_MUTANTS,
   ...REST_MUTANTS,
+  ...ORDER_MUTANTS,
+  ...PAXOS_MUTANTS,
 ]

@@ -70,7 +70,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/client/locks/lock.js',
-        find: 'if (!decodeDone(await this.#clerk.submit(renewal, this.#budget.next(what))))',
+        find: 'if (!decodeDone(await this.#clerk.submit(renewal, options)))',
         replace: 'if (renewal.length === 0)',
       },
       // It would confirm itself by its first renewal.

@@ -18,6 +18,7 @@ import type { DiskWrite, ReplicaMeta } from '@coppice/replica'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import type { ReplicaStore } from '../hosts/replica-store.js'
 import { check } from '../kernel/violation.js'
+import { Acceptors } from './acceptors.js'
 import { Commits } from './commits.js'
 import type { Told } from './endings.js'
 import { Ledger } from './ledger.js'
@@ -27,6 +28,7 @@ import { Registers } from './registers.js'
 import { TokenWitness } from './token-witness.js'
 
 export class Oracle {
+  readonly acceptors = new Acceptors()
   readonly stores = new Map<string, ReplicaStore>()
   readonly registers: Registers
   readonly logs = new Logs()

@@ -20,7 +20,7 @@ import type { Workload } from '../workload/workload.js'
 import type { Story } from './stories.js'
 
 /** A cluster on which nothing happens but what the story does. */
-const QUIET: Partial<Plan> = {
+export const QUIET: Partial<Plan> = {
   clients: 0,
   configServers: 3,
   wanted: 3,

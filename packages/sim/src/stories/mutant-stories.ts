@@ -18,6 +18,8 @@ import { RESTORE_STORIES } from './mutant-restores.js'
 import { REST_STORIES } from './mutant-rests.js'
 import { TIME_STORIES } from './mutant-times.js'
 import { MERGE_STORIES } from './mutant-merges.js'
+import { ORDER_STORIES } from './mutant-order.js'
+import { PAXOS_STORIES } from './mutant-paxos.js'
 import { PAST_STORIES } from './mutant-past.js'
 import { TOKEN_STORIES } from './mutant-tokens.js'
 import { TXN_STORIES } from './mutant-txns.js'
@@ -52,4 +54,6 @@ export const MUTANT_STORIES: readonly Story[] = [
   ...TOKEN_STORIES,
   ...RESTORE_STORIES,
   ...REST_STORIES,
+  ...ORDER_STORIES,
+  ...PAXOS_STORIES,
 ]

@@ -17,6 +17,7 @@ import { EndingClients } from './ending-clients.js'
 import { LockClients } from './lock-clients.js'
 import { MergeClients } from './merge-clients.js'
 import { NowClients } from './now-clients.js'
+import { OrderClients } from './order-clients.js'
 import { PastClients } from './past-clients.js'
 import { TimeClients } from './time-clients.js'
 import { TokenClients } from './token-clients.js'
@@ -55,6 +56,7 @@ export class Workload {
   readonly verifiers: Verifiers
   readonly tokens: TokenClients
   readonly times: TimeClients
+  readonly order: OrderClients
   readonly tasks: ClientTasks
   readonly #cluster: Cluster
   #clients: Client[] = []
@@ -85,6 +87,7 @@ export class Workload {
     this.verifiers = new Verifiers(this.tasks)
     this.tokens = new TokenClients(this.tasks)
     this.times = new TimeClients(this.tasks)
+    this.order = new OrderClients(this.tasks)
   }
 
   start(): void {
@@ -108,6 +111,7 @@ export class Workload {
     if (plan.verifier) this.verifiers.start()
     if (plan.tokens) this.tokens.start()
     if (plan.clockErrorMs !== undefined && plan.clients > 0) this.times.start()
+    if (plan.orderedWrites === true) this.order.start()
   }
 
   /** Clients finish what they have begun and begin nothing more. */

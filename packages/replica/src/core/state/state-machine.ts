@@ -152,6 +152,11 @@ export interface MachineRules {
    */
   needsNewer?(buffer: Uint8Array, start: number, end: number): boolean
   /**
+   * True: the group changes its version as soon as all members can, although there is `needsNewer`.
+   * @internal
+   */
+  readonly switchesEagerly?: boolean
+  /**
    * Whether what this valid operation does depends on the log's time: then its entry is stamped
    * with no time before it arrived. All entries of a record have the time at which that was begun,
    * so an older one is closed first. No such method: no operation does.

@@ -51,7 +51,7 @@ export class Versions {
     const current = this.#all.find((each) => each.machine === digest)
     assert(current !== undefined, `the state machine reports the digest ${digest}, which is not one of its versions`)
     this.#current = current
-    this.#needsMachine = machine.needsNewer === undefined
+    this.#needsMachine = machine.needsNewer === undefined || machine.switchesEagerly === true
     this.#newer = this.#findNewer()
   }
 

@@ -1,0 +1,202 @@
+// Mutants of the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
+import type { Mutant } from './mutant.js'
+
+const CORE = 'configsvc/dist/core'
+const ACCEPTOR = `${CORE}/register/acceptor.js`
+const PROPOSER = `${CORE}/register/proposer.js`
+const ELECTION = `${CORE}/register/election.js`
+const FORMATION = `${CORE}/register/formation.js`
+const NODE = `${CORE}/config-node.js`
+
+export const PAXOS_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'acceptor promises a lower ballot',
+    rule: 'P2',
+    edits: [
+      {
+        file: ACCEPTOR,
+        find: 'return this.#refuse(ballot);\n        const writes',
+        replace: ';\n        const writes',
+      },
+    ],
+    story: 'old-ballots-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'acceptor accepts in a lower ballot',
+    rule: 'P1',
+    edits: [
+      {
+        file: ACCEPTOR,
+        find: 'return this.#refuse(ballot);\n        const { group }',
+        replace: ';\n        const { group }',
+      },
+    ],
+    story: 'old-ballots-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'acceptor confirms a lower ballot',
+    rule: 'P4',
+    edits: [{ file: ACCEPTOR, find: 'return { ...this.#refuse(ballot), learned: [] };', replace: ';' }],
+    story: 'old-ballots-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'acceptor goes back to an older version',
+    rule: 'P1',
+    edits: [{ file: ACCEPTOR, find: 'if (held.version > version)', replace: 'if (false)' }],
+    story: 'old-proposals-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'promise before durable',
+    rule: 'PROTOCOL 1',
+    edits: [
+      {
+        file: NODE,
+        find: 'this.#writes.after(this.#now, answer.writes, () => this.#out.send(from.id, answer.reply));',
+        replace: 'this.#writes.after(this.#now, answer.writes, () => {}); this.#out.send(from.id, answer.reply);',
+      },
+    ],
+    story: 'next-leader-has-missed-a-value',
+    seeds: 1,
+  },
+  {
+    name: 'acceptance before durable',
+    rule: 'PROTOCOL 1',
+    edits: [
+      {
+        file: NODE,
+        find: 'this.#writes.after(this.#now, answer.writes, send);',
+        replace: 'this.#writes.after(this.#now, answer.writes, () => {}), send();',
+      },
+    ],
+    story: 'old-proposals-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'promise hides the accepted value',
+    rule: 'P2',
+    edits: [
+      {
+        file: NODE,
+        find: '() => this.#out.send(from.id, answer.reply));',
+        replace:
+          "() => this.#out.send(from.id, 'accepted' in answer.reply ? { ...answer.reply, accepted: [] } : answer.reply));",
+      },
+    ],
+    story: 'next-leader-has-missed-a-value',
+    seeds: 1,
+  },
+  {
+    name: 'value of another ballot taken for chosen',
+    rule: 'P1',
+    edits: [{ file: ACCEPTOR, find: ' || !sameBallot(held.ballot, ballot)', replace: '' }],
+    story: 'two-values-under-one-version',
+    seeds: 1,
+  },
+  {
+    name: 'chosen by a minority',
+    rule: 'P1',
+    edits: [
+      {
+        file: PROPOSER,
+        find: 'p === undefined || !this.#host.electorate.isMajority(this.#holders)',
+        replace: 'p === undefined || this.#holders.size === 0',
+      },
+    ],
+    story: 'old-proposals-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'acknowledgement of an older version counts',
+    rule: 'P1',
+    edits: [{ file: PROPOSER, find: 'if (version !== this.#newest?.version)', replace: 'if (false)' }],
+    story: 'old-proposals-arrive-again',
+    seeds: 1,
+  },
+  {
+    name: 'elected by a minority',
+    rule: 'P2',
+    edits: [{ file: FORMATION, find: 'if (counted.size < majorityOf(voters))', replace: 'if (false)' }],
+    story: 'promises-arrive-one-ballot-late',
+    seeds: 1,
+  },
+  {
+    name: 'promise of an earlier ballot counts',
+    rule: 'P2',
+    edits: [
+      {
+        file: ELECTION,
+        find: ' || !sameBallot(this.#role.ballot, ballot))\n            return;\n        this.#role.promises',
+        replace: ')\n            return;\n        this.#role.promises',
+      },
+    ],
+    story: 'promises-arrive-one-ballot-late',
+    seeds: 1,
+  },
+  {
+    name: 'ballot announced before its own promise is durable',
+    rule: 'PROTOCOL 1',
+    edits: [
+      {
+        file: ELECTION,
+        find: 'this.#host.promiseOwn(ballot, (promised) => {',
+        replace: 'this.#sayPrepare(now); this.#host.promiseOwn(ballot, (promised) => {',
+      },
+    ],
+    story: 'next-leader-has-missed-a-value',
+    seeds: 1,
+  },
+  {
+    name: 'leader adopts the lowest value',
+    rule: 'P2',
+    edits: [
+      {
+        file: FORMATION,
+        find: 'compareBallots(a.ballot, best.ballot) || a.version - best.version',
+        replace: 'best.version - a.version',
+      },
+    ],
+    story: 'next-leader-has-missed-a-value',
+    seeds: 1,
+  },
+  {
+    name: 'leader adopts by version alone',
+    rule: 'P2',
+    edits: [
+      {
+        file: FORMATION,
+        find: 'compareBallots(a.ballot, best.ballot) || a.version - best.version',
+        replace: 'a.version - best.version',
+      },
+    ],
+    story: 'two-values-under-one-version',
+    seeds: 1,
+  },
+  {
+    name: 'leader without a majority stays',
+    rule: 'P5',
+    edits: [
+      { file: `${CORE}/leadership.js`, find: 'this.#host.now - this.#rounds.confirmedSince >', replace: '0 >' },
+      { file: `${CORE}/leadership.js`, find: 'const steppingDownAt = ', replace: 'const steppingDownAt = Infinity + ' },
+    ],
+    story: 'two-values-under-one-version',
+    seeds: 1,
+  },
+  {
+    name: 'no pre-vote',
+    rule: 'P5',
+    edits: [{ file: ELECTION, find: 'if (majorityOf(this.#host.voters) === 1)', replace: 'if (true)' }],
+    story: 'one-follower-cannot-hear-the-leader',
+    seeds: 1,
+  },
+  {
+    name: 'pre-vote granted beside a live leader',
+    rule: 'P5',
+    edits: [{ file: ELECTION, find: 'return heard === undefined ||', replace: 'return true ||' }],
+    story: 'one-follower-cannot-hear-the-leader',
+    seeds: 1,
+  },
+]
