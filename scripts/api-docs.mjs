@@ -15,7 +15,7 @@ import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
 // Made for programs of this repository alone.
-const OWN_ENTRIES = new Set(['@coppice/cli/bench', '@coppice/vkv/internal'])
+const OWN_ENTRIES = new Set(['@coppice/cli/bench', '@coppice/vkv/etcd', '@coppice/vkv/internal'])
 const GENERATED = '<!-- Written by scripts/api-docs.mjs from the docstrings: npm run docs:api -->'
 const KINDS = [
   ['function', 'Functions'],

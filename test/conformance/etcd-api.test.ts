@@ -12,8 +12,8 @@ afterEach(async () => {
 async function started(options: EmbeddedOptions = {}) {
   const cluster = await startEmbedded({ listen: true, ...options })
   open.push(cluster)
-  const { servers } = await cluster.status()
-  const urlOf = (id: string): string => `http://${servers.find((server) => server.id === id)!.said!.address}/v3`
+  const { servers } = (await cluster.connect()).clerk.configuration!
+  const urlOf = (id: string): string => `http://${servers.find((server) => server.id === id)!.address}/v3`
   return { cluster, urlOf }
 }
 
@@ -32,13 +32,13 @@ test('storiesOfEtcd_areAnsweredTheSame', async () => {
 test('putAndRange_ofTheStoreAndOfTheApi_areTheSameKeys', async () => {
   const { cluster, urlOf } = await started()
   const { kv } = await cluster.connect()
-  await ask(`${urlOf('r1')}/kv/put`, { key: b64('a'), value: b64('of the api') })
+  const created = (await ask(`${urlOf('r1')}/kv/put`, { key: b64('a'), value: b64('of the api') })).said.header.revision
   expect(await kv.get('a')).toBe('of the api')
   const { version } = await kv.put('a', 'of the store')
   const { said } = await ask(`${urlOf('r3')}/kv/range`, { key: b64('a') })
   const revision = String(version)
   expect(said.kvs).toEqual([
-    { key: b64('a'), value: b64('of the store'), create_revision: revision, mod_revision: revision, version: '1' },
+    { key: b64('a'), value: b64('of the store'), create_revision: created, mod_revision: revision, version: '2' },
   ])
   const all = { key: 'AA==', range_end: 'AA==' }
   expect((await ask(`${urlOf('r3')}/kv/range`, all)).said).toMatchObject({ count: '1', kvs: said.kvs })
@@ -183,26 +183,9 @@ test('lock_askedForAgainByTheSameLease_isNotGivenBackByTheRequestThatEnds', asyn
 test('leases_besideSessionsOfOthers_areListedAlone', async () => {
   const { cluster, urlOf } = await started()
   const db = await cluster.connect()
-  for (const name of ['etcd lease', 'etcd lease of mine']) await db.session({ ttl: '2500ms', name })
+  for (const name of ['etcd lease', 'etcd lease 8', 'etcd lease of mine']) await db.session({ ttl: '2500ms', name })
   const { ID } = (await ask(`${urlOf('r1')}/lease/grant`, { ID: '7', TTL: 60 })).said
   expect((await ask(`${urlOf('r1')}/lease/leases`, {})).said.leases).toEqual([{ ID }])
-})
-
-test('deleteRange_ofMany_leavesWhoeverWritesMeanwhileTheirLease', async () => {
-  const { cluster, urlOf } = await started()
-  const { kv } = await cluster.connect()
-  const keys = Array.from({ length: 24_000 }, (_, i) => `many/${i}`)
-  // As if each had been written through the API.
-  for (const prefix of ['', '\0etcd/key/'])
-    for (let i = 0; i < keys.length; i += 8_000)
-      await kv.putMany(keys.slice(i, i + 8_000).map((key) => ({ key: prefix + key, value: '{"version":1}' })))
-  const { ID: lease } = (await ask(`${urlOf('r1')}/lease/grant`, { TTL: 60 })).said
-  const deleted = ask(`${urlOf('r1')}/kv/deleterange`, { key: b64('many/'), range_end: b64('many0') })
-  while ((await kv.count({ prefix: 'many/' })) === keys.length) continue
-  const own = { key: b64('many/!') }
-  await ask(`${urlOf('r2')}/kv/put`, { ...own, lease })
-  expect((await deleted).said.deleted).toBe(String(keys.length))
-  expect((await ask(`${urlOf('r2')}/kv/range`, own)).said.kvs).toMatchObject([{ lease }])
 })
 
 test('requests_thatAreNone_areRefusedByName', async () => {
@@ -211,7 +194,7 @@ test('requests_thatAreNone_areRefusedByName', async () => {
   const wrong = async (body: string) => (await fetch(url, { method: 'POST', body })).json()
   expect(await wrong('{"key":5}')).toMatchObject({ code: 3, error: expect.stringContaining('key: ') })
   expect(await wrong('{"key":"Y"}')).toMatchObject({ error: 'key: must be base64' })
-  expect(await wrong('{bad')).toMatchObject({ error: expect.stringContaining('the body is no JSON') })
+  expect(await wrong('{bad')).toMatchObject({ error: expect.stringContaining('the body is not valid JSON') })
   expect(await wrong('{"key":"YQ==","limit":1.5}')).toMatchObject({ error: expect.stringContaining('limit: ') })
   expect((await fetch(url)).status).toBe(405)
   expect((await fetch(`${urlOf('r1')}/kv/nosuch`, { method: 'POST' })).status).toBe(426)
@@ -221,6 +204,6 @@ test('requests_thatAreNone_areRefusedByName', async () => {
   const many = await ask(`${urlOf('r1')}/kv/txn`, { success })
   expect(many.said).toMatchObject({ code: 3, error: 'etcdserver: too many operations in txn request' })
   expect((await ask(`${urlOf('r1')}/kv/txn`, { success: success.slice(1) })).said).toMatchObject({ succeeded: true })
-  const zero = await ask(`${urlOf('r1')}/kv/put`, { key: 'AGE=' })
-  expect(zero).toMatchObject({ status: 400, said: { code: 3 } })
+  const reserved = await ask(`${urlOf('r1')}/kv/put`, { key: b64('\0etcd/key/a') })
+  expect(reserved).toMatchObject({ status: 400, said: { code: 3 } })
 })

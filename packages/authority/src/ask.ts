@@ -20,7 +20,7 @@ import { refusalSchema } from './messages.js'
 const PATIENCE_MS = 30_000
 const PAUSE_MS = 500
 /** Secrets and the CA's key are said there: another server's certificate is not enough. */
-const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority']
+const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority', '/client-certificate']
 
 /** What a server has answered in place of what was asked for. */
 class Refused extends Error {

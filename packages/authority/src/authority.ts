@@ -5,7 +5,7 @@ import { textOfCertificateName, wallMs, type CertificateName } from '@coppice/ru
 import { StartupError } from '@coppice/runtime/server'
 import { readAuthority, writeAuthority } from './authority-files.js'
 import { firstAuthority, readAuthorityTexts, type AuthorityTexts, type ReadAuthority } from './authority-texts.js'
-import { leafCertificate } from './certificates.js'
+import { clientCertificate, leafCertificate } from './certificates.js'
 import type { X509Certificate } from './node-types.js'
 import { publicKeyIn } from './request.js'
 
@@ -72,6 +72,14 @@ export class Authority {
     const { cluster, signer, texts } = this.#known
     const uri = textOfCertificateName({ cluster, ...name })
     const leaf = await leafCertificate(await publicKeyIn(request), uri, hosts, signer, this.#nowMs())
+    return `${leaf.toString('pem')}\n${texts.certificates}`
+  }
+
+  /** @internal A client certificate for the public key in `request` (PEM), followed by those of the CA. */
+  async issueForClient(request: string, id: NodeId, lifetimeMs: number): Promise<string> {
+    const { cluster, signer, texts } = this.#known
+    const uri = textOfCertificateName({ cluster, role: 'client', id })
+    const leaf = await clientCertificate(await publicKeyIn(request), uri, lifetimeMs, signer, this.#nowMs())
     return `${leaf.toString('pem')}\n${texts.certificates}`
   }
 

@@ -69,6 +69,28 @@ export async function leafCertificate(
   })
 }
 
+/** The certificate of a client. It cannot serve as that of a server, and lasts no longer than a CA does. */
+export async function clientCertificate(
+  publicKey: webcrypto.CryptoKey,
+  name: string,
+  lifetimeMs: number,
+  by: Signer,
+  nowMs: number,
+): Promise<X509Certificate> {
+  const days = Math.min(AUTHORITY_DAYS, (lifetimeMs + EARLY_MS) / DAY_MS)
+  return X509CertificateGenerator.create({
+    ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, days)),
+    extensions: [
+      new BasicConstraintsExtension(false, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+      new ExtendedKeyUsageExtension([ExtendedKeyUsage.clientAuth]),
+      new SubjectAlternativeNameExtension([{ type: 'url', value: name }]),
+      await SubjectKeyIdentifierExtension.create(publicKey),
+      await AuthorityKeyIdentifierExtension.create(by.publicKey),
+    ],
+  })
+}
+
 /** The first certificate in a text; undefined: there is none that can be read. */
 export function certificateOf(pem: string): ReadCertificate | undefined {
   try {

@@ -2,6 +2,7 @@
 export { Authority, type ServerName } from './authority.js'
 export { readAuthority, writeAuthority } from './authority-files.js'
 export type { AuthorityTexts } from './authority-texts.js'
+export { requestClientCertificate, type ClientCertificate } from './client-certificate.js'
 export { enrol, type Enrolled, type JoinLine, type NewServer } from './enrol.js'
 export { keepCertificates, type CertificatesOptions, type KeptCertificates } from './keep-certificates.js'
 export type { ClusterClient } from './ports.js'

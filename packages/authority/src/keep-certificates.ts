@@ -3,6 +3,7 @@
 import type { CertificateName, Credentials } from '@coppice/runtime'
 import type { OnRequest } from '@coppice/runtime/server'
 import { Authority } from './authority.js'
+import { CLIENT_CERTIFICATE_PATH, clientCertificateAnswer } from './client-certificate.js'
 import { HandOver } from './hand-over.js'
 import { answerHttp, answering, Refusal, type Answer } from './http-answers.js'
 import { answerJoin } from './join-answer.js'
@@ -75,6 +76,7 @@ function answersOfConfigServers(
       checkReady(authority)
       return answerRenew(asked, authority)
     }),
+    [CLIENT_CERTIFICATE_PATH]: clientCertificateAnswer(authority),
     '/authority': answering(exchangeSchema, async (asked, peer) => {
       await checkConfigServer(peer, cluster)
       if (asked.authority !== null) await authority.adopt(asked.authority)

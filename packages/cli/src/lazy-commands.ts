@@ -45,6 +45,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['sim', async () => (await import('./commands/testing/sim.js')).addSim],
   ['status', async () => (await import('./commands/inspect/status.js')).addStatus],
   ['token', async () => (await import('./commands/security/token.js')).addToken],
+  ['import', async () => (await import('./commands/kv/import.js')).addImport],
   ['txn', async () => (await import('./commands/kv/txn.js')).addTxn],
   ['verify', async () => (await import('./commands/inspect/verify.js')).addVerify],
 ])

@@ -38,6 +38,7 @@ import { addSession } from './commands/locks/session.js'
 import { addSim } from './commands/testing/sim.js'
 import { addStatus } from './commands/inspect/status.js'
 import { addToken } from './commands/security/token.js'
+import { addImport } from './commands/kv/import.js'
 import { addTxn } from './commands/kv/txn.js'
 import { addVerify } from './commands/inspect/verify.js'
 import { rootCommand } from './root-command.js'
@@ -53,6 +54,7 @@ export function buildProgram(): Command {
     addSecure,
     addCerts,
     addKv,
+    addImport,
     addTxn,
     addLock,
     addLocks,

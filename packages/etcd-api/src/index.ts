@@ -1,35 +1,66 @@
-// @coppice/etcd-api: the JSON API of etcd at the port of each replica that hosts the key-value store.
-import type { Route } from '@coppice/lookout'
-import type { GroupAccess, GroupParts } from '@coppice/replica/server'
-import { clusterRoutes, versionRoute } from './routes/cluster-routes.js'
-import { Callers } from './callers/callers.js'
-import { headerBy } from './cluster.js'
-import { elsewhereRoutes } from './routes/elsewhere.js'
-import { kvRoutes } from './routes/kv-routes.js'
-import { leaseRoutes } from './routes/lease-routes.js'
-import { waitingRoutes } from './routes/waiting-routes.js'
+// @coppice/etcd-api: etcd's gRPC and JSON APIs at the port of each replica that hosts the key-value store.
+import type { ClerkLike } from '@coppice/clerk/core'
+import { HTTP2_PATH, sendJson, type Route } from '@coppice/lookout'
+import type { GroupAccess, GroupParts, ReadAs } from '@coppice/replica/server'
+import type { Servers } from './gateway.js'
+import type { EtcdImport } from './import/copy.js'
+import type { EtcdSource } from './import/source.js'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION, JSON_PATHS } from './paths.js'
+import { UNSUPPORTED_PATHS } from './services/unsupported.js'
 
-/** Clients ask below these, by the version that they are told. */
+export type { EtcdImport, EtcdSource }
+
+/** Clients choose among these prefixes by the version that they expect. */
 const PREFIXES = ['/v3', '/v3beta', '/v3alpha']
 
-/** The paths of the API, for a replica that hosts the store. */
-export function etcdRoutes(access: GroupAccess): ReadonlyMap<string, Route> {
-  const parts = { access, callers: new Callers(access), header: headerBy(access) }
-  const all = {
-    ...elsewhereRoutes,
-    ...clusterRoutes(parts),
-    ...kvRoutes(parts),
-    ...leaseRoutes(parts),
-    ...waitingRoutes(parts),
+const noLocalReads: ReadAs = async () => ({ status: 503, words: 'this server cannot hash its own copy of the keys' })
+
+/**
+ * Returns the routes of the API for a replica that hosts the store. `readLocal` queries that replica's own state,
+ * which only HashKV needs.
+ */
+export function etcdRoutes(access: GroupAccess, readLocal: ReadAs = noLocalReads): ReadonlyMap<string, Route> {
+  let loading: Promise<Servers> | undefined
+  const servers = (): Promise<Servers> =>
+    (loading ??= import('./gateway.js').then(({ createServers }) => createServers(access, readLocal)))
+  const routes = new Map<string, Route>()
+  for (const path of [...JSON_PATHS, ...UNSUPPORTED_PATHS]) {
+    const route: Route = { for: 'anybody', method: 'POST', answer: async (call) => (await servers()).json(path, call) }
+    for (const prefix of PREFIXES) routes.set(prefix + path, route)
   }
-  const below = PREFIXES.flatMap((prefix) =>
-    Object.entries(all).map(([path, route]) => [prefix + path, route] as const),
-  )
-  return new Map([['/version', versionRoute], ...below])
+  routes.set('/version', {
+    for: 'anybody',
+    answer: ({ response }) => sendJson(response, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_CLUSTER_VERSION }),
+  })
+  routes.set('/health', {
+    for: 'anybody',
+    answer: async ({ response }) => {
+      const reason = await access.whyNotReady()
+      sendJson(
+        response,
+        { health: String(reason === undefined), reason: reason ?? '' },
+        reason === undefined ? 200 : 503,
+      )
+    },
+  })
+  routes.set(HTTP2_PATH, {
+    for: 'anybody',
+    answer: ({ response }) => void response.writeHead(400).end(),
+    http2: async (connection) => (await servers()).grpc(connection),
+  })
+  return routes
 }
 
-/** The parts of a group that is a store, with this API beside what they show. */
+/** Returns the parts of a key-value group with this API added to their routes. */
 export function withEtcdApi<Parts extends Pick<GroupParts, 'shows'>>(parts: Parts): Parts {
   const { shows } = parts
-  return { ...parts, shows: (read, access) => new Map([...(shows?.(read, access) ?? []), ...etcdRoutes(access)]) }
+  return { ...parts, shows: (read, access) => new Map([...(shows?.(read, access) ?? []), ...etcdRoutes(access, read)]) }
+}
+
+/**
+ * Copies the keys and leases of a running etcd cluster into an empty group. Keys keep their revisions and versions,
+ * and the group continues above the revision of the source. Rejects if the group already has keys.
+ */
+export async function importFromEtcd(clerk: ClerkLike, source: EtcdSource): Promise<EtcdImport> {
+  return (await import('./import/copy.js')).copyFromEtcd(clerk, source)
 }

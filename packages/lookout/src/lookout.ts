@@ -2,7 +2,7 @@
 // audit log that it serves.
 import type { Configuration, Liveness } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import type { ClientObserver, Logger, ObservedClient, OnRequest } from '@coppice/runtime/server'
+import type { ClientObserver, Http2Connection, Logger, ObservedClient, OnRequest, Shown } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -15,7 +15,7 @@ import { EpochTimes } from './history/epoch-times.js'
 import { Sampler } from './history/sampler.js'
 import { fileRoute } from './page/files.js'
 import { pageRoutes } from './page/routes.js'
-import { sendText, type Call, type Route } from './route.js'
+import { HTTP2_PATH, sendText, type Call, type Route } from './route.js'
 import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
 import { eventsRoute } from './routes/events.js'
@@ -63,7 +63,7 @@ export class Lookout {
     const events = new EventRing(server.role === 'replica' ? server.group : undefined)
     this.#memory = { events, epochs: new EpochTimes(server.group), sampler: new Sampler(server) }
     const routes = this.#routes()
-    this.requests = (request, response, asker) => {
+    const requests: OnRequest = (request, response, asker) => {
       const url = urlOf(request.url)
       const route = url === undefined ? undefined : (routes.get(url.pathname) ?? fileAt(url))
       if (url === undefined || route === undefined) return false
@@ -71,6 +71,12 @@ export class Lookout {
       void this.#answer(route, { request, response, url, who }, asker.byOwnName)
       return true
     }
+    const http2 = (connection: Http2Connection): boolean => {
+      const taking = routes.get(HTTP2_PATH)?.http2?.(connection)
+      taking?.catch((error: unknown) => connection.socket.destroy(error as Error))
+      return taking !== undefined
+    }
+    this.requests = Object.assign(requests, { http2 })
   }
 
   /** Wraps the server's logger, so that its events are served over HTTP as well. */
@@ -155,6 +161,11 @@ export class Lookout {
       (atMs) => atMs !== undefined,
     )
     return figuresOf(this.#server, this.#epochs.figures, known.length === 0 ? undefined : Math.max(...known))
+  }
+
+  /** Records a call that has arrived by another protocol than HTTP/1.1. `from` is the caller's address. */
+  recordCall(who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed'): void {
+    this.#record({ group: who.group, actor: actorOf(who, from), action, outcome, details: {} })
   }
 
   #record(entry: NewAuditEntry): void {

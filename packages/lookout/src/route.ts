@@ -1,5 +1,5 @@
 // An HTTP route on a server's port.
-import type { Shown } from '@coppice/runtime/server'
+import type { Http2Connection, Shown } from '@coppice/runtime/server'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
 /** One request. */
@@ -25,7 +25,12 @@ export interface Route {
   readonly audit?: string
   /** An error that it throws is sent with status 500. */
   answer(call: Call): void | Promise<void>
+  /** Only for the route at `HTTP2_PATH`: takes over a connection that speaks HTTP/2. */
+  http2?(connection: Http2Connection): Promise<void>
 }
+
+/** The path of the route that serves HTTP/2. It is the target of the preface, which no HTTP/1.1 request reaches. */
+export const HTTP2_PATH = '*'
 
 /** Answers with JSON. */
 export function sendJson(response: ServerResponse, value: object, status = 200): void {

@@ -179,6 +179,22 @@ export const MAX_PAGE_BYTES = MiB
 export const CHANGE_LOG_BYTES = 40 * MiB
 /** Bytes of memory in which a replica of the store remembers what keys were before. */
 export const HISTORY_BYTES = 128 * MiB
+/** The default history of a group that uses the etcd API. A compaction shrinks it back towards HISTORY_BYTES. */
+export const ETCD_HISTORY_BYTES = 512 * MiB
+/** The history of such a group if it is configured to keep none, because etcd watches are served from it. */
+export const MIN_ETCD_HISTORY_BYTES = 40 * MiB
+/** The comparisons and steps of an etcd transaction, including those of nested transactions. */
+export const MAX_ETCD_TXN_PARTS = 2_048
+/** The depth to which etcd transactions may be nested. */
+export const MAX_ETCD_TXN_DEPTH = 128
+/** The longest TTL of an etcd lease, in seconds. It is the same as in etcd. */
+export const MAX_ETCD_TTL_S = 9_000_000_000
+/** The keys and values in one reply to an etcd query. The gateway reads larger ranges page by page. */
+export const MAX_ETCD_READ_BYTES = 4 * MiB
+/** The keys and values in the reply to an etcd transaction that writes. */
+export const MAX_ETCD_WRITE_REPLY_BYTES = 24 * MiB
+/** A page of etcd watch events ends with the event that exceeds this size. */
+export const MAX_ETCD_EVENT_PAGE_BYTES = 256 * KiB
 /** Bytes of one chunk of it. A change above FRAGMENT_BYTES has a chunk of its own. */
 export const CHANGE_CHUNK_BYTES = 256 * KiB
 /** Entries whose deeds a machine remembers as hashes, for members to compare. */

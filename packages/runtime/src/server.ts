@@ -46,7 +46,7 @@ export type {
 export { ServerWire } from './server/server-wire.js'
 export type { PeerLink } from './link/peer.js'
 export { plainTransport, wsTransport, type ListenOptions } from './websocket/listener.js'
-export type { Asker, OnRequest } from './http/request.js'
+export type { Asker, Http2Connection, OnRequest } from './http/request.js'
 export type { ClientObserver, ObservedClient } from './server/client-observer.js'
 export type { Shown } from './server/caller.js'
 export { readSecret, replaceSecret } from './tls/secret-file.js'

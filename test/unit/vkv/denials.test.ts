@@ -1,6 +1,7 @@
 // What a token allows of the store: every operation, query and watch there is, each name in them,
 // and each step of a transaction.
 import fc from '../seeded-fast-check.js'
+import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
@@ -223,7 +224,10 @@ const QUERIES: readonly Case[] = [
 /** Which first bytes are known to the machine's own validation. */
 function known(problemOf: (b: Uint8Array) => string | undefined): number[] {
   return Array.from({ length: 256 }, (_, kind) => kind).filter(
-    (kind) => problemOf(new Uint8Array([kind, 0, 0]))?.startsWith('unknown') !== true,
+    // etcd.test.ts has the table for the etcd requests.
+    (kind) =>
+      (kind < OP_ETCD_TXN || kind > QUERY_ETCD_LEASES) &&
+      problemOf(new Uint8Array([kind, 0, 0]))?.startsWith('unknown') !== true,
   )
 }
 

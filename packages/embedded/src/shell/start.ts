@@ -120,7 +120,7 @@ class Launcher {
       group: name,
       configServers: this.#named(configServers),
       machine: machine?.inDevelopment ?? machine ?? ((bytes) => new KvMachine(bytes)),
-      ...(listen && machine === undefined ? { shows: (_, access) => etcdRoutes(access) } : {}),
+      ...(listen && machine === undefined ? { shows: (read, access) => etcdRoutes(access, read) } : {}),
     })
   }
 

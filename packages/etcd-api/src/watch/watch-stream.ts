@@ -1,84 +1,231 @@
-// /v3/watch: the watches that one body asks for, all told on one stream until its reader goes.
-import type { Index } from '@coppice/protocol'
-import type { Client } from '../callers/client.js'
-import type { Header } from '../cluster.js'
-import { spanOf } from '../store/span.js'
-import { fields } from '../wire/answers.js'
-import type { LineStream } from '../wire/line-stream.js'
-import type { WatchCreate, WatchRequest } from '../wire/requests.js'
-import { beginWatch, follow } from './one-watch.js'
+// One Watch stream with all its watchers. A single loop writes every response, which gives two guarantees:
+// a progress notification follows all events that it covers, and no event before it has a later revision.
+import { clearInterval, setInterval, type Timer } from '@coppice/runtime'
+import { compareKeys, spanOf, type KeyEvent, type Revision } from '@coppice/vkv/etcd'
+import { Code, CompactedRevision, EtcdError, toEtcdError } from '../errors.js'
+import type { WatchRequest, WatchResponse } from '../schema/kv.js'
+import type { Decoded, Encodable } from '../schema/message.js'
+import type { Call, Send } from '../services/method.js'
+import type { Store } from '../store/store.js'
+import { Watcher, type WatcherOwner, type WatchOptions } from './watcher.js'
 
-export class WatchStream {
-  readonly #client: Client
-  readonly #stream: LineStream
-  readonly #header: Header
-  readonly #gone: AbortSignal
-  readonly #endById = new Map<number, AbortController>()
-  #fail: (error: unknown) => void = () => undefined
+type Request = Decoded<typeof WatchRequest>
+type Response = Encodable<typeof WatchResponse>
 
-  constructor(client: Client, stream: LineStream, header: Header, gone: AbortSignal) {
-    this.#client = client
-    this.#stream = stream
-    this.#header = header
-    this.#gone = gone
+/** The watch ID of a response that concerns the whole stream. */
+const NO_WATCH = -1n
+/** This many watchers read their next page concurrently, which bounds the memory of a stream. */
+const CONCURRENT_READS = 32
+/** The interval of the notifications that `progress_notify` asks for, and of the check that `hasleader` asks for. */
+const PROGRESS_INTERVAL_MS = 5_000
+/** A client that accepts fragments gets responses of about this size. */
+const FRAGMENT_BYTES = 1024 * 1024
+
+export class WatchStream implements WatcherOwner {
+  readonly #call: Call
+  readonly #store: Store
+  readonly #send: Send<Response>
+  readonly #watchers = new Map<bigint, Watcher>()
+  /** The watchers that may have events, in the order in which they are served. */
+  readonly #ready = new Set<Watcher>()
+  /** The request that waits for the loop. The next one is not read before it is done. */
+  #request: { readonly request: Request; readonly done: () => void } | undefined
+  #nextId = 0n
+  #timer: Timer | undefined
+  #isProgressDue = false
+  #failure: { readonly error: unknown } | undefined
+  #resume: (() => void) | undefined
+
+  constructor(call: Call, store: Store, send: Send<Response>) {
+    this.#call = call
+    this.#store = store
+    this.#send = send
   }
 
-  /** Resolves when its reader is gone; rejects with what has ended a watch. */
-  async run(requests: readonly WatchRequest[]): Promise<void> {
-    const over = new Promise<void>((resolve, reject) => {
-      if (this.#gone.aborted) resolve()
-      this.#gone.addEventListener('abort', () => resolve())
-      this.#fail = reject
-    })
-    // It may fail before all have begun.
-    over.catch(() => undefined)
-    for (const { create_request, cancel_request, progress_request } of requests) {
-      if (create_request !== undefined) await this.#create(create_request)
-      else if (cancel_request !== undefined) await this.#cancel(cancel_request.watch_id)
-      else if (progress_request !== undefined) await this.#say(-1, this.#client.seen, {})
+  /** Serves the stream until the caller has gone or an error occurs. It outlasts the end of the requests. */
+  async run(requests: AsyncIterable<Request>): Promise<never> {
+    const { signal } = this.#call
+    signal.throwIfAborted()
+    signal.addEventListener('abort', () => this.fail(signal.reason))
+    this.#readRequests(requests).catch((error: unknown) => this.fail(error))
+    try {
+      for (;;) {
+        if (this.#failure !== undefined) throw this.#failure.error
+        if (this.#request === undefined && this.#ready.size === 0 && !this.#isProgressDue)
+          await new Promise<void>((resolve) => (this.#resume = resolve))
+        else await this.#step()
+      }
+    } finally {
+      clearInterval(this.#timer)
+      for (const watcher of this.#watchers.values()) watcher.close()
     }
-    await over
   }
 
-  async #create(wanted: WatchCreate): Promise<void> {
-    const id = this.#idFor(wanted.watch_id)
-    const key = wanted.key.length === 0 ? Uint8Array.of(0) : wanted.key
-    const span = spanOf({ ...wanted, key })
-    const end = new AbortController()
-    this.#endById.set(id, end)
-    const signal = AbortSignal.any([this.#gone, end.signal])
-    const watch = beginWatch(this.#client, span, wanted, signal)
-    await watch.ready
-    await this.#say(id, this.#client.seen, { created: true })
-    const told = {
-      events: (revision: Index, events: readonly object[]) => this.#say(id, this.#client.note(revision), { events }),
-      progress: async (revision: Index) => {
-        this.#client.note(revision)
-        if (wanted.progress_notify) await this.#say(id, revision, {})
-      },
-      compacted: (floor: Index) => this.#say(id, 0, { canceled: true, compact_revision: floor }),
+  wake(watcher: Watcher): void {
+    this.#ready.add(watcher)
+    this.#resume?.()
+  }
+
+  fail(error: unknown): void {
+    this.#failure ??= { error }
+    this.#resume?.()
+  }
+
+  async #readRequests(requests: AsyncIterable<Request>): Promise<void> {
+    for await (const request of requests) {
+      await new Promise<void>((done) => {
+        this.#request = { request, done }
+        this.#resume?.()
+      })
     }
-    follow(this.#client, watch, span, wanted, told).catch((error: unknown) => {
-      if (!signal.aborted) this.#fail(error)
+  }
+
+  async #step(): Promise<void> {
+    if (this.#request !== undefined) {
+      const { request, done } = this.#request
+      this.#request = undefined
+      if (request.createRequest !== undefined) await this.#create(request.createRequest)
+      else if (request.cancelRequest !== undefined) await this.#cancel(request.cancelRequest.watchId)
+      else if (request.progressRequest !== undefined) await this.#reportProgress()
+      done()
+    }
+    if (this.#isProgressDue) await this.#notifyIdleWatchers()
+    const batch: Watcher[] = []
+    for (const watcher of this.#ready) {
+      if (batch.length === CONCURRENT_READS) break
+      this.#ready.delete(watcher)
+      if (watcher.hasWork) batch.push(watcher)
+    }
+    await this.#deliver(batch, 0)
+  }
+
+  async #create(request: WatchOptions): Promise<void> {
+    // The request is a view of a network buffer, which a long-lived watcher must not keep alive.
+    const key = request.key.length === 0 ? Uint8Array.of(0) : Uint8Array.from(request.key)
+    const options = { ...request, key, rangeEnd: Uint8Array.from(request.rangeEnd) }
+    const { start, end, single } = spanOf(options)
+    if (!single && end.length > 0 && compareKeys(start, end) >= 0) return this.#reject('mvcc: watcher range is empty')
+    if (options.watchId !== 0n && this.#watchers.has(options.watchId))
+      return this.#reject('mvcc: duplicate watch ID provided on the WatchStream')
+    while (this.#watchers.has(this.#nextId)) this.#nextId++
+    const watcher = new Watcher(options.watchId === 0n ? this.#nextId : options.watchId, options, this.#store, this)
+    let started: Awaited<ReturnType<Watcher['start']>>
+    try {
+      started = await watcher.start()
+    } catch (error) {
+      const { code, message } = toEtcdError(error)
+      // A JSON stream reports a denial as its HTTP status. The other watchers of a gRPC stream must continue.
+      if (this.#call.protocol === 'json' || code !== Code.PERMISSION_DENIED) throw error
+      return this.#reject(`rpc error: code = PermissionDenied desc = ${message}`)
+    }
+    if (options.watchId === 0n) this.#nextId++
+    this.#watchers.set(watcher.id, watcher)
+    await this.#respond(started.revision, { watchId: watcher.id, created: true })
+    if (options.startRevision > 0 && options.startRevision < started.floor)
+      return this.#cancelCompacted(watcher, started.floor)
+    if (options.progressNotify || this.#call.requiresLeader) this.#startTimer()
+    if (watcher.hasWork) this.#ready.add(watcher)
+  }
+
+  async #reject(cancelReason: string): Promise<void> {
+    const { revision } = await this.#store.status()
+    await this.#respond(revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason })
+  }
+
+  async #cancel(watchId: bigint): Promise<void> {
+    const watcher = this.#watchers.get(watchId)
+    if (watcher === undefined) return
+    this.#remove(watcher)
+    await this.#respond((await this.#store.status()).revision, { watchId, canceled: true })
+  }
+
+  #cancelCompacted(watcher: Watcher, compactRevision: Revision): Promise<void> {
+    this.#remove(watcher)
+    return this.#respond(0, { watchId: watcher.id, canceled: true, compactRevision })
+  }
+
+  #remove(watcher: Watcher): void {
+    watcher.close()
+    this.#watchers.delete(watcher.id)
+    this.#ready.delete(watcher)
+  }
+
+  /** Sends the next page of events of each watcher, up to revision `to` unless that is 0. */
+  async #deliver(watchers: readonly Watcher[], to: Revision): Promise<void> {
+    const pages = await Promise.allSettled(watchers.map((watcher) => watcher.read(to)))
+    for (const [i, page] of pages.entries()) {
+      const watcher = watchers[i]!
+      if (page.status === 'fulfilled') {
+        if (page.value.length > 0) await this.#sendEvents(watcher, page.value)
+        if (watcher.hasWork) this.#ready.add(watcher)
+      } else if (page.reason instanceof CompactedRevision) await this.#cancelCompacted(watcher, page.reason.floor)
+      else throw page.reason
+    }
+  }
+
+  async #sendEvents(watcher: Watcher, events: readonly KeyEvent[]): Promise<void> {
+    const revision = events.at(-1)!.kv.modRevision
+    watcher.sentEvents = true
+    let first = 0
+    if (watcher.options.fragment) {
+      let bytes = 0
+      for (const [i, { kv, prevKv }] of events.entries()) {
+        const size = kv.key.length + kv.value.length + (prevKv === undefined ? 0 : kv.key.length + prevKv.value.length)
+        if (i > first && bytes + size > FRAGMENT_BYTES) {
+          await this.#respond(revision, { watchId: watcher.id, events: events.slice(first, i), fragment: true })
+          ;[first, bytes] = [i, 0]
+        }
+        bytes += size
+      }
+    }
+    await this.#respond(revision, { watchId: watcher.id, events: first === 0 ? events : events.slice(first) })
+  }
+
+  /** Sends all events of the watchers up to the current revision, and no later ones. Returns that revision. */
+  async #synchronize(watchers: readonly Watcher[]): Promise<Revision> {
+    const { revision } = await this.#store.status()
+    const lags = (watcher: Watcher): boolean => watcher.next <= revision && this.#watchers.get(watcher.id) === watcher
+    for (let at = 0; at < watchers.length; at += CONCURRENT_READS) {
+      let batch = watchers.slice(at, at + CONCURRENT_READS)
+      while ((batch = batch.filter(lags)).length > 0) await this.#deliver(batch, revision)
+    }
+    return revision
+  }
+
+  async #reportProgress(): Promise<void> {
+    const watchers = [...this.#watchers.values()]
+    const revision = await this.#synchronize(watchers)
+    if (watchers.every((watcher) => hasBegun(watcher, revision))) await this.#respond(revision, { watchId: NO_WATCH })
+  }
+
+  #startTimer(): void {
+    this.#timer ??= setInterval(() => {
+      this.#isProgressDue = true
+      this.#resume?.()
+    }, PROGRESS_INTERVAL_MS).unref()
+  }
+
+  async #notifyIdleWatchers(): Promise<void> {
+    this.#isProgressDue = false
+    const all = [...this.#watchers.values()]
+    const idle = all.filter((watcher) => watcher.options.progressNotify && !watcher.sentEvents)
+    for (const watcher of all) watcher.sentEvents = false
+    const revision = await this.#synchronize(idle).catch((error: unknown) => {
+      const { code, details } = toEtcdError(error)
+      const hasNoLeader = this.#call.requiresLeader && code === Code.UNAVAILABLE
+      throw hasNoLeader ? new EtcdError(code, 'etcdserver: no leader', details) : error
     })
+    for (const watcher of idle)
+      if (this.#watchers.get(watcher.id) === watcher && hasBegun(watcher, revision))
+        await this.#respond(revision, { watchId: watcher.id })
   }
 
-  #idFor(wanted: number): number {
-    if (wanted !== 0 && !this.#endById.has(wanted)) return wanted
-    let id = 0
-    while (this.#endById.has(id)) id++
-    return id
+  #respond(revision: Revision, fields: Response): Promise<void> {
+    return this.#send({ header: this.#call.gateway.header(this.#store, revision), ...fields })
   }
+}
 
-  async #cancel(id: number): Promise<void> {
-    const end = this.#endById.get(id)
-    if (end === undefined) return
-    this.#endById.delete(id)
-    end.abort()
-    await this.#say(id, this.#client.seen, { canceled: true })
-  }
-
-  #say(watch_id: number, revision: Index, said: Readonly<Record<string, object | number | boolean>>): Promise<void> {
-    return this.#stream.send({ header: this.#header(this.#client, revision), ...fields({ watch_id, ...said }) })
-  }
+/** A client resumes right after a reported revision, which must not move a watch back before its start. */
+function hasBegun({ options }: Watcher, revision: Revision): boolean {
+  return options.startRevision <= revision + 1
 }

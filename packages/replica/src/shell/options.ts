@@ -1,8 +1,16 @@
 // What a host says when it starts a replica, and what it gets back.
 import type { BytesPort, ClusterId, GroupName, NodeId } from '@coppice/protocol'
-import type { Keeper, Lookout, Route } from '@coppice/lookout'
-import type { Dial, Door, Transport } from '@coppice/runtime'
-import type { GroupOnWire, HostedServer, HostWire, Logger, RunningServer, ServerStopped } from '@coppice/runtime/server'
+import type { HttpRefusal, Keeper, Lookout, Route } from '@coppice/lookout'
+import type { Connect, Dial, Door, Transport } from '@coppice/runtime'
+import type {
+  GroupOnWire,
+  HostedServer,
+  HostWire,
+  Logger,
+  RunningServer,
+  ServerStopped,
+  Shown,
+} from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
 import type { MachineView } from './machine-watch.js'
 import type { ReadAs } from './read-as.js'
@@ -50,6 +58,16 @@ export interface GroupAccess {
   readonly configServers: () => readonly string[]
   /** Reaches servers on behalf of a caller: what that one may do is decided by their token alone. */
   readonly dial: Dial
+  /** Reaches servers with this replica's certificate. Use it only with the token of a client certificate. */
+  readonly dialAsServer: Dial
+  /** Opens a connection for an HTTP request to another server. */
+  readonly connect: Connect
+  /** Returns why this replica cannot serve reads now, or undefined if it can. */
+  readonly whyNotReady: () => Promise<string | undefined>
+  /** Returns this replica's backup file, or why the caller may not have it. */
+  readonly backup: (who: Shown) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  /** Records a call in the audit log. `from` is the caller's address. */
+  readonly audit: (who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
   /** `run` is called when the replica ends, which waits for it. */
   readonly atEnd: (run: () => Promise<void>) => void
 }

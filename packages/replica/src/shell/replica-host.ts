@@ -40,7 +40,7 @@ import { Leadership } from './leadership.js'
 import { MachineWatch, type MachineView } from './machine-watch.js'
 import { loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
-import type { Beside, HostReplicaOptions } from './options.js'
+import type { Beside, GroupAccess, HostReplicaOptions } from './options.js'
 import { whyNotReady } from './readiness.js'
 import { StallMeter } from './stall-meter.js'
 import { TimeFile, TimeKeeper } from './time-notes.js'
@@ -99,34 +99,35 @@ export class ReplicaHost implements LivingServer {
 
   constructor(options: HostReplicaOptions) {
     const { id, group, store, keeper, shows, transport = wsTransport } = options
+    const shared = {
+      door: () => this.#wire.door,
+      configServers: () => this.#configServers,
+      whyNotReady: () => whyNotReady(this.#wire, id, group),
+      backup: async (who: Shown) =>
+        (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
+    }
+    const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
     const lookout = new Lookout(
       {
+        ...shared,
         role: 'replica',
         id,
         group,
         keeper,
         dataDir: options.dataDir,
         tokens: { all: () => this.#core?.tokens ?? [], refusalOf: (who) => this.refusalOfAll(who) },
-        door: () => this.#wire.door,
         clusterId: () => store.meta.clusterId,
         figures: () => this.#figures(),
-        whyNotReady: () => whyNotReady(this.#wire, id, group),
         certificate: () => this.#wire.certificate,
         links: () => this.#wire.links,
         replica: () => this.#vitals(),
         ask: (who, question) => this.#wire.ask(who, question),
-        backup: async (who) => (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
-        configServers: () => this.#configServers,
         connect: transport.connect,
         routes: new Map([
           ['/backup/code', machineCodeRoute(options.dataDir, (who) => this.refusalOfAll(who))],
           ...(shows?.(
             (who, query) => readAs(this.#wire, who, query),
-            this.#access.within(
-              options,
-              () => this.#wire.door,
-              () => this.#configServers,
-            ),
+            this.#access.within(options, { ...shared, audit }),
           ) ?? []),
         ]),
       },

@@ -3,6 +3,7 @@
 import type { Caller, GroupName } from '@coppice/protocol'
 import type { Door } from '../tls/credentials.js'
 import type { CertificateName } from '../tls/certificate-name.js'
+import { isCertificateToken } from '../tls/certificate-token.js'
 import { tokenHash } from '../tls/token-hash.js'
 
 const ANYBODY: Caller = { kind: 'anybody' }
@@ -22,6 +23,9 @@ export interface Shown {
 export function callerWho({ peer, secure, token, group }: Shown, door: Door): Caller {
   if (door === 'open') return ANYBODY
   const isServer = peer !== undefined && peer.role !== 'client'
+  // A server that shows such a token speaks for a client, with that client's rights. From anyone else it proves nothing.
+  if (isCertificateToken(token))
+    return door === 'closed' ? { kind: 'token', hash: tokenHash(isServer ? token : ''), group } : WITHOUT_TOKEN
   // Before the door closes somebody must be able to make tokens.
   if (isServer) return SERVER
   if (door === 'closed') return { kind: 'token', hash: tokenHash(token), group }

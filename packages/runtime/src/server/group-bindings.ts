@@ -4,7 +4,7 @@ import type { GroupName, Message, Sender } from '@coppice/protocol'
 import type { Speaker } from '../link/group-frames.js'
 import { groupInPath } from '../http/group-in-path.js'
 import type { Hello } from '../link/hello.js'
-import type { OnRequest } from '../http/request.js'
+import type { Http2Connection, OnRequest } from '../http/request.js'
 import type { ServerClients } from './server-clients.js'
 import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
@@ -52,10 +52,15 @@ export class GroupSeats<R extends ServerRole> {
   }
 
   /** Who asks for a group that is not here hears so from the first one, which knows whether they may. */
-  readonly onRequest: OnRequest = (request, response, asker) => {
+  readonly #onRequest: OnRequest = (request, response, asker) => {
     const seat = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
     return seat.requests?.(request, response, asker) ?? false
   }
+
+  /** An HTTP/2 connection names no group, so it belongs to the first one. */
+  readonly onRequest: OnRequest = Object.assign(this.#onRequest, {
+    http2: (connection: Http2Connection) => this.#first.requests?.http2?.(connection) ?? false,
+  })
 }
 
 /** A config server serves all groups, and names the one it means in the message. */

@@ -9,6 +9,7 @@ import type { OnRequest } from '../http/request.js'
 import type { IncomingMessage, Server, ServerResponse, Socket } from '../process/node-types.js'
 import { accepted } from '../process/open-files.js'
 import { knockAt } from './probe-port.js'
+import { divertHttp2 } from './http2-preface.js'
 import { isOwnName, originRefusal } from './origin.js'
 import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
 import { StartupError } from '../process/startup-error.js'
@@ -19,6 +20,8 @@ import { dialWs, WsChannel } from './ws-channel.js'
 /** A request that is not complete after this ends its connection; Node looks every so often. */
 const REQUEST_MS = 5_000
 const LOOK_EVERY_MS = 1_000
+/** A connection that a route has kept open is closed after this time without a request. Clients' pools give up sooner. */
+const KEEP_ALIVE_MS = 120_000
 
 const SOCKETS = { ...SOCKET_LIMITS, clientTracking: false, WebSocket: CoppiceSocket } as const
 
@@ -52,7 +55,16 @@ export async function listenOn(
   if (at === undefined) throw new StartupError('ADDRESS_UNUSABLE', `'${address}' is not an address; write host:port`)
   const { host, port } = at
   const timing = { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS, connectionsCheckingInterval: LOOK_EVERY_MS }
-  const http = createServer(timing)
+  const http = createServer({ ...timing, keepAliveTimeout: KEEP_ALIVE_MS })
+  const http2Sockets = new Set<Socket>()
+  divertHttp2(http, (socket) => {
+    socket.allowHalfOpen = false
+    http2Sockets.add(socket.once('close', () => http2Sockets.delete(socket)))
+    strangers.hears(socket)
+    const authenticated = (): void => strangers.knows(socket)
+    const connection = { socket, peer: proofOf(socket)?.name, refusal: () => refuse(socket), authenticated }
+    if (onRequest.http2?.(connection) !== true) socket.destroy()
+  })
   const { server, refuse } = entranceOf(http)
   void accepted.limits
   server.on('connection', takePlace)
@@ -95,6 +107,7 @@ export async function listenOn(
         server.close(() => resolve())
         strangers.leave(boundPort)
         http.closeAllConnections()
+        for (const socket of http2Sockets) socket.destroy()
       }),
   }
 }

@@ -31,7 +31,8 @@ const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its
 function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused = () => undefined): Entrance {
   /** Who is not believed, and why. */
   const problems = new WeakMap<Socket, string>()
-  const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false })
+  // HTTP/2 serves only gRPC, whose clients offer nothing else. A client that offers both gets HTTP/1.1.
+  const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['http/1.1', 'h2'] })
   const useNewest = (): void => void tls.setSecureContext(credentials.contextOptions)
   useNewest()
   tls.on('secureConnection', (socket) => {

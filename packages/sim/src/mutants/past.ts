@@ -7,14 +7,7 @@ export const PAST_MUTANTS: readonly Mutant[] = [
   {
     name: 'the newest record of a key tells the past, not the oldest',
     rule: 'PROTOCOL 9 history',
-    edits: [
-      {
-        file: 'vkv/dist/core/past/range-look.js',
-        find: 'if (handle !== 0)',
-        replace: 'if (handle === -1)',
-      },
-      { file: 'vkv/dist/core/past/range-look.js', find: 'this.changed.put(0,', replace: 'this.changed.put(handle,' },
-    ],
+    edits: [{ file: 'vkv/dist/core/past/history-index.js', find: 'found = at;', replace: 'return at;' }],
     story: STORY,
     seeds: 1,
   },

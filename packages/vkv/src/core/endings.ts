@@ -8,6 +8,7 @@ import {
   AGENDA_KEY,
   AGENDA_LOCK,
   AGENDA_MARK,
+  AGENDA_MIGRATION,
   AGENDA_ONCE,
   AGENDA_PLACES,
   AGENDA_SESSION,
@@ -17,6 +18,7 @@ import {
   type Agenda,
 } from './table/agenda.js'
 import type { CacheLeases } from './cache-leases.js'
+import type { EtcdState } from './etcd/state.js'
 import { CHANGE_SESSION_END, END_EXPIRED, STREAM_SESSIONS } from './wire/changes.js'
 import type { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import type { LockTable } from './locks/lock-table.js'
@@ -32,6 +34,9 @@ export interface Endable {
   readonly caches: CacheLeases
   /** Told of the entry before. */
   readonly locks: LockTable
+  readonly etcd: EtcdState
+  /** Moves one batch of etcd side keys into `etcd`. */
+  migrate(index: Index, changes: ChangeSink): void
   /** A key ends by its ttl or with its session. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void
 }
@@ -64,6 +69,9 @@ export function endDue(state: Endable, index: Index, now: Millis, changes: Chang
       case AGENDA_PLACES:
         ends += state.locks.sweep(readOrdered(due.name, 0))
         break
+      case AGENDA_MIGRATION:
+        state.migrate(index, changes)
+        break
     }
   }
 }
@@ -78,6 +86,7 @@ export function endSession(state: Endable, index: Index, id: Index, why: number,
   for (const name of bound) if (name[0] === BOUND_KEY) state.expire(index, name, 1, name.length, changes)
   state.sessions.remove(index, id)
   state.locks.endSession(index, id)
+  state.etcd.afterSessionEnd(index, id)
   const topic = new Uint8Array(ID_BYTES)
   writeOrdered(topic, 0, id)
   changes.change(STREAM_SESSIONS, CHANGE_SESSION_END, topic, 0, ID_BYTES, Uint8Array.of(why), 0, 1)

@@ -1,15 +1,19 @@
 // Everything of the store that is replicated: the keys with their lifetimes, and what stands beside
 // them. Keys are written here, by plain writes and by transactions alike, so that each write ends
 // what the key had before and is told to those who watch.
-import { EMPTY_BYTES, type BytesPort, type Index, type Millis, type Writer } from '@coppice/protocol'
+import { EMPTY_BYTES, ETCD_HISTORY_BYTES, HISTORY_BYTES, MIN_ETCD_HISTORY_BYTES } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { CacheLeases, type LeasedKeys } from './cache-leases.js'
 import type { Endable } from './endings.js'
+import { migrateSideKeys } from './etcd/migration.js'
+import { EtcdState } from './etcd/state.js'
 import { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merges/merge-table.js'
+import { HistoryIndex } from './past/history-index.js'
 import type { Keys } from './past/key-state.js'
 import { UndoLog } from './past/undo-log.js'
 import { Agenda } from './table/agenda.js'
@@ -27,6 +31,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly merges: MergeTable
   /** What keys were before. */
   readonly undo: UndoLog
+  readonly history: HistoryIndex
+  readonly etcd: EtcdState
   /** All tables of the first version, in the order in which they are captured. */
   readonly firstTables: readonly Table[]
   /** The same with those of vkv/4. */
@@ -35,8 +41,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly tables: readonly Table[]
   /** The log's time at the entry that is applied. */
   elapsedMs: Millis
+  readonly #historyBytes: number | undefined
 
-  constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number) {
+  /** `historyBytes`: the memory for the history, or undefined for the default. */
+  constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number | undefined) {
     const table = (): Table => new Table()
     this.elapsedMs = elapsedMs
     this.keys = table()
@@ -47,12 +55,24 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.once = new IdempotencyTable(table(), this.agenda, bytes)
     this.caches = new CacheLeases(this.agenda, this.sessions.owners, this)
     this.merges = new MergeTable(bytes)
-    this.undo = new UndoLog(historyBytes)
+    this.#historyBytes = historyBytes
+    this.undo = new UndoLog(historyBytes ?? HISTORY_BYTES)
+    this.history = new HistoryIndex(this.undo)
+    this.etcd = new EtcdState(this.keys, this.lifetimes)
     const { keys, locks, agenda, sessions, lifetimes, once, caches } = this
     const ending = [agenda.table, sessions.table, sessions.bound, lifetimes.table, once.table]
     this.firstTables = [keys, locks.table, locks.waiting, ...ending, ...caches.tables]
     this.mergingTables = [...this.firstTables, this.merges.types, this.merges.past]
-    this.tables = [...this.mergingTables]
+    this.tables = [...this.mergingTables, ...this.etcd.tables]
+  }
+
+  /** The etcd API serves its watches from the history, so a group that uses it has a larger default and a minimum. */
+  resizeHistory(): void {
+    if (this.etcd.enabled) this.undo.growTo((this.#historyBytes ?? ETCD_HISTORY_BYTES) || MIN_ETCD_HISTORY_BYTES)
+  }
+
+  migrate(index: Index, changes: ChangeSink): void {
+    migrateSideKeys(this, index, changes)
   }
 
   /** The next entry is applied: answers the log's time at it, which never goes back. */
@@ -77,6 +97,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes: ChangeSink,
   ): void {
     this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
+    this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
     this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd)
     if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {
       this.lifetimes.set(index, this.elapsedMs, ttlMs, session, b, keyStart, keyEnd)
@@ -95,6 +116,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   ): void {
     const handle = this.keys.find(b, keyStart, keyEnd)
     this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
+    this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
     this.keys.put(handle, index, b, keyStart, keyEnd, value, 0, value.length)
     changes.change(STREAM_KEYS, CHANGE_PUT, b, keyStart, keyEnd, value, 0, value.length)
   }
@@ -103,6 +125,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   remove(handle: number, index: Index, b: Uint8Array, keyStart: number, keyEnd: number, changes: ChangeSink): void {
     this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
     this.keys.remove(handle, index)
+    this.etcd.afterRemove(index, b, keyStart, keyEnd)
     if (this.lifetimes.table.count > 0) this.lifetimes.remove(index, b, keyStart, keyEnd)
     if (this.merges.types.count > 0) this.merges.remove(index, b, keyStart, keyEnd)
     changes.change(STREAM_KEYS, CHANGE_DELETE, b, keyStart, keyEnd, b, keyEnd, keyEnd)
@@ -115,6 +138,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.lifetimes.remove(index, key, start, end)
     if (handle === 0) return
     this.keys.remove(handle, index)
+    this.etcd.afterRemove(index, key, start, end)
     changes.change(STREAM_KEYS, CHANGE_EXPIRE, key, start, end, EMPTY_BYTES, 0, 0)
   }
 

@@ -1,7 +1,7 @@
 // vKV, the versioned key-value store as a replicated state machine (PROTOCOL 9, Grove §6): key →
 // {value, version}, locks beside them. A version is the index of the entry that wrote the value and
 // part of the state.
-import { HISTORY_BYTES, type BytesPort, type Index, type Millis, type Writer } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type {
   Allowed,
   Asker,
@@ -16,6 +16,7 @@ import type {
   StateMachine,
 } from '@coppice/replica'
 import { cacheDenial } from './access/cache-denial.js'
+import { etcdDenial } from './access/etcd-denial.js'
 import { operationDenial } from './access/operation-denial.js'
 import { queryDenial, watchDenial } from './access/query-denial.js'
 import { applyDeleteRange } from './apply-delete-range.js'
@@ -33,6 +34,9 @@ import {
   type MachineMarks,
 } from './table/capture.js'
 import { endDue, endSession } from './endings.js'
+import { applyEtcd, etcdNeedsNoRoom } from './etcd/apply.js'
+import { readEtcd } from './etcd/read.js'
+import { isEtcdOperation, isEtcdQuery, parseEtcdRequest } from './etcd/requests.js'
 import { KeyStore } from './key-store.js'
 import { needsNoRoom } from './needs-no-room.js'
 import { Merges } from './merges/apply-merge.js'
@@ -41,7 +45,7 @@ import { writeMergeable } from './merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './merges/registry.js'
 import type { Lifetimes } from './lifetimes/lifetimes.js'
 import { MemoryCapture, MemoryLoader } from './past/memories.js'
-import { Past } from './past/past.js'
+import { readPast } from './past/past.js'
 import { OP_DELETE_RANGE } from './wire/delete-range.js'
 import {
   OP_ACQUIRE,
@@ -94,8 +98,7 @@ export class KvMachine implements StateMachine {
   readonly #op = new ParsedOperation()
   #store: KeyStore
   #merges: Merges
-  #past: Past
-  readonly #historyBytes: number
+  readonly #historyBytes: number | undefined
   /** Of the state that is being loaded, once there is any. */
   #memories: MemoryLoader | undefined
   #lastIndex: Index = 0
@@ -104,7 +107,7 @@ export class KvMachine implements StateMachine {
    * `own`: types and rules of one's own for mergeable values, the same in all servers of a group.
    * `historyBytes`: memory for what keys were before; 0: none.
    */
-  constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes: number = HISTORY_BYTES) {
+  constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
     this.#bytes = bytes
     this.#registry = new MergeRegistry(own, bytes)
     this.#digest = this.versions[0]!
@@ -112,7 +115,6 @@ export class KvMachine implements StateMachine {
     this.#historyBytes = historyBytes
     this.#store = new KeyStore(bytes, 0, historyBytes)
     this.#merges = new Merges(this.#store, this.#registry, bytes)
-    this.#past = new Past(this.#store, this.#store.undo)
   }
 
   get digest(): string {
@@ -189,7 +191,9 @@ export class KvMachine implements StateMachine {
 
   needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
     if (isCacheOperation(buffer[start]!)) return true
-    return this.#op.parse(buffer, start, end) === undefined && needsNoRoom(this.#op, buffer)
+    const op = this.#op
+    if (op.parse(buffer, start, end) !== undefined) return false
+    return isEtcdOperation(op.kind) ? etcdNeedsNoRoom(op.etcd) : needsNoRoom(op, buffer)
   }
 
   /** Clients of the first release know no mergeable values. */
@@ -214,6 +218,10 @@ export class KvMachine implements StateMachine {
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
+    if (start < end && isEtcdQuery(buffer[start]!)) {
+      const request = parseEtcdRequest(buffer, start, end)
+      return typeof request === 'string' ? request : undefined
+    }
     return start < end && isPastQuery(buffer[start]!)
       ? pastProblem(buffer, start, end)
       : queryProblem(buffer, start, end)
@@ -226,6 +234,10 @@ export class KvMachine implements StateMachine {
     end: number,
     allowed: Allowed,
   ): NotAllowed | undefined {
+    if (what === 'query' ? isEtcdQuery(buffer[start]!) : isEtcdOperation(buffer[start]!)) {
+      const request = parseEtcdRequest(buffer, start, end)
+      return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
+    }
     if (what === 'query') return queryDenial(buffer, start, end, allowed)
     if (isCacheOperation(buffer[start]!)) return cacheDenial(buffer, start, allowed)
     const problem = this.#op.parse(buffer, start, end)
@@ -299,6 +311,8 @@ export class KvMachine implements StateMachine {
         return store.sessions.keepAlive(index, now, op, buffer, out)
       case OP_END_SESSION:
         return out.u8(endSession(store, index, owners.endable(op.session), op.why, changes) < 0 ? 0 : 1)
+      default:
+        if (isEtcdOperation(op.kind)) applyEtcd(op.etcd, index, store, out, changes)
     }
   }
 
@@ -381,7 +395,10 @@ export class KvMachine implements StateMachine {
         return this.#lastIndex
       default: {
         const here = position ?? { nextIndex: this.#lastIndex + 1, elapsedMs: store.elapsedMs }
-        return isPastQuery(buffer[start]!) ? this.#past.read(buffer, start, here, out) : 0
+        if (isPastQuery(buffer[start]!)) return readPast(store, buffer, start, here, out)
+        const request = parseEtcdRequest(buffer, start, end)
+        if (typeof request === 'string') return 0
+        return readEtcd(request, store, this.#lastIndex, Math.max(store.elapsedMs, here.elapsedMs), out)
       }
     }
   }
@@ -424,7 +441,8 @@ export class KvMachine implements StateMachine {
   }
 
   addMemories(piece: Uint8Array): void {
-    if (this.#historyBytes === 0) return
+    // From vkv/7 on, the snapshot may be that of a group whose etcd watches need the history.
+    if (this.#historyBytes === 0 && !this.#registry.has(SINCE_ETCD)) return
     this.#memories ??= new MemoryLoader(this.#store.undo)
     this.#memories.add(piece)
   }
@@ -433,14 +451,17 @@ export class KvMachine implements StateMachine {
     // The old state is dropped at once, so that two never stand in memory together.
     const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes)
     this.#memories = undefined
-    this.#past = new Past(store, store.undo)
     this.#store = store
     this.#merges = new Merges(store, this.#registry, this.#bytes)
-    const finish = (marks: MachineMarks): void => {
+    const finish = (marks: MachineMarks, lastChange: Index): void => {
       this.#lastIndex = marks.lastIndex
       store.elapsedMs = marks.elapsedMs
       store.once.bytes = marks.onceBytes
       store.agenda.loaded()
+      store.etcd.lastChange = lastChange
+      store.etcd.readSettings()
+      store.resizeHistory()
+      if (this.#historyBytes === 0 && !store.etcd.enabled) this.#memories = undefined
       if (this.#memories === undefined) store.undo.beginAfter(marks.lastIndex)
       else this.#memories.finish()
       this.#memories = undefined

@@ -12,7 +12,8 @@ export interface StartVkvReplicaOptions extends Omit<StartReplicaOptions, 'machi
    */
   readonly mergeables?: readonly Mergeable[] | undefined
   /**
-   * Memory in which it remembers what keys were before, bytes; 0: none. Default 128 MiB. It goes to
+   * Memory in which it remembers what keys were before, bytes; 0: none. Default 128 MiB, and 512 MiB once the
+   * etcd API is used. It goes to
    * the disk with each snapshot.
    */
   readonly historyBytes?: number | undefined

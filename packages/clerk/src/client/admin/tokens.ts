@@ -153,8 +153,9 @@ function listed(token: TokenInfo): TokenInfo {
 }
 
 /** Servers store an unsalted hash, which is safe only for secrets as random as those made here. */
+// The second form is the token that a client certificate stands for.
 function reusable(secret: string | undefined): string | undefined {
-  if (secret === undefined || /^cop_[\w-]{43,}$/.test(secret)) return secret
+  if (secret === undefined || /^(cop_[\w-]{43,}|certificate:[0-9a-f]{64})$/.test(secret)) return secret
   throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that create or rotate has returned')
 }
 

@@ -31,6 +31,7 @@ interface CreateFlags {
   readonly scope: readonly Scope[]
   readonly prefix?: readonly string[]
   readonly expires?: number
+  readonly certificate?: string
   readonly groups?: readonly string[]
   readonly allGroups?: boolean
 }
@@ -51,6 +52,12 @@ export function addToken(program: Command): void {
     .option('--expires <duration>', 'its lifetime: 12h, 90d (default: unlimited)', durationOption)
     .option('--groups <name,…>', 'the groups that it covers (default: the one of --group)', groupsOption)
     .addOption(new Option('--all-groups', 'cover all groups that exist now').conflicts('groups'))
+    .addOption(
+      new Option(
+        '--certificate <dir>',
+        'write a client certificate for the etcd API there, instead of printing a secret',
+      ).conflicts(['groups', 'allGroups']),
+    )
     .addHelpText(
       'after',
       `
@@ -67,8 +74,12 @@ Examples:
       for (const prefix of flags.prefix?.filter((each) => each.endsWith('*')) ?? [])
         note(`a prefix is no pattern: the names of this token begin with ${JSON.stringify(prefix)}, star included`)
       const settings = settingsFor(command)
-      const groups = await groupsToCover(settings, flags.groups, flags.allGroups === true)
       const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }
+      if (flags.certificate !== undefined) {
+        const { createCertificateToken } = await import('../../security/certificate-token.js')
+        return createCertificateToken(settings, wanted, flags.certificate)
+      }
+      const groups = await groupsToCover(settings, flags.groups, flags.allGroups === true)
       await printSecret(settings, await createToken(settings, groups, wanted))
     })
 

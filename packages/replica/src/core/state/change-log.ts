@@ -49,8 +49,8 @@ export class ChangeLog implements ChangeSink {
   floor: Index = GENESIS_NEXT
   /** Where `open` has made room. */
   opened: Uint8Array = EMPTY_BYTES
-  readonly #limitBytes: number
-  readonly #chunkBytes: number
+  #limitBytes = 0
+  #chunkBytes = 0
   #chunks: Chunk[] = []
   /** Memory of the chunks. */
   #bytes = 0
@@ -60,7 +60,13 @@ export class ChangeLog implements ChangeSink {
 
   /** `limitBytes` is the same at all members: what is dropped is part of the state. */
   constructor(limitBytes: number = CHANGE_LOG_BYTES) {
+    this.setLimit(limitBytes)
+  }
+
+  /** The oldest chunks are dropped when the log takes more memory than this. */
+  setLimit(limitBytes: number): void {
     this.#limitBytes = limitBytes
+    this.#spare = undefined
     this.#chunkBytes = Math.min(CHANGE_CHUNK_BYTES, Math.max(LEAST_CHUNK_BYTES, limitBytes >> 3))
   }
 
@@ -105,6 +111,11 @@ export class ChangeLog implements ChangeSink {
     chunk.lastIndex = this.index
     this.opened = bytes
     return at
+  }
+
+  /** Drops the oldest chunks that hold only entries below `index`, while the log takes more than `keptBytes`. */
+  dropBelow(index: Index, keptBytes: number): void {
+    while (this.#bytes > keptBytes && this.#chunks.length > 1 && this.#chunks[0]!.lastIndex < index) this.#drop()
   }
 
   /** Position of the first change of entry `index` or a later one. */
@@ -209,7 +220,8 @@ export class ChangeLog implements ChangeSink {
     // Of an entry that made more changes than were dropped the rest is of no use.
     this.floor = lastIndex + 1
     // What a capture reads, and what is sent from where it lies, stays as it is.
-    if (this.#capture === undefined && !this.#isLarge(changeEnd(bytes, 0))) this.#spare = bytes
+    const isUsual = bytes.length === this.#chunkBytes && !this.#isLarge(changeEnd(bytes, 0))
+    if (this.#capture === undefined && isUsual) this.#spare = bytes
   }
 
   /**

@@ -370,10 +370,14 @@ export class Primary {
         return
       }
       if (problem !== undefined) {
-        // There is no way back from it, so whoever may not write does not bring it about.
-        const mayWrite = allowed === undefined || allowed.write
-        const needsNewer = s.rules.needsNewer?.(buffer, at + 4, at + 4 + readU32(buffer, at)) === true
-        if (mayWrite && needsNewer) s.versions.needMachine()
+        // There is no way back from it, so only a writer brings it about, or a token for locks whose scope covers it.
+        const end = at + 4 + readU32(buffer, at)
+        const needsNewer = s.rules.needsNewer?.(buffer, at + 4, end) === true
+        const mayChange =
+          allowed === undefined ||
+          allowed.write ||
+          (needsNewer && allowed.lock && refusalOf(s.rules, 'operation', buffer, at + 4, end, allowed) === undefined)
+        if (mayChange && needsNewer) s.versions.needMachine()
         if (needsNewer) return this.#refuseUnsupported(connection, session, m, id, to, problem)
         return this.#refuseSome(connection, m, id, 1, to, 'invalid', problem)
       }

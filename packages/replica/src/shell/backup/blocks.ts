@@ -135,8 +135,16 @@ export async function readBlock(bytes: ByteQueue, number: number): Promise<Store
   return { kind: head[0]!, raw: [head, rest], content: () => unpacked(stored, head[1]!, bytes) }
 }
 
+/** Only the trailer of `etcdctl snapshot save` may follow: zeros up to a multiple of 512 bytes, and a SHA-256. */
 export async function expectEnd(bytes: ByteQueue): Promise<void> {
-  if ((await bytes.take(1)) !== undefined) throw new BackupError('goes on behind its end: something was added to it')
+  const length = bytes.taken
+  const padding = (512 - (length % 512)) % 512
+  const trailer = await bytes.take(padding + 32)
+  const isAtEnd =
+    trailer === undefined
+      ? bytes.taken === length
+      : trailer.subarray(0, padding).every((byte) => byte === 0) && (await bytes.take(1)) === undefined
+  if (!isAtEnd) throw new BackupError('goes on behind its end: something was added to it')
 }
 
 function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8Array {

@@ -72,17 +72,22 @@ export class SessionTable {
       out.u8(FULL_SESSIONS)
       return
     }
-    const w = this.#record
-    w.reset()
-    w.u53(endOf(now, op.ttlMs))
-    w.u53(op.ttlMs)
-    w.u32(0)
-    w.rawRange(b, op.ownerStart, op.ownerEnd)
-    this.#put(this.#find(index), index)
-    this.#agenda.add(index, endOf(now, op.ttlMs), AGENDA_SESSION, this.#id, 0, ID_BYTES)
-    this.owners.opened(index)
+    this.add(index, now, op.ttlMs, b, op.ownerStart, op.ownerEnd)
     out.u8(WRITE_OK)
     out.u53(index)
+  }
+
+  /** Opens the session whose id is `index`, with the name b[nameStart, nameEnd). */
+  add(index: Index, now: Millis, ttlMs: Millis, b: Uint8Array, nameStart: number, nameEnd: number): void {
+    const w = this.#record
+    w.reset()
+    w.u53(endOf(now, ttlMs))
+    w.u53(ttlMs)
+    w.u32(0)
+    w.rawRange(b, nameStart, nameEnd)
+    this.#put(this.#find(index), index)
+    this.#agenda.add(index, endOf(now, ttlMs), AGENDA_SESSION, this.#id, 0, ID_BYTES)
+    this.owners.opened(index)
   }
 
   /** Each lives for its ttl from now; the reply names those that have ended. */
@@ -90,15 +95,18 @@ export class SessionTable {
     out.u8(WRITE_OK)
     for (let i = 0; i < op.ids; i++) {
       const id = readU53(b, op.idsAt + 8 * i)
-      const handle = this.#find(this.owners.own(id))
-      if (handle === 0) {
-        out.u53(id)
-        continue
-      }
-      const w = this.#copyOf(handle)
-      const before = readU53(w.buffer, 0)
-      const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)))
-      if (expiry === before) continue
+      if (this.renew(index, now, id) === 0) out.u53(id)
+    }
+  }
+
+  /** Restarts the TTL of a session and returns it. Returns 0 if the caller has no such session. */
+  renew(index: Index, now: Millis, id: Index): Millis {
+    const handle = this.#find(this.owners.own(id))
+    if (handle === 0) return 0
+    const w = this.#copyOf(handle)
+    const before = readU53(w.buffer, 0)
+    const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)))
+    if (expiry !== before) {
       this.#agenda.remove(index, before, AGENDA_SESSION, this.#id, 0, ID_BYTES)
       this.#agenda.add(index, expiry, AGENDA_SESSION, this.#id, 0, ID_BYTES)
       w.length = 0
@@ -106,6 +114,12 @@ export class SessionTable {
       w.length = this.table.valueLengthOf(handle)
       this.#put(handle, index)
     }
+    return readU53(w.buffer, 8)
+  }
+
+  /** Returns the TTL of an existing session. */
+  ttlOf(id: Index): Millis {
+    return readU53(this.#copyOf(this.#find(id)).buffer, 8)
   }
 
   /** The log's time at which it ends unless it is kept alive; Infinity: it is not there. */

@@ -1,26 +1,18 @@
 // One page of the keys that are not what they were after an entry: what each was then, and is now.
-import type { Millis, Writer } from '@coppice/protocol'
+import type { Index, Millis, Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
 import { writeState } from '../wire/past-replies.js'
+import { NO_RECORD } from './history-index.js'
 import { KeyState } from './key-state.js'
 import { PageWriter, PASSED_PER_PAGE, walk } from './page.js'
-import type { RangeLook } from './range-look.js'
-import type { UndoLog } from './undo-log.js'
 
 /** Bytes of values that one page compares. */
 const COMPARED_BYTES = 4 * 1024 * 1024
 
-export function writeChanged(
-  store: KeyStore,
-  log: UndoLog,
-  look: RangeLook,
-  query: ParsedPastRange,
-  now: Millis,
-  out: Writer,
-): void {
-  const { keys, sessions } = store
-  const { changed } = look
+export function writeChanged(store: KeyStore, index: Index, query: ParsedPastRange, now: Millis, out: Writer): void {
+  const { keys, sessions, history } = store
+  const changed = history.keys
   const was = new KeyState()
   const is = new KeyState()
   const page = new PageWriter(out, now, query.limit)
@@ -31,7 +23,12 @@ export function writeChanged(
       page.cutHere()
       return false
     }
-    log.read(look.placeOf(handle), was)
+    const record = history.firstAfter(handle, index)
+    if (record === NO_RECORD) {
+      page.pass(changed, handle)
+      return true
+    }
+    history.read(record, was)
     const b = changed.pageOf(handle)
     const end = changed.valueOffset(handle)
     const start = end - changed.keyLengthOf(handle)

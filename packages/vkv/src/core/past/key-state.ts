@@ -1,6 +1,7 @@
 // What a key is, or was, at some index: its value, and when or with what it ends. An instance is used
 // again, so that looking through many keys allocates nothing.
 import { EMPTY_BYTES, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
+import type { EtcdState } from '../etcd/state.js'
 import type { Lifetimes } from '../lifetimes/lifetimes.js'
 import type { MergeTable } from '../merges/merge-table.js'
 import { compareBytes } from '../table/compare-bytes.js'
@@ -20,6 +21,7 @@ export interface Keys {
   readonly keys: Table
   readonly lifetimes: Lifetimes
   readonly merges: MergeTable
+  readonly etcd: EtcdState
 }
 
 export class KeyState {
@@ -36,6 +38,8 @@ export class KeyState {
   bytes: Uint8Array = EMPTY_BYTES
   valueStart = 0
   valueEnd = 0
+  /** The offset in `bytes` of the etcd fields of a history record, or -1 if it has none. */
+  metaStart = -1
 
   /** What the key in b[start, end) is now; `handle`: its record, 0: it is missing. */
   present({ keys, lifetimes, merges }: Keys, handle: number, b: Uint8Array, start: number, end: number): this {
@@ -76,6 +80,7 @@ export class KeyState {
     this.bytes = EMPTY_BYTES
     this.valueStart = 0
     this.valueEnd = 0
+    this.metaStart = -1
   }
 
   get valueLength(): number {

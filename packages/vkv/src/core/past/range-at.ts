@@ -1,24 +1,23 @@
 // One page of the store as it was after an entry: the present keys, and in the place of each that has
 // changed since what it was then.
-import type { Millis, Writer } from '@coppice/protocol'
+import type { Index, Millis, Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
 import { writeState } from '../wire/past-replies.js'
+import { NO_RECORD } from './history-index.js'
 import { KEY_MISSING, KeyState } from './key-state.js'
 import { PageWriter, PASSED_PER_PAGE, walk } from './page.js'
-import type { RangeLook } from './range-look.js'
-import type { UndoLog } from './undo-log.js'
 
-export function writeRangeAt(
-  store: KeyStore,
-  log: UndoLog,
-  look: RangeLook,
-  query: ParsedPastRange,
-  now: Millis,
-  out: Writer,
-): void {
+/** Reads the state of a key right after entry `index`. `handle` is the key's record in the history index, or 0. */
+export function readStateAt(store: KeyStore, handle: number, index: Index, key: Uint8Array, into: KeyState): KeyState {
+  const record = store.history.firstAfter(handle, index)
+  if (record !== NO_RECORD) return store.history.read(record, into)
+  return into.present(store, store.keys.find(key, 0, key.length), key, 0, key.length)
+}
+
+export function writeRangeAt(store: KeyStore, index: Index, query: ParsedPastRange, now: Millis, out: Writer): void {
   const { keys, sessions } = store
-  const { changed } = look
+  const changed = store.history.keys
   const state = new KeyState()
   const page = new PageWriter(out, now, query.limit)
   const handles: number[] = []
@@ -38,7 +37,7 @@ export function writeRangeAt(
   }
   const addChanged = (): boolean => {
     const handle = handles[next]!
-    log.read(look.placeOf(handle), state)
+    readStateAt(store, handle, index, changed.keyOf(handle), state)
     if (!add(changed, handle)) return false
     next++
     return true

@@ -6,9 +6,11 @@
 // A record is a change as change-log.ts keeps them; its index is that of the entry that changed the key:
 //
 //   kind: what the key was · topic: u53 version · u53 time of the change · key
-//   payload: [u53 expiry · u53 session  |  u32 typeVersion · u16 n · type] · value
+//   stream: 1 if the payload begins with the key's etcd fields (vkv/7), otherwise 0
+//   payload: [etcd fields] · [u53 expiry · u53 session  |  u32 typeVersion · u16 n · type] · value
 import {
   CHANGE_HEADER_BYTES,
+  changeStream,
   changeTopicEnd,
   copyRange,
   GENESIS_NEXT,
@@ -20,6 +22,7 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { ChangeLog, type ChangeCapture, type ChangeLoader, type Position } from '@coppice/replica'
+import { META_BYTES } from '../etcd/state.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { KEY_LASTING, KEY_MERGEABLE, KEY_PLAIN, KeyState, type Keys } from './key-state.js'
 import type { Table } from '../table/table.js'
@@ -32,17 +35,36 @@ const LASTING_BYTES = 16
 const TYPE_HEAD_BYTES = 6
 
 /** Shows a record by its place, and its key; false: it ends before this one. */
-export type VisitRecord = (at: Position, b: Uint8Array, keyStart: number, keyEnd: number) => boolean
+type VisitRecord = (at: Position, index: Index, b: Uint8Array, keyStart: number, keyEnd: number) => boolean
 
 export class UndoLog {
   readonly #log: ChangeLog
-  readonly #keeps: boolean
+  /** The history that is kept regardless of compactions, in bytes. */
+  readonly #baseBytes: number
+  #keeps: boolean
   readonly #before = new KeyState()
 
   /** `limitBytes` 0: nothing is kept. */
   constructor(limitBytes: number) {
     this.#log = new ChangeLog(limitBytes)
+    this.#baseBytes = limitBytes
     this.#keeps = limitBytes > 0
+  }
+
+  /** Raises the limit. `release` gives the additional memory back. */
+  growTo(limitBytes: number): void {
+    this.#log.setLimit(limitBytes)
+    this.#keeps = true
+  }
+
+  /** Drops the records of entries below `index`, as far as they exceed the initial limit. */
+  release(index: Index): void {
+    this.#log.dropBelow(index, this.#baseBytes)
+  }
+
+  /** Whether no record has ever been dropped. */
+  get isComplete(): boolean {
+    return this.#log.floor <= GENESIS_NEXT
   }
 
   /** The store can be read as it was after this entry, and after each later one. */
@@ -65,7 +87,7 @@ export class UndoLog {
    */
   note(index: Index, now: Millis, handle: number, from: Keys, b: Uint8Array, start: number, end: number): void {
     if (!this.#keeps) return this.beginAfter(index)
-    if (isPlain(from, handle)) return this.#notePlain(index, now, handle, from.keys)
+    if (isPlain(from, handle) && !from.etcd.enabled) return this.#notePlain(index, now, handle, from.keys)
     const { kind, version, expiry, session, typeVersion, type, bytes, valueStart, valueEnd } = this.#before.present(
       from,
       handle,
@@ -77,12 +99,15 @@ export class UndoLog {
     const topicBytes = HEAD_BYTES + end - start
     const extraBytes = kind < KEY_LASTING ? 0 : kind === KEY_LASTING ? LASTING_BYTES : TYPE_HEAD_BYTES + type.length
     log.index = index
-    let at = log.open(0, kind, topicBytes, extraBytes + valueEnd - valueStart)
+    const metaBytes = from.etcd.enabled && handle !== 0 ? META_BYTES : 0
+    let at = log.open(metaBytes === 0 ? 0 : 1, kind, topicBytes, metaBytes + extraBytes + valueEnd - valueStart)
     const to = log.opened
     writeU53(to, at, version)
     writeU53(to, at + 8, now)
     copyRange(b, start, end, to, at + HEAD_BYTES)
     at += topicBytes
+    if (metaBytes > 0) from.etcd.writeMeta(handle, b, start, end, to, at)
+    at += metaBytes
     if (kind === KEY_LASTING) {
       writeU53(to, at, expiry)
       writeU53(to, at + 8, session)
@@ -110,11 +135,6 @@ export class UndoLog {
     copyRange(page, keyStart, valueStart + valueBytes, to, at + HEAD_BYTES)
   }
 
-  /** Place of the first record of an entry behind `index`. */
-  behind(index: Index): Position {
-    return this.#log.seek(index + 1)
-  }
-
   /** Whether the record there was dropped. */
   isGone(at: Position): boolean {
     return at < this.#log.start
@@ -129,19 +149,14 @@ export class UndoLog {
     const log = this.#log
     // What was dropped meanwhile is passed over.
     let at = Math.max(from, log.start)
-    return log.scan(at, log.end, maxBytes, (b, start, end) => {
+    return log.scan(at, log.end, maxBytes, (b, start, end, index) => {
       const here = at
       at += end - start
-      return visit(here, b, start + CHANGE_HEADER_BYTES + HEAD_BYTES, changeTopicEnd(b, start))
+      return visit(here, index, b, start + CHANGE_HEADER_BYTES + HEAD_BYTES, changeTopicEnd(b, start))
     })
   }
 
-  /** Index of the entry whose change the record at `at` is of. */
-  indexAt(at: Position): Index {
-    return this.#log.indexAt(at)
-  }
-
-  /** The log's time at that entry. */
+  /** The log's time at the change whose record is at `at`. */
   timeAt(at: Position): Millis {
     let time = 0
     this.#log.scan(at, at + 1, 1, (b, start) => {
@@ -173,7 +188,11 @@ export class UndoLog {
       into.version = readU53(b, start + CHANGE_HEADER_BYTES)
       into.bytes = b
       into.valueEnd = end
-      const payloadAt = changeTopicEnd(b, start)
+      let payloadAt = changeTopicEnd(b, start)
+      if (changeStream(b, start) === 1) {
+        into.metaStart = payloadAt
+        payloadAt += META_BYTES
+      }
       into.valueStart = payloadAt
       if (into.kind === KEY_LASTING) {
         into.expiry = readU53(b, payloadAt)

@@ -2,20 +2,11 @@
 import { MAX_PAGE_BYTES, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import { writeState } from '../wire/past-replies.js'
-import type { KeyLook } from './key-look.js'
+import { NO_RECORD } from './history-index.js'
 import { KEY_MISSING, KeyState } from './key-state.js'
-import type { UndoLog } from './undo-log.js'
 
 /** Writes those that began before entry `before`; 0: all. */
-export function writeVersions(
-  store: KeyStore,
-  log: UndoLog,
-  look: KeyLook,
-  key: Uint8Array,
-  before: Index,
-  now: Millis,
-  out: Writer,
-): void {
+export function writeVersions(store: KeyStore, key: Uint8Array, before: Index, now: Millis, out: Writer): void {
   const state = new KeyState().present(store, store.keys.find(key, 0, key.length), key, 0, key.length)
   out.u53(now)
   const countAt = out.grow(4)
@@ -33,10 +24,13 @@ export function writeVersions(
     return true
   }
   // Each change ends what the key was before, and begins what it was after.
-  const changes = look.changes.filter((at) => !log.isGone(at)).toReversed()
-  for (const at of changes) {
-    if (!add(log.indexAt(at), log.timeAt(at))) break
-    log.read(at, state)
+  const { history, undo } = store
+  const newest = history.newestOf(history.keys.find(key, 0, key.length))
+  for (let record = newest; record !== NO_RECORD; record = history.previousOf(record)) {
+    const index = history.indexOf(record)
+    // The log may have dropped a part of the changes of its oldest entry.
+    if (index <= undo.oldest || !add(index, undo.timeAt(history.positionOf(record)))) break
+    history.read(record, state)
   }
   // When the oldest began is known by its version alone.
   if (!more && state.kind !== KEY_MISSING) add(state.version, 0)

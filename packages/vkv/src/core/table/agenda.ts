@@ -20,6 +20,8 @@ export const AGENDA_MARK = 4
 export const AGENDA_LOCK = 5
 /** The places in queues of a session that has ended, by its id. */
 export const AGENDA_PLACES = 6
+/** The next batch of the migration of etcd side keys (vkv/7). It has no name. */
+export const AGENDA_MIGRATION = 7
 
 export const ID_BYTES = 8
 const HEAD_BYTES = 9

@@ -101,12 +101,18 @@ function writeEntry(out: Writer, number: number, table: Table, handle: number): 
 export class TableLoader implements StateLoader {
   readonly #tables: readonly Table[]
   readonly #format: number
-  readonly #onFinish: (marks: MachineMarks) => void
+  readonly #onFinish: (marks: MachineMarks, lastChange: Index) => void
   #marks: MachineMarks | undefined
   readonly #counts: number[] = []
+  /** The newest entry that wrote or deleted a record of the first table. */
+  #lastChange: Index = 0
 
   /** `tables` are empty and in the order in which they were captured. */
-  constructor(tables: readonly Table[], onFinish: (marks: MachineMarks) => void, format = FIRST_FORMAT) {
+  constructor(
+    tables: readonly Table[],
+    onFinish: (marks: MachineMarks, lastChange: Index) => void,
+    format = FIRST_FORMAT,
+  ) {
     this.#tables = tables
     this.#format = format
     this.#onFinish = onFinish
@@ -124,6 +130,7 @@ export class TableLoader implements StateLoader {
       const table = this.#tables[number]
       if (table === undefined) throw new DecodeError(`state names unknown table ${number}`)
       const version = r.u53()
+      if (number === 0 && version > this.#lastChange) this.#lastChange = version
       const keyLength = r.u8() | (r.u8() << 8)
       const keyStart = r.skip(keyLength)
       const valueLength = r.u32()
@@ -140,7 +147,7 @@ export class TableLoader implements StateLoader {
       const expected = this.#counts[number]!
       if (table.count !== expected) throw new DecodeError(`state has ${table.count} entries instead of ${expected}`)
     })
-    this.#onFinish(this.#marks)
+    this.#onFinish(this.#marks, Math.max(this.#lastChange, this.#tables[0]!.lastDelete))
   }
 
   #readHeader(r: Reader): void {

@@ -1,5 +1,6 @@
 // What operations and queries are called where somebody counts them.
 import type { OperationNames } from '@coppice/replica'
+import * as etcd from '../etcd/requests.js'
 import {
   OP_CACHE_CLOSE,
   OP_CACHE_DROP,
@@ -51,6 +52,13 @@ const operations: OperationNames = {
   [OP_CACHE_FORGET]: 'cache',
   [OP_CACHE_DROP]: 'cache',
   [OP_CACHE_CLOSE]: 'cache',
+  [etcd.OP_ETCD_TXN]: 'etcdTxn',
+  [etcd.OP_ETCD_GRANT]: 'etcdLease',
+  [etcd.OP_ETCD_REVOKE]: 'etcdLease',
+  [etcd.OP_ETCD_KEEP_ALIVE]: 'etcdLease',
+  [etcd.OP_ETCD_COMPACT]: 'etcdMaintenance',
+  [etcd.OP_ETCD_ENABLE]: 'etcdMaintenance',
+  [etcd.OP_ETCD_BEGIN_IMPORT]: 'etcdMaintenance',
 }
 
 const queries: OperationNames = {
@@ -66,6 +74,12 @@ const queries: OperationNames = {
   [QUERY_CHANGED]: 'changed',
   [QUERY_VERSIONS]: 'history',
   [QUERY_INDEX_AGO]: 'indexAgo',
+  [etcd.QUERY_ETCD_TXN]: 'etcdRange',
+  [etcd.QUERY_ETCD_PAGE]: 'etcdRange',
+  [etcd.QUERY_ETCD_EVENTS]: 'etcdEvents',
+  [etcd.QUERY_ETCD_STATUS]: 'etcdStatus',
+  [etcd.QUERY_ETCD_LEASE]: 'etcdLease',
+  [etcd.QUERY_ETCD_LEASES]: 'etcdLease',
 }
 
 /** By the first byte of each. */

@@ -10,6 +10,8 @@
 // session-operations.ts, idempotency.ts. A value is what is left of the operation; an absent one
 // and an empty one differ by a flag.
 import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
+import { isEtcdOperation, OP_ETCD_ENABLE, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from '../etcd/requests.js'
+import { parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
 import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.js'
 import { OP_ONCE, parseOnce } from './idempotency.js'
 import { hasTtl, OP_INCREMENT, parseIncrement } from './increment.js'
@@ -191,6 +193,8 @@ export class ParsedOperation {
   readonly merge = new ParsedMerge()
   /** What the deletion of a range says. */
   readonly deleteRange = new ParsedDeleteRange()
+  /** The decoded request of an etcd operation. */
+  etcd: EtcdRequest = { kind: OP_ETCD_ENABLE }
 
   /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
@@ -234,8 +238,16 @@ export class ParsedOperation {
         return this.deleteRange.parse(b, start, end)
       default:
         if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
-        return `unknown operation ${this.kind}`
+        return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
     }
+  }
+
+  #parseEtcd(b: Uint8Array, start: number, end: number): string | undefined {
+    const request = parseEtcdRequest(b, start, end)
+    if (typeof request === 'string') return request
+    this.since = SINCE_ETCD
+    this.etcd = request
+    return undefined
   }
 
   #parseWrite(b: Uint8Array, start: number, end: number): string | undefined {
@@ -368,6 +380,7 @@ export function readsTime(b: Uint8Array, start: number): boolean {
   if (kind <= OP_COND_PUT) return (b[start + 1]! & FLAG_TTL) !== 0
   if (kind === OP_INCREMENT) return hasTtl(b, start)
   if (kind === OP_ACQUIRE || kind === OP_RENEW) return true
+  if (kind === OP_ETCD_GRANT || kind === OP_ETCD_KEEP_ALIVE) return true
   return kind === OP_ONCE || kind === OP_TXN_TIMED || (isSessionOperation(kind) && kind !== OP_END_SESSION)
 }
 

@@ -1,0 +1,50 @@
+// Client certificates that stand for an access token (PROTOCOL 10). A certificate grants nothing by itself:
+// the group knows a token that is derived from its public key, with its own scopes, expiry and revocation.
+import { nodeIdSchema } from '@coppice/protocol'
+import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
+import { z } from 'zod'
+import { askFirst, askServer } from './ask.js'
+import type { Authority } from './authority.js'
+import { answering, Refusal, type Answer } from './http-answers.js'
+import { renewedSchema } from './messages.js'
+import { newRequest } from './request.js'
+
+export const CLIENT_CERTIFICATE_PATH = '/client-certificate'
+
+const requestSchema = z.strictObject({
+  id: nodeIdSchema,
+  request: z.string().max(20_000),
+  /** Null: as long as a CA lasts. */
+  lifetimeMs: z.number().positive().nullable(),
+})
+
+/** A client certificate with its private key and the cluster's CAs, all as PEM. */
+export interface ClientCertificate {
+  readonly key: string
+  readonly chain: string
+  readonly roots: string
+  /** The token that the certificate stands for. It is not a secret, and is valid only through the certificate. */
+  readonly token: string
+}
+
+/** Asks a config server for a client certificate. `credentials` must be those of a server of the cluster. */
+export async function requestClientCertificate(
+  configServers: readonly string[],
+  credentials: Credentials,
+  wanted: { readonly id: string; readonly lifetimeMs: number | null },
+): Promise<ClientCertificate> {
+  const { key, request } = await newRequest()
+  const { chain, roots } = await askFirst(configServers, (address) =>
+    askServer(address, { credentials }, CLIENT_CERTIFICATE_PATH, { ...wanted, request }, renewedSchema),
+  )
+  return { key, chain, roots, token: certificateToken(certificatesIn(chain)[0]!.publicKey) }
+}
+
+export function clientCertificateAnswer(authority: Authority): Answer {
+  return answering(requestSchema, async ({ id, request, lifetimeMs }, peer: CertificateName | undefined) => {
+    if (peer === undefined || peer.role === 'client')
+      throw new Refusal(403, 'only an operator on a host of the cluster may ask for a client certificate')
+    if (!authority.ready) throw new Refusal(503, 'this config server does not have the CA yet: ask another one')
+    return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
+  })
+}

@@ -1,0 +1,56 @@
+// Creates a token that a client certificate stands for, for programs such as kube-apiserver that cannot send a secret.
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { requestClientCertificate } from '@coppice/authority'
+import type { NewToken } from '@coppice/clerk/core'
+import { isName } from '@coppice/protocol'
+import { CliError, EXIT } from '@coppice/server/internal/base'
+import { configAddresses, withAdmin } from '../base/context.js'
+import { note, print, printJson } from '../base/output.js'
+import type { Settings } from '../base/settings.js'
+import { credentialsIn } from '../host/own-credentials.js'
+
+const TIMEOUT_MS = 10_000
+
+/** Writes ca.crt, client.crt and client.key into `directory`, or leaves nothing there if it fails. */
+export async function createCertificateToken(
+  settings: Settings,
+  wanted: NewToken & { readonly expiresIn: number | undefined },
+  directory: string,
+): Promise<void> {
+  const credentials = credentialsIn(settings.data)
+  if (credentials === undefined) {
+    const advice = 'run it on a host of a secured cluster, with --data naming the data directory there'
+    throw new CliError(
+      EXIT.usage,
+      `--certificate needs the certificate of a server, and ${settings.data} has none: ${advice}`,
+    )
+  }
+  const [caFile, certFile, keyFile] = ['ca.crt', 'client.crt', 'client.key'].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+  ]
+  const taken = [caFile, certFile, keyFile].find((file) => existsSync(file))
+  if (taken !== undefined) throw new CliError(EXIT.usage, `${taken} already exists: choose another directory`)
+  const id = wanted.id !== undefined && isName(wanted.id) ? wanted.id : 'client'
+  const lifetimeMs = wanted.expiresIn ?? null
+  const { key, chain, roots, token } = await requestClientCertificate(configAddresses(settings), credentials, {
+    id,
+    lifetimeMs,
+  })
+  mkdirSync(directory, { recursive: true })
+  try {
+    // The files come first, so that a token is never created whose key could not be saved.
+    writeFileSync(keyFile, key, { mode: 0o600, flag: 'wx' })
+    writeFileSync(certFile, chain)
+    writeFileSync(caFile, roots)
+    const created = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.create({ ...wanted, secret: token }))
+    if (settings.output === 'json') return printJson({ ...created.token, caFile, certFile, keyFile })
+    note(`token ${created.token.id} is this certificate; kube-apiserver takes it with these flags:`)
+    print(`--etcd-cafile=${caFile} --etcd-certfile=${certFile} --etcd-keyfile=${keyFile}`)
+  } catch (error) {
+    for (const file of [caFile, certFile, keyFile]) rmSync(file, { force: true })
+    throw error
+  }
+}

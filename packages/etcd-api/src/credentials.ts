@@ -1,0 +1,26 @@
+// Finds the access token of a request.
+import type { TLSSocket } from 'node:tls'
+import { certificateFrom, certificateToken, isCertificateToken, type CertificateName } from '@coppice/runtime'
+import { invalidToken } from './errors.js'
+import type { Socket } from './node-types.js'
+
+/** Returns the token that the client certificate of a connection stands for, or '' if there is none. */
+export function tokenOfConnection(socket: Socket, peer: CertificateName | undefined): string {
+  // `peer` is set only if the cluster's CA has signed the certificate. A server's certificate grants nothing here.
+  return peer?.role === 'client' ? certificateToken(certificateFrom(socket as TLSSocket)!.publicKey) : ''
+}
+
+/** Returns the token in an authorization header, or ''. etcd's clients send it bare, and others with a scheme. */
+export function tokenOfHeader(header = ''): string {
+  if (header === '') return ''
+  const [first = '', second] = header.trim().split(/\s+/)
+  const scheme = first.toLowerCase()
+  let token = second ?? (scheme === 'bearer' || scheme === 'basic' ? '' : first)
+  if (scheme === 'basic') {
+    const pair = Buffer.from(token, 'base64').toString()
+    token = pair.slice(pair.indexOf(':') + 1)
+  }
+  // Such a token is derived from a public key, so only the TLS handshake can prove it.
+  if (isCertificateToken(token)) throw invalidToken('this token is valid only as a client certificate')
+  return token
+}

@@ -1,0 +1,81 @@
+// The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so
+// both are those of etcd. The reason that Coppice gave travels beside them as `details`.
+import { CoppiceError } from '@coppice/protocol'
+
+/** The status codes of gRPC that this API uses. */
+export const Code = {
+  CANCELED: 1,
+  UNKNOWN: 2,
+  INVALID_ARGUMENT: 3,
+  DEADLINE_EXCEEDED: 4,
+  NOT_FOUND: 5,
+  PERMISSION_DENIED: 7,
+  RESOURCE_EXHAUSTED: 8,
+  FAILED_PRECONDITION: 9,
+  OUT_OF_RANGE: 11,
+  UNIMPLEMENTED: 12,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  UNAUTHENTICATED: 16,
+} as const
+
+export class EtcdError extends Error {
+  readonly code: number
+  readonly details: string | undefined
+
+  constructor(code: number, message: string, details?: string) {
+    super(message)
+    this.code = code
+    this.details = details
+  }
+}
+
+/** The requested revision is no longer available. */
+export class CompactedRevision extends EtcdError {
+  /** The first revision from which a watch can start, or 0 if the reply did not name it. */
+  readonly floor: number
+
+  constructor(floor: number) {
+    super(Code.OUT_OF_RANGE, 'etcdserver: mvcc: required revision has been compacted')
+    this.floor = floor
+  }
+}
+
+export const invalidArgument = (message: string, details?: string): EtcdError =>
+  new EtcdError(Code.INVALID_ARGUMENT, message, details)
+export const keyNotFound = (): EtcdError => invalidArgument('etcdserver: key not found')
+export const requestTooLarge = (details: string): EtcdError =>
+  invalidArgument('etcdserver: request is too large', details)
+export const tooManyRequests = (details: string): EtcdError =>
+  new EtcdError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests', details)
+export const permissionDenied = (details: string): EtcdError =>
+  new EtcdError(Code.PERMISSION_DENIED, 'etcdserver: permission denied', details)
+export const invalidToken = (details: string): EtcdError =>
+  new EtcdError(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token', details)
+export const timedOut = (details: string): EtcdError =>
+  new EtcdError(Code.UNAVAILABLE, 'etcdserver: request timed out', details)
+
+export function hasCode(error: unknown, code: number): error is EtcdError {
+  return error instanceof EtcdError && error.code === code
+}
+
+/** Translates any error into the one that etcd would return. */
+export function toEtcdError(error: unknown): EtcdError {
+  if (error instanceof EtcdError) return error
+  if (!(error instanceof CoppiceError)) return new EtcdError(Code.INTERNAL, (error as Error).message)
+  const { code, message } = error
+  switch (code) {
+    case 'TOO_LARGE':
+      return requestTooLarge(message)
+    case 'OVERLOADED':
+      return tooManyRequests(message)
+    case 'NO_SPACE':
+      return new EtcdError(Code.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded', message)
+    case 'INVALID_ARGUMENT':
+      return invalidArgument(message)
+    case 'UNAUTHORIZED':
+      return permissionDenied(message)
+    default:
+      return timedOut(message)
+  }
+}

@@ -1,0 +1,29 @@
+// The part of the API that is loaded with the first request, so that other replicas do not pay for it.
+import type { Call as HttpCall } from '@coppice/lookout'
+import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+import type { Http2Connection } from '@coppice/runtime/server'
+import { GrpcServer } from './grpc/server.js'
+import { sendError, serveJson } from './json/serve.js'
+import { createGateway, METHODS } from './services/index.js'
+import { unsupported } from './services/unsupported.js'
+
+export interface Servers {
+  /** `path` is below the version prefix, such as /kv/range. */
+  json(path: string, call: HttpCall): Promise<void>
+  grpc(connection: Http2Connection): void
+}
+
+export function createServers(access: GroupAccess, readLocal: ReadAs): Servers {
+  const gateway = createGateway(access, readLocal)
+  const grpc = new GrpcServer(gateway)
+  const byPath = new Map(METHODS.flatMap((method) => method.paths.map((path) => [path, method] as const)))
+  return {
+    json: async (path, call) => {
+      const method = byPath.get(path)
+      if (method !== undefined) return serveJson(gateway, method, call)
+      call.request.resume()
+      sendError(call.response, unsupported(path))
+    },
+    grpc: (connection) => grpc.accept(connection),
+  }
+}

@@ -1,0 +1,150 @@
+// Copies the keys and leases of a running etcd cluster, as they are at one revision, into an empty group.
+import type { ClerkLike } from '@coppice/clerk/core'
+import { MAX_KEY_BYTES } from '@coppice/protocol'
+import { monotonicMs } from '@coppice/runtime'
+import { EtcdStatus, OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT } from '@coppice/vkv/etcd'
+import { OP_ETCD_KEEP_ALIVE, OP_ETCD_TXN, type KeyValue, type RequestOp } from '@coppice/vkv/etcd'
+import { asBuffer } from '../schema/fields.js'
+import * as pb from '../schema/kv.js'
+import { putOf } from '../services/queue.js'
+import { untilReady } from '../store/connections.js'
+import { Store } from '../store/store.js'
+import { SourceClient, type EtcdSource } from './source.js'
+
+/**
+ * The copy continues this far above the revision of the source. A client that saw later writes at the source
+ * then finds its revision compacted and lists again, instead of silently missing events.
+ */
+const REVISION_GAP = 1_000_000_000
+/** etcd counts the rest of the range for every page, so pages grow as long as they stay below PAGE_BYTES. */
+const FIRST_PAGE_KEYS = 64
+const MAX_PAGE_KEYS = 1_024
+const PAGE_BYTES = 8 * 1024 * 1024
+const BATCH_BYTES = 1024 * 1024
+const CONCURRENT_LEASES = 64
+const ALL = Uint8Array.of(0)
+
+/** The outcome of an import. */
+export interface EtcdImport {
+  /** The number of copied keys. */
+  readonly keys: number
+  /** The number of copied leases. */
+  readonly leases: number
+  /** The revision of the source that was copied. */
+  readonly sourceRevision: number
+  /** The number of revisions that the source has written since. They were not copied. */
+  readonly laterRevisions: number
+  /** The revision of the group after the import. */
+  readonly revision: number
+}
+
+export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource): Promise<EtcdImport> {
+  const source = await SourceClient.connect(from)
+  try {
+    return await copy(source, new Store(clerk))
+  } finally {
+    source.close()
+  }
+}
+
+async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
+  const range = (fields: { key: Uint8Array; revision?: number; limit: number }) =>
+    source.call('KV/Range', pb.RangeRequest, pb.RangeResponse, { rangeEnd: ALL, ...fields })
+  let page = await range({ key: ALL, limit: FIRST_PAGE_KEYS })
+  const sourceRevision = page.header!.revision
+  await untilReady(store)
+  await store.write({ kind: OP_ETCD_BEGIN_IMPORT, revision: sourceRevision + REVISION_GAP })
+  const leases = new CopiedLeases(source, store)
+  let keys = 0
+  try {
+    await leases.copyAll()
+    for (;;) {
+      // A lease that has ended since the copied revision has taken its keys along.
+      const kvs = page.kvs.filter(({ lease }) => lease === 0n || leases.has(lease))
+      for (const success of batchesOf(kvs)) {
+        await leases.renewDue()
+        await store.write({ kind: OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
+        keys += success.length
+      }
+      if (!page.more) break
+      const bytes = page.kvs.reduce((sum, { value }) => sum + value.length, 1)
+      const limit = Math.max(1, Math.min(MAX_PAGE_KEYS, Math.floor((PAGE_BYTES * page.kvs.length) / bytes)))
+      page = await range({ key: Buffer.concat([page.kvs.at(-1)!.key, ALL]), revision: sourceRevision, limit })
+    }
+  } catch (error) {
+    const advice = keys === 0 ? '' : `. The group holds ${keys} of the keys: delete them before you import again`
+    throw new Error(`${(error as Error).message}${advice}`, { cause: error })
+  }
+  await leases.renewDue()
+  // The history of the import is of no use to a watcher: its events carry the revisions of the source.
+  const { revision } = await store.status()
+  await store.write({ kind: OP_ETCD_COMPACT, revision }, EtcdStatus.COMPACTED)
+  const laterRevisions = (await range({ key: ALL, limit: 1 })).header!.revision - sourceRevision
+  return { keys, leases: leases.count, sourceRevision, laterRevisions, revision }
+}
+
+function* batchesOf(kvs: readonly KeyValue[]): Generator<RequestOp[]> {
+  let batch: RequestOp[] = []
+  let bytes = 0
+  for (const { key, value, lease, ...imported } of kvs) {
+    if (key.length > MAX_KEY_BYTES) {
+      const start = JSON.stringify(asBuffer(key).toString('utf8', 0, 64))
+      throw new Error(`the key that begins with ${start} has ${key.length} bytes, above the limit of ${MAX_KEY_BYTES}`)
+    }
+    batch.push({ requestPut: putOf(key, { value, lease, imported }) })
+    bytes += key.length + value.length
+    if (bytes < BATCH_BYTES) continue
+    yield batch
+    ;[batch, bytes] = [[], 0]
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** Each copied lease starts with its full TTL, as after a restart of etcd, and is kept alive while the import runs. */
+class CopiedLeases {
+  readonly #source: SourceClient
+  readonly #store: Store
+  readonly #leases = new Map<bigint, { readonly ttlMs: number; renewedAt: number }>()
+
+  constructor(source: SourceClient, store: Store) {
+    this.#source = source
+    this.#store = store
+  }
+
+  get count(): number {
+    return this.#leases.size
+  }
+
+  has(id: bigint): boolean {
+    return this.#leases.has(id)
+  }
+
+  async copyAll(): Promise<void> {
+    const { leases } = await this.#source.call('Lease/LeaseLeases', pb.Empty, pb.LeaseLeasesResponse, {})
+    for (let at = 0; at < leases.length; at += CONCURRENT_LEASES) {
+      await Promise.all(leases.slice(at, at + CONCURRENT_LEASES).map(({ id }) => this.#copy(id)))
+      await this.renewDue()
+    }
+  }
+
+  /** Renews the leases that have used a quarter of their TTL. */
+  async renewDue(): Promise<void> {
+    const now = monotonicMs()
+    const due = [...this.#leases].filter(([, { ttlMs, renewedAt }]) => now - renewedAt > ttlMs / 4)
+    for (const [, lease] of due) lease.renewedAt = now
+    await Promise.all(due.map(([id]) => this.#store.write({ kind: OP_ETCD_KEEP_ALIVE, id })))
+  }
+
+  async #copy(id: bigint): Promise<void> {
+    const types = [pb.LeaseTimeToLiveRequest, pb.LeaseTimeToLiveResponse] as const
+    const { grantedTtl } = await this.#source.call('Lease/LeaseTimeToLive', ...types, { id })
+    if (grantedTtl <= 0) return
+    const renewedAt = monotonicMs()
+    // An import that failed may have left the lease behind.
+    const { status } = await this.#store.write(
+      { kind: OP_ETCD_GRANT, id, ttlSeconds: grantedTtl },
+      EtcdStatus.LEASE_EXISTS,
+    )
+    this.#leases.set(id, { ttlMs: grantedTtl * 1_000, renewedAt: status === EtcdStatus.OK ? renewedAt : -Infinity })
+  }
+}

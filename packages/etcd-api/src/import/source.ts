@@ -1,0 +1,87 @@
+// A minimal gRPC client for the etcd cluster that an import reads from.
+import { once } from 'node:events'
+import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2'
+import { Code, EtcdError } from '../errors.js'
+import { encodeFrame, FrameReader } from '../grpc/frames.js'
+import { AuthenticateRequest, AuthenticateResponse } from '../schema/cluster.js'
+import { decodeResponse, type Message } from '../schema/message.js'
+
+const CONNECT_TIMEOUT_MS = 5_000
+const CALL_TIMEOUT_MS = 60_000
+
+/** The address of an etcd cluster, and the credentials for it. */
+export interface EtcdSource {
+  /** The client ports as host:port. The first one that accepts a connection is used. */
+  readonly endpoints: readonly string[]
+  /** PEM texts. With this field the connection uses TLS, and without `ca` it trusts the CAs that Node trusts. */
+  readonly tls?:
+    | { readonly ca?: string | undefined; readonly cert?: string | undefined; readonly key?: string | undefined }
+    | undefined
+  /** The user to log in as, if the cluster has authentication enabled. */
+  readonly user?: { readonly name: string; readonly password: string } | undefined
+}
+
+export class SourceClient {
+  readonly #session: ClientHttp2Session
+  #token: string | undefined
+
+  private constructor(session: ClientHttp2Session) {
+    this.#session = session
+  }
+
+  static async connect({ endpoints, tls, user }: EtcdSource): Promise<SourceClient> {
+    const failures: string[] = []
+    for (const endpoint of endpoints) {
+      const session = connect(`${tls === undefined ? 'http' : 'https'}://${endpoint}`, {
+        ...tls,
+        maxSessionMemory: 256,
+      })
+      // An error of the session also fails each of its calls, which report it.
+      session.on('error', () => undefined)
+      try {
+        await once(session, 'remoteSettings', { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) })
+        const client = new SourceClient(session)
+        if (user !== undefined)
+          client.#token = (
+            await client.call('Auth/Authenticate', AuthenticateRequest, AuthenticateResponse, user)
+          ).token
+        return client
+      } catch (error) {
+        session.destroy()
+        const { name, message } = error as Error
+        failures.push(`${endpoint}: ${name === 'AbortError' ? 'it does not answer gRPC; does it need TLS?' : message}`)
+      }
+    }
+    throw new Error(`cannot connect to etcd at ${failures.join('; ')}`)
+  }
+
+  /** Makes a unary call of a method in the package etcdserverpb. */
+  async call<Out, In>(
+    method: string,
+    request: Message<unknown, Out>,
+    response: Message<In, never>,
+    fields: Out,
+  ): Promise<In> {
+    const headers = {
+      ':method': 'POST',
+      ':path': `/etcdserverpb.${method}`,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+    }
+    const signal = AbortSignal.timeout(CALL_TIMEOUT_MS)
+    const stream = this.#session.request({ ...headers, token: this.#token }, { signal })
+    const status: IncomingHttpHeaders = {}
+    for (const event of ['response', 'trailers']) stream.on(event, (received) => Object.assign(status, received))
+    stream.end(encodeFrame(request, fields))
+    const body = Buffer.concat((await stream.toArray()) as Buffer[])
+    const code = Number(status['grpc-status'] ?? Code.UNAVAILABLE)
+    const [message] = code === 0 ? new FrameReader(Infinity).push(body) : []
+    if (message !== undefined) return decodeResponse(response, message)
+    const reason = decodeURIComponent(String(status['grpc-message'] ?? 'the connection ended without a response'))
+    throw new EtcdError(code, `etcd failed ${method}: ${reason}`)
+  }
+
+  close(): void {
+    this.#session.destroy()
+  }
+}

@@ -1,0 +1,77 @@
+// Reads the body of a JSON request: one object, or several in a row for a streaming method.
+import { invalidArgument, requestTooLarge } from '../errors.js'
+import type { IncomingMessage } from '../node-types.js'
+import { MAX_REQUEST_BYTES, RequestBuffer } from '../request-budget.js'
+
+/** Base64 makes a value a third larger. */
+const MAX_BODY_BYTES = Math.ceil((MAX_REQUEST_BYTES * 4) / 3)
+/** The limit for the requests of a streaming method in one body. */
+const MAX_VALUES = 16_384
+/** An integer with this many digits may not fit a double. */
+const LONG_INTEGER = /^-?\d{16,}$/
+
+export function readBody(request: IncomingMessage): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const body = new RequestBuffer()
+    const fail = (error: unknown): void => {
+      body.release()
+      // The rest of the body is discarded, so that the client gets to read the error.
+      request.off('data', onData).resume()
+      reject(error as Error)
+    }
+    const onData = (chunk: Buffer): void => {
+      try {
+        body.add(chunk)
+        if (body.length > MAX_BODY_BYTES) throw requestTooLarge(`a body may have up to ${MAX_BODY_BYTES} bytes`)
+      } catch (error) {
+        fail(error)
+      }
+    }
+    request.on('data', onData).on('error', fail)
+    request.on('end', () => resolve(body.take()))
+  })
+}
+
+/** Returns the JSON values in a body. An empty body is one empty request. Long integers become strings. */
+export function parseBody(body: Buffer): unknown[] {
+  const texts = splitValues(body.toString().replace(/^\uFEFF/, ''))
+  try {
+    return texts.length === 0 ? [{}] : texts.map((text) => JSON.parse(text) as unknown)
+  } catch (error) {
+    throw invalidArgument(`the body is not valid JSON: ${(error as Error).message}`)
+  }
+}
+
+/** Splits the text after each top-level object, and quotes the integers that `JSON.parse` would round. */
+function splitValues(text: string): string[] {
+  const values: string[] = []
+  const token = /["{}]|-?\d[\d.eE+-]*/g
+  let value = ''
+  let copied = 0
+  let depth = 0
+  for (let match = token.exec(text); match !== null; match = token.exec(text)) {
+    const [found] = match
+    if (found === '"') token.lastIndex = endOfString(text, token.lastIndex)
+    else if (found === '{') depth++
+    else if (found === '}' && --depth === 0) {
+      if (values.length === MAX_VALUES) throw requestTooLarge(`a body may have up to ${MAX_VALUES} requests`)
+      values.push(value + text.slice(copied, token.lastIndex))
+      ;[value, copied] = ['', token.lastIndex]
+    } else if (LONG_INTEGER.test(found)) {
+      value += `${text.slice(copied, match.index)}"${found}"`
+      copied = token.lastIndex
+    }
+  }
+  const rest = value + text.slice(copied)
+  return rest.trim() === '' ? values : [...values, rest]
+}
+
+/** Returns the position after the closing quote of the string whose content begins at `start`. */
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0
+    while (text[at - 1 - backslashes] === '\\') backslashes++
+    if (backslashes % 2 === 0) return at + 1
+  }
+  return text.length
+}

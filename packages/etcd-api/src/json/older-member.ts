@@ -1,0 +1,43 @@
+// Keeps the JSON API available during a rolling upgrade. Until every member has vkv/7, only the gateway of
+// an earlier release can write, so an upgraded replica passes its requests on to such a member.
+import { request as httpRequest } from 'node:http'
+import { pipeline } from 'node:stream/promises'
+import type { GroupAccess } from '@coppice/replica/server'
+import { askHttp } from '@coppice/runtime'
+import type { IncomingMessage, ServerResponse } from '../node-types.js'
+import type { Store } from '../store/store.js'
+
+/** The version that the gateway of an earlier release reports. */
+const OLDER_VERSION = '3.4.0'
+const PROBE_TIMEOUT_MS = 500
+
+/** Returns the address of a member that runs an earlier release, if one answers. */
+export async function findOlderMember({ id, connect }: GroupAccess, { clerk }: Store): Promise<string | undefined> {
+  const { members = [], servers = [] } = clerk.configuration ?? {}
+  const probe = async (address: string): Promise<string> => {
+    const { body } = await askHttp(address, '/version', connect, { withinMs: PROBE_TIMEOUT_MS })
+    if ((JSON.parse(body) as { etcdserver?: unknown }).etcdserver === OLDER_VERSION) return address
+    throw new Error(`${address} is upgraded`)
+  }
+  const others = servers.filter((server) => server.id !== id && members.includes(server.id))
+  // A member that does not answer is of as little use as an upgraded one.
+  return Promise.any(others.map(({ address }) => probe(address))).catch(() => undefined)
+}
+
+/** The older gateway judges the request by its authorization header alone, as it does for a direct caller. */
+export async function forward(
+  { connect }: GroupAccess,
+  address: string,
+  { request, response, body }: { request: IncomingMessage; response: ServerResponse; body: Buffer },
+  signal: AbortSignal,
+): Promise<void> {
+  const socket = await connect(address)
+  const { authorization } = request.headers
+  const headers = { host: 'localhost', ...(authorization === undefined ? {} : { authorization }) }
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const options = { createConnection: () => socket, path: request.url, method: 'POST', headers, signal }
+    httpRequest(options, resolve).on('error', reject).end(body)
+  })
+  response.writeHead(answer.statusCode ?? 502, { 'content-type': 'application/json', 'x-accel-buffering': 'no' })
+  await pipeline(answer, response)
+}

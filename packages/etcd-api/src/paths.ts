@@ -1,0 +1,23 @@
+// The facts about the API that a replica needs before it has loaded the rest of this package.
+
+/**
+ * The release of etcd that the API reports. Kubernetes serves lists from its cache only from 3.5.13 on, because
+ * the progress notifications of earlier releases could overtake events.
+ */
+export const ETCD_VERSION = '3.5.13'
+export const ETCD_CLUSTER_VERSION = '3.5.0'
+
+/** The JSON paths of all methods, below the version prefix. A test keeps this list equal to the method table. */
+export const JSON_PATHS: readonly string[] = [
+  ...['range', 'put', 'deleterange', 'txn', 'compaction'].map((name) => `/kv/${name}`),
+  ...['grant', 'keepalive'].map((name) => `/lease/${name}`),
+  ...['revoke', 'timetolive', 'leases'].flatMap((name) => [`/lease/${name}`, `/kv/lease/${name}`]),
+  ...['campaign', 'proclaim', 'resign', 'leader', 'observe'].map((name) => `/election/${name}`),
+  ...['status', 'alarm', 'defragment', 'hashkv'].map((name) => `/maintenance/${name}`),
+  '/watch',
+  '/lock/lock',
+  '/lock/unlock',
+  '/cluster/member/list',
+  '/auth/authenticate',
+  '/auth/status',
+]

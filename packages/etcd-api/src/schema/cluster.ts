@@ -1,0 +1,51 @@
+// The messages of etcd's Lock, Election, Cluster, Maintenance and Auth services, and of gRPC's health service.
+import { bool, bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
+import { header, KeyValue } from './kv.js'
+import { message, repeated } from './message.js'
+
+export const LockRequest = message({ name: [1, bytes], lease: [2, int64] })
+export const LockResponse = message({ header, key: [2, bytes] })
+export const UnlockRequest = message({ key: [1, bytes] })
+
+export const LeaderKey = message({ name: [1, bytes], key: [2, bytes], rev: [3, integer], lease: [4, int64] })
+export const CampaignRequest = message({ name: [1, bytes], lease: [2, int64], value: [3, bytes] })
+export const CampaignResponse = message({ header, leader: [2, LeaderKey] })
+export const ProclaimRequest = message({ leader: [1, LeaderKey], value: [2, bytes] })
+export const ResignRequest = message({ leader: [1, LeaderKey] })
+export const LeaderRequest = message({ name: [1, bytes] })
+export const LeaderResponse = message({ header, kv: [2, KeyValue] })
+
+export const Member = message({
+  id: [1, uint64, 'ID'],
+  name: [2, string],
+  peerUrls: [3, repeated(string), 'peerURLs'],
+  clientUrls: [4, repeated(string), 'clientURLs'],
+})
+export const MemberListResponse = message({ header, members: [2, repeated(Member)] })
+
+export const StatusResponse = message({
+  header,
+  version: [2, string],
+  dbSize: [3, integer, 'dbSize'],
+  leader: [4, uint64],
+  raftIndex: [5, integer, 'raftIndex'],
+  raftTerm: [6, integer, 'raftTerm'],
+  raftAppliedIndex: [7, integer, 'raftAppliedIndex'],
+  dbSizeInUse: [9, integer, 'dbSizeInUse'],
+})
+
+export const ALARM_ACTIVATE = 1
+export const AlarmRequest = message({ action: [1, enumOf('GET', 'ACTIVATE', 'DEACTIVATE')] })
+
+export const HashKvRequest = message({ revision: [1, integer] })
+export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer] })
+
+export const SnapshotResponse = message({ header, blob: [3, bytes] })
+
+export const AuthenticateRequest = message({ name: [1, string], password: [2, string] })
+export const AuthenticateResponse = message({ header, token: [2, string] })
+export const AuthStatusResponse = message({ header, enabled: [2, bool] })
+
+export const SERVING = 1
+export const NOT_SERVING = 2
+export const HealthResponse = message({ status: [1, enumOf('UNKNOWN', 'SERVING', 'NOT_SERVING')] })

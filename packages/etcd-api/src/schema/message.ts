@@ -1,0 +1,210 @@
+// Protobuf messages, described by a table of their fields. Unknown fields are skipped, as in etcd.
+import { MAX_ETCD_TXN_DEPTH } from '@coppice/protocol'
+import protobuf, { type Reader, type Writer } from 'protobufjs/minimal.js'
+import { invalidArgument } from '../errors.js'
+import { fail, FieldError, LENGTH_DELIMITED, VARINT, type FieldType } from './fields.js'
+
+/** Each level of a nested transaction is two messages deep. */
+const MAX_DEPTH = 2 * MAX_ETCD_TXN_DEPTH
+/** An empty message takes two bytes on the wire but far more in memory, so the number in one request is limited. */
+const MAX_MESSAGES_PER_REQUEST = 65_536
+
+/** A field that holds any number of values. */
+export interface Repeated<In, Out> {
+  readonly each: FieldType<In, Out>
+}
+
+type AnyType = FieldType<unknown, never>
+
+/** The field number, the type, and the JSON name if it is not the property name in snake case. */
+type FieldSpec = readonly [number, AnyType | Repeated<unknown, never>, string?]
+type Fields = Readonly<Record<string, FieldSpec>>
+
+type InOf<T> =
+  T extends Repeated<infer In, never> ? NonNullable<In>[] : T extends FieldType<infer In, never> ? In : never
+type OutOf<T> =
+  T extends Repeated<unknown, infer Out> ? readonly Out[] : T extends FieldType<unknown, infer Out> ? Out : never
+
+export interface Message<In, Out> extends FieldType<In | undefined, Out> {
+  /** Appends the fields of `value`, without a length prefix. */
+  writeFields(w: Writer, value: Out): void
+  /** Throws an INVALID_ARGUMENT error. Byte fields are views of `data`. */
+  decode(data: Uint8Array): In
+  /** Throws an INVALID_ARGUMENT error. */
+  parseJson(json: unknown): In
+}
+
+/** The type of a decoded message, in which every scalar field is present. */
+export type Decoded<M> = M extends Message<infer In, never> ? In : never
+/** The type of a message to encode, in which every field is optional. */
+export type Encodable<M> = M extends Message<unknown, infer Out> ? Out : never
+
+interface Field {
+  readonly number: number
+  readonly name: string
+  readonly jsonName: string
+  readonly type: FieldType<unknown>
+  readonly isRepeated: boolean
+}
+
+type Values = Record<string, unknown>
+
+/** The number of messages that the request which is being decoded may still contain. */
+let remainingMessages = Infinity
+
+export function repeated<In, Out>(each: FieldType<In, Out>): Repeated<In, Out> {
+  return { each }
+}
+
+/** Refers to a message that is defined later, for recursive messages. */
+export function lazy<In, Out>(get: () => FieldType<In | undefined, Out>): FieldType<In | undefined, Out> {
+  return {
+    wireType: LENGTH_DELIMITED,
+    zero: undefined,
+    write: (w, value) => get().write(w, value),
+    read: (r, depth) => get().read(r, depth),
+    toJson: (value) => get().toJson(value),
+    fromJson: (json, depth) => get().fromJson(json, depth),
+  }
+}
+
+export function message<const F extends Fields>(
+  specs: F,
+): Message<{ -readonly [K in keyof F]: InOf<F[K][1]> }, { readonly [K in keyof F]?: OutOf<F[K][1]> | undefined }> {
+  const fields = Object.entries(specs).map(([name, [number, type, jsonName]]): Field => {
+    const isRepeated = 'each' in type
+    const snakeCase = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+    return { number, name, jsonName: jsonName ?? snakeCase, type: (isRepeated ? type.each : type) as never, isRepeated }
+  })
+  return new MessageType(fields) as never
+}
+
+class MessageType implements Message<Values, Values> {
+  readonly wireType = LENGTH_DELIMITED
+  readonly zero = undefined
+  readonly #fields: readonly Field[]
+  readonly #lists: readonly Field[]
+  readonly #byNumber: ReadonlyMap<number, Field>
+  readonly #defaults: Values
+
+  constructor(fields: readonly Field[]) {
+    this.#fields = fields
+    this.#lists = fields.filter((field) => field.isRepeated)
+    this.#byNumber = new Map(fields.map((field) => [field.number, field]))
+    this.#defaults = Object.fromEntries(fields.map(({ name, type }) => [name, type.zero]))
+  }
+
+  write(w: Writer, values: Values): void {
+    this.writeFields(w.fork(), values)
+    w.ldelim()
+  }
+
+  writeFields(w: Writer, values: Values): void {
+    for (const { number, name, type, isRepeated } of this.#fields) {
+      const value = values[name]
+      if (isAbsent(value, type)) continue
+      const tag = (number << 3) | type.wireType
+      if (!isRepeated) type.write(w.uint32(tag), value)
+      else for (const each of value as unknown[]) type.write(w.uint32(tag), each)
+    }
+  }
+
+  read(r: Reader, depth: number): Values {
+    const length = r.uint32()
+    return this.#readFields(r, r.pos + length, depth)
+  }
+
+  decode(data: Uint8Array): Values {
+    return decoding(() => this.#readFields(protobuf.Reader.create(data), data.length, 0))
+  }
+
+  toJson(values: Values): unknown {
+    const json: Values = {}
+    for (const { name, jsonName, type, isRepeated } of this.#fields) {
+      const value = values[name]
+      if (isAbsent(value, type)) continue
+      json[jsonName] = isRepeated ? (value as unknown[]).map((each) => type.toJson(each)) : type.toJson(value)
+    }
+    return json
+  }
+
+  fromJson(json: unknown, depth: number): Values {
+    if (typeof json !== 'object' || json === null || Array.isArray(json)) return fail('must be an object')
+    const values = this.#empty(depth)
+    for (const { name, jsonName, type, isRepeated } of this.#fields) {
+      // The JSON mapping of protobuf accepts both spellings, and treats null as absent.
+      const value = (json as Values)[jsonName] ?? (json as Values)[name] ?? undefined
+      if (value === undefined) continue
+      values[name] = within(jsonName, () => {
+        if (!isRepeated) return type.fromJson(value, depth + 1)
+        if (!Array.isArray(value)) return fail('must be an array')
+        return value.map((each, i) => within(i, () => type.fromJson(each, depth + 1)))
+      })
+    }
+    return values
+  }
+
+  parseJson(json: unknown): Values {
+    return decoding(() => this.fromJson(json ?? {}, 0))
+  }
+
+  #empty(depth: number): Values {
+    if (depth > MAX_DEPTH) fail('is nested too deeply')
+    if (--remainingMessages < 0) fail(`the request has more than ${MAX_MESSAGES_PER_REQUEST} parts`)
+    const values = { ...this.#defaults }
+    for (const { name } of this.#lists) values[name] = []
+    return values
+  }
+
+  #readFields(r: Reader, end: number, depth: number): Values {
+    const values = this.#empty(depth)
+    while (r.pos < end) {
+      const tag = r.uint32()
+      const wireType = tag & 7
+      const field = this.#byNumber.get(tag >>> 3)
+      if (field === undefined) {
+        r.skipType(wireType)
+        continue
+      }
+      const { name, type, isRepeated } = field
+      if (isRepeated && type.wireType === VARINT && wireType === LENGTH_DELIMITED) {
+        const packedEnd = r.uint32() + r.pos
+        while (r.pos < packedEnd) (values[name] as unknown[]).push(type.read(r, depth + 1))
+      } else if (wireType !== type.wireType) fail(`${field.jsonName} has wire type ${wireType}`)
+      else if (isRepeated) (values[name] as unknown[]).push(type.read(r, depth + 1))
+      else values[name] = type.read(r, depth + 1)
+    }
+    return r.pos === end ? values : fail('a field extends beyond its message')
+  }
+}
+
+/** Responses, which the importer decodes, can legitimately be larger than any request. */
+export function decodeResponse<In>(type: Message<In, never>, data: Uint8Array): In {
+  return type.read(protobuf.Reader.create(protobuf.Writer.create().bytes(data).finish()), 0)!
+}
+
+function isAbsent(value: unknown, { zero }: FieldType<unknown>): boolean {
+  return value === undefined || value === zero || (typeof value === 'object' && (value as unknown[]).length === 0)
+}
+
+function within<T>(step: string | number, parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    if (error instanceof FieldError) error.path.unshift(step)
+    throw error
+  }
+}
+
+function decoding(decode: () => Values): Values {
+  remainingMessages = MAX_MESSAGES_PER_REQUEST
+  try {
+    return decode()
+  } catch (error) {
+    const { message: reason } = error as Error
+    if (!(error instanceof FieldError)) throw invalidArgument(`the request is not a valid protobuf message: ${reason}`)
+    throw invalidArgument(error.path.length === 0 ? reason : `${error.path.slice(-16).join('.')}: ${reason}`)
+  } finally {
+    remainingMessages = Infinity
+  }
+}

@@ -1,0 +1,177 @@
+// The Cluster, Maintenance and Auth services, and gRPC's health service.
+import { createHash } from 'node:crypto'
+import { EMPTY_BYTES, type NodeId } from '@coppice/protocol'
+import type { GroupAccess } from '@coppice/replica/server'
+import { isCertificateToken } from '@coppice/runtime'
+import { Code, EtcdError, hasCode, invalidArgument, permissionDenied } from '../errors.js'
+import { ETCD_VERSION } from '../paths.js'
+import * as pb from '../schema/cluster.js'
+import { Empty, HeaderOnly } from '../schema/kv.js'
+import type { Encodable } from '../schema/message.js'
+import { pause } from '../store/store.js'
+import { hashKeys } from './hash-kv.js'
+import { method, withHeader, type Call, type Method, type Send } from './method.js'
+
+/** A health stream looks for a change of the status this often. */
+const HEALTH_POLL_MS = 1_000
+/** The size of the parts of a snapshot, well below the 4 MiB that gRPC clients accept by default. */
+const SNAPSHOT_PART_BYTES = 256 * 1024
+
+/** etcd identifies clusters and members by 64-bit numbers, where Coppice has names. */
+export function numericId(name: string): bigint {
+  return createHash('sha256').update(name).digest().readBigUInt64BE()
+}
+
+export const clusterMethods: readonly Method[] = [
+  method({
+    name: '/etcdserverpb.Cluster/MemberList',
+    paths: ['/cluster/member/list'],
+    request: Empty,
+    response: pb.MemberListResponse,
+    unary: async ({ gateway, token, authority }) => {
+      const { access, connections } = gateway
+      // Clients ask for the members before they log in. They learn only of the replica that they already know.
+      if (access.door() === 'closed' && token === '')
+        return { header: gateway.header(undefined, 0), members: [memberAt(access.id, authority, access)] }
+      return connections.use(token, async (store) => {
+        const { members = [], servers = [] } = store.clerk.configuration ?? {}
+        const addressOf = (id: NodeId): string => servers.find((server) => server.id === id)?.address ?? ''
+        return { header: gateway.header(store, 0), members: members.map((id) => memberAt(id, addressOf(id), access)) }
+      })
+    },
+  }),
+  method({
+    name: '/etcdserverpb.Maintenance/Status',
+    paths: ['/maintenance/status'],
+    request: Empty,
+    response: pb.StatusResponse,
+    unary: withHeader(async (store) => {
+      const { revision, nextIndex, sizeBytes } = await store.status()
+      const { members: [primary] = [], epoch = 0 } = store.clerk.configuration ?? {}
+      const log = { raftIndex: nextIndex - 1, raftAppliedIndex: nextIndex - 1, raftTerm: epoch }
+      const leader = primary === undefined ? 0n : numericId(primary)
+      return { revision, version: ETCD_VERSION, dbSize: sizeBytes, dbSizeInUse: sizeBytes, leader, ...log }
+    }),
+  }),
+  method({
+    name: '/etcdserverpb.Maintenance/Alarm',
+    paths: ['/maintenance/alarm'],
+    request: pb.AlarmRequest,
+    response: HeaderOnly,
+    unary: withHeader((store, { action }) => {
+      if (action !== pb.ALARM_ACTIVATE) return store.status()
+      throw new EtcdError(Code.UNIMPLEMENTED, 'Coppice has no alarms to activate: "coppice status" shows its problems')
+    }),
+  }),
+  method({
+    name: '/etcdserverpb.Maintenance/Defragment',
+    paths: ['/maintenance/defragment'],
+    request: Empty,
+    response: HeaderOnly,
+    unary: withHeader((store) => store.status()),
+  }),
+  method({
+    name: '/etcdserverpb.Maintenance/HashKV',
+    paths: ['/maintenance/hashkv'],
+    request: pb.HashKvRequest,
+    response: pb.HashKvResponse,
+    unary: withHeader((store, { revision }, call) => hashKeys(call, store, revision)),
+  }),
+  method({
+    name: '/etcdserverpb.Maintenance/Snapshot',
+    paths: [],
+    request: Empty,
+    response: pb.SnapshotResponse,
+    stream: (call, _requests, send) => sendBackup(call, send),
+  }),
+  method({
+    name: '/etcdserverpb.Auth/Authenticate',
+    paths: ['/auth/authenticate'],
+    request: pb.AuthenticateRequest,
+    response: pb.AuthenticateResponse,
+    unary: (call, { password }) => authenticate(call, password),
+  }),
+  method({
+    name: '/etcdserverpb.Auth/AuthStatus',
+    paths: ['/auth/status'],
+    request: Empty,
+    response: pb.AuthStatusResponse,
+    unary: async ({ gateway }) => ({ header: gateway.header(undefined, 0), enabled: gateway.access.door() !== 'open' }),
+  }),
+  method({
+    name: '/grpc.health.v1.Health/Check',
+    paths: [],
+    request: Empty,
+    response: pb.HealthResponse,
+    unary: async (call) => ({ status: await healthOf(call) }),
+  }),
+  method({
+    name: '/grpc.health.v1.Health/Watch',
+    paths: [],
+    request: Empty,
+    response: pb.HealthResponse,
+    stream: async (call, _requests, send) => {
+      for (let sent = 0; !call.signal.aborted; await pause(HEALTH_POLL_MS)) {
+        const status = await healthOf(call)
+        if (status !== sent) await send({ status })
+        sent = status
+      }
+    },
+  }),
+]
+
+function memberAt(id: NodeId, address: string, { door }: GroupAccess): Encodable<typeof pb.Member> {
+  const urls = [`${door() === 'closed' ? 'https' : 'http'}://${address}`]
+  return { id: numericId(id), name: id, peerUrls: urls, clientUrls: urls }
+}
+
+async function healthOf({ gateway }: Call): Promise<number> {
+  return (await gateway.access.whyNotReady()) === undefined ? pb.SERVING : pb.NOT_SERVING
+}
+
+/** The password is an access token, and the user name is ignored. A valid token is returned as it is. */
+async function authenticate({ gateway }: Call, token: string): Promise<Encodable<typeof pb.AuthenticateResponse>> {
+  if (gateway.access.door() === 'open')
+    throw new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: authentication is not enabled')
+  const failed = (details?: string): EtcdError =>
+    invalidArgument('etcdserver: authentication failed, invalid user ID or password', details)
+  if (isCertificateToken(token)) throw failed()
+  try {
+    return await gateway.connections.use(token, async (store) => {
+      await store.clerk.time!()
+      return { header: gateway.header(store, 0), token }
+    })
+  } catch (error) {
+    const codes = [Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED, Code.UNAUTHENTICATED]
+    throw codes.some((code) => hasCode(error, code)) ? failed((error as EtcdError).details) : error
+  }
+}
+
+/** Streams the backup file of this replica, which `coppice restore` reads. */
+async function sendBackup({ gateway: { access }, token, from }: Call, send: Send<{ blob: Uint8Array }>): Promise<void> {
+  const who = { secure: true, token, group: access.group }
+  const backup = await access.backup(who)
+  if ('status' in backup && backup.status === 503) throw new EtcdError(Code.UNAVAILABLE, backup.words)
+  let outcome: 'ok' | 'denied' | 'failed' = 'status' in backup ? 'denied' : 'failed'
+  try {
+    if ('status' in backup) throw permissionDenied(backup.words)
+    await sendWithTrailer(backup, send)
+    outcome = 'ok'
+  } finally {
+    access.audit(who, from, 'backup.download', outcome)
+  }
+}
+
+async function sendWithTrailer(backup: AsyncIterable<Uint8Array>, send: Send<{ blob: Uint8Array }>): Promise<void> {
+  const hash = createHash('sha256')
+  let length = 0
+  for await (const part of backup) {
+    hash.update(part)
+    length += part.length
+    for (let at = 0; at < part.length; at += SNAPSHOT_PART_BYTES)
+      await send({ blob: part.subarray(at, at + SNAPSHOT_PART_BYTES) })
+  }
+  // etcdctl keeps a snapshot only if it is a whole number of 512-byte sectors followed by their SHA-256.
+  const padding = length % 512 === 0 ? EMPTY_BYTES : new Uint8Array(512 - (length % 512))
+  await send({ blob: Buffer.concat([padding, hash.update(padding).digest()]) })
+}

@@ -1,0 +1,46 @@
+// HashKV: a checksum of the keys that this replica holds at a revision. Replicas that agree return the
+// same value. It is not comparable with the hash of an etcd server.
+import { crc32 } from 'node:zlib'
+import { isCertificateToken, monotonicMs } from '@coppice/runtime'
+import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, plainRange } from '@coppice/vkv/etcd'
+import type { EtcdReply, EtcdRequest, Revision } from '@coppice/vkv/etcd'
+import { Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
+import { readPages } from '../store/run-txn.js'
+import { checked, pause, type Store } from '../store/store.js'
+import type { Call } from './method.js'
+
+/** This replica may apply the newest revision slightly later than the replica that reported it. */
+const CATCH_UP_TIMEOUT_MS = 1_000
+const CATCH_UP_POLL_MS = 5
+
+/** `wanted`: the revision to hash, or 0 for the current one. */
+export async function hashKeys(call: Call, store: Store, wanted: Revision) {
+  const { revision, compacted } = await store.status()
+  if (wanted > 0 && wanted < compacted) throw new CompactedRevision(compacted)
+  const all = { ...plainRange(Uint8Array.of(0), Uint8Array.of(0)), revision: wanted > 0 ? wanted : revision }
+  let hash = 0
+  for await (const page of readPages((request) => readLocally(call, request, wanted <= revision), all)) {
+    for (const { key, value, createRevision, modRevision, version, lease } of page) {
+      const fields = [key.length, value.length, createRevision, modRevision, version, lease].join(' ')
+      hash = crc32(Buffer.concat([Buffer.from(fields), key, value]), hash)
+    }
+  }
+  return { revision, hash, compactRevision: compacted === 0 ? -1 : compacted }
+}
+
+async function readLocally({ gateway, token }: Call, request: EtcdRequest, mayLag: boolean): Promise<EtcdReply> {
+  const { access } = gateway
+  // This server vouches for the holder of a client certificate, as it does on its connections to the group.
+  const peer = isCertificateToken(token) ? ({ cluster: '', role: 'replica', id: access.id } as const) : undefined
+  const caller = { peer, secure: true, token, group: access.group }
+  const deadline = monotonicMs() + CATCH_UP_TIMEOUT_MS
+  for (;;) {
+    const answer = await gateway.readLocal(caller, encodeEtcdRequest(request))
+    if ('status' in answer)
+      throw answer.status === 503 ? new EtcdError(Code.UNAVAILABLE, answer.words) : permissionDenied(answer.words)
+    const reply = decodeEtcdReply(answer)
+    const lags = mayLag && reply.status === EtcdStatus.FUTURE_REVISION && monotonicMs() < deadline
+    if (!lags && reply.status !== EtcdStatus.INDEXING) return checked(reply)
+    await pause(CATCH_UP_POLL_MS)
+  }
+}

@@ -1,0 +1,25 @@
+// The table of all methods, and the parts that their calls share.
+import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+import { Connections } from '../store/connections.js'
+import { clusterMethods, numericId } from './cluster.js'
+import { concurrencyMethods } from './concurrency.js'
+import { kvMethods } from './kv.js'
+import { leaseMethods } from './lease.js'
+import type { Gateway, Method } from './method.js'
+
+export const METHODS: readonly Method[] = [...kvMethods, ...leaseMethods, ...concurrencyMethods, ...clusterMethods]
+
+export function createGateway(access: GroupAccess, readLocal: ReadAs): Gateway {
+  const memberId = numericId(access.id)
+  let cluster = { name: '', id: numericId('') }
+  return {
+    access,
+    readLocal,
+    connections: new Connections(access),
+    header: (store, revision) => {
+      const name = access.clusterId()
+      if (name !== cluster.name) cluster = { name, id: numericId(name) }
+      return { clusterId: cluster.id, memberId, revision, raftTerm: store?.clerk.configuration?.epoch ?? 0 }
+    },
+  }
+}

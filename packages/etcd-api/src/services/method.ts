@@ -1,0 +1,73 @@
+// A method of the API, independent of the protocol that carries it.
+import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+import type { Revision } from '@coppice/vkv/etcd'
+import type { Header } from '../schema/kv.js'
+import type { Message } from '../schema/message.js'
+import type { Connections } from '../store/connections.js'
+import type { Store } from '../store/store.js'
+
+/** The parts that all calls at one replica share. */
+export interface Gateway {
+  readonly access: GroupAccess
+  /** Queries this replica's own copy of the state. */
+  readonly readLocal: ReadAs
+  readonly connections: Connections
+  header(store: Store | undefined, revision: Revision): Header
+}
+
+/** One call, as its protocol has received it. */
+export interface Call {
+  readonly gateway: Gateway
+  readonly protocol: 'grpc' | 'json'
+  /** The access token, or '' if the caller has none. */
+  readonly token: string
+  /** The caller's address. */
+  readonly from: string
+  /** The host and port under which the caller has reached this replica. */
+  readonly authority: string
+  /** The caller wants its stream to fail when the group is unreachable. */
+  readonly requiresLeader: boolean
+  /** Aborts when the caller has gone. It is created on first use, so that short calls do not pay for it. */
+  readonly signal: AbortSignal
+  /** Runs `work` with the caller's connection to the group, once the group can serve etcd requests. */
+  withStore<T>(work: (store: Store) => Promise<T>): Promise<T>
+}
+
+/** Resolves when the caller can take more, and rejects when it has gone. */
+export type Send<Out> = (response: Out) => Promise<void>
+
+interface Signature<In, Out> {
+  /** The gRPC path. */
+  readonly name: string
+  /** The paths of the JSON gateway, below /v3. */
+  readonly paths: readonly string[]
+  readonly request: Message<In, never>
+  readonly response: Message<unknown, Out>
+}
+
+interface UnaryMethod<In, Out> extends Signature<In, Out> {
+  unary(call: Call, request: In): Promise<Out>
+}
+
+interface StreamingMethod<In, Out> extends Signature<In, Out> {
+  /** The stream ends when the promise settles. */
+  stream(call: Call, requests: AsyncIterable<In>, send: Send<Out>): Promise<void>
+}
+
+export type Method = UnaryMethod<unknown, unknown> | StreamingMethod<unknown, unknown>
+
+/** Checks the handler against its messages, and erases the types for the method table. */
+export function method<In, Out>(definition: UnaryMethod<In, Out> | StreamingMethod<In, Out>): Method {
+  return definition as Method
+}
+
+/** A unary handler that needs the store. The header is added from the revision that `run` returns. */
+export function withHeader<In, Out extends object>(
+  run: (store: Store, request: In, call: Call) => Promise<Out & { readonly revision: Revision }>,
+): (call: Call, request: In) => Promise<Out & { header: Header }> {
+  return (call, request) =>
+    call.withStore(async (store) => {
+      const response = await run(store, request, call)
+      return Object.assign(response, { header: call.gateway.header(store, response.revision) })
+    })
+}

@@ -1,0 +1,94 @@
+// The queue behind locks and elections. It follows the recipe of etcd's client libraries: each candidate
+// puts a key below a common name, bound to its lease, and the oldest key wins. Clients that run the
+// recipe themselves therefore exclude clients that call these services, and the other way round.
+import { EMPTY_BYTES } from '@coppice/protocol'
+import { CompareResult, CompareTarget, plainRange, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
+import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
+import { Code, EtcdError } from '../errors.js'
+import { nextChange } from '../store/change-signal.js'
+import { runStep, runTxn } from '../store/run-txn.js'
+import type { Store } from '../store/store.js'
+import { grantLease } from './lease.js'
+
+/** The TTL of the lease that a candidate gets if it brings none. */
+const DEFAULT_TTL_S = 60
+
+export interface Place {
+  readonly key: Uint8Array
+  readonly lease: bigint
+  /** The create revision of the key. */
+  readonly rev: Revision
+  /** The revision at which the place was found to be the first. */
+  readonly revision: Revision
+}
+
+/**
+ * Takes a place in the queue, or rejoins the place that this lease already has, and waits until it is the first.
+ * Every request rewrites the key, so a request that is cancelled can tell whether another one still waits in its place.
+ */
+export async function waitForTurn(
+  store: Store,
+  { name, lease: wanted, value }: { name: Uint8Array; lease: bigint; value: Uint8Array },
+  signal: AbortSignal,
+): Promise<Place> {
+  const lease = wanted === 0n ? (await grantLease(store, 0n, DEFAULT_TTL_S)).id : wanted
+  const key = Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)])
+  const { result, revision: written } = await runTxn(store, {
+    compare: [revisionIs(key, CompareTarget.CREATE, 0)],
+    success: [{ requestPut: putOf(key, { value, lease }) }],
+    failure: [{ requestPut: putOf(key, { value, lease, ignoreValue: value.length === 0, prevKv: true }) }],
+  })
+  const [put] = result.results
+  const rev = 'kvs' in put! && put.kvs.length > 0 ? put.kvs[0]!.createRevision : written
+  try {
+    return { key, lease, rev, revision: await untilFirst(store, name, key, rev, signal) }
+  } catch (error) {
+    if (result.succeeded) await runIf(store, revisionIs(key, CompareTarget.MOD, written), deleteOf(key))
+    throw error
+  }
+}
+
+async function untilFirst(store: Store, name: Uint8Array, key: Uint8Array, rev: Revision, signal: AbortSignal) {
+  const order = { sortTarget: SortTarget.CREATE, sortOrder: SORT_DESCEND }
+  const earlier = { ...candidates(name), ...order, maxCreateRevision: rev - 1, limit: 1, keysOnly: true }
+  for (;;) {
+    const { nextIndex } = await store.status()
+    const { result, revision } = await runIf(store, revisionIs(key, CompareTarget.CREATE, rev), {
+      requestRange: earlier,
+    })
+    signal.throwIfAborted()
+    const [found] = result.results
+    if (found === undefined || !('kvs' in found)) throw new EtcdError(Code.UNKNOWN, 'mutex: session is expired')
+    if (found.kvs.length === 0) return revision
+    await nextChange(store, plainRange(found.kvs[0]!.key), nextIndex, signal)
+  }
+}
+
+/** Returns the oldest candidate, if there is one. */
+export async function firstInQueue(store: Store, name: Uint8Array): Promise<{ kv?: KeyValue; revision: Revision }> {
+  const requestRange = { ...candidates(name), sortTarget: SortTarget.CREATE, limit: 1 }
+  const { kvs, revision } = await runStep(store, { requestRange })
+  return kvs[0] === undefined ? { revision } : { kv: kvs[0], revision }
+}
+
+export function candidates(name: Uint8Array): RangeRequest {
+  return plainRange(Buffer.concat([name, Buffer.from('/')]), Buffer.concat([name, Buffer.from('0')]))
+}
+
+export function runIf(store: Store, condition: Compare, step: RequestOp): ReturnType<typeof runTxn> {
+  return runTxn(store, { compare: [condition], success: [step], failure: [] })
+}
+
+export function revisionIs(key: Uint8Array, target: number, revision: Revision): Compare {
+  const range: KeyRange = { key, rangeEnd: EMPTY_BYTES }
+  const operands = { createRevision: revision, modRevision: revision, version: 0, lease: 0n, value: EMPTY_BYTES }
+  return { ...range, ...operands, target, result: CompareResult.EQUAL }
+}
+
+export function putOf(key: Uint8Array, fields: Partial<PutRequest>): PutRequest {
+  return { key, value: EMPTY_BYTES, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false, ...fields }
+}
+
+export function deleteOf(key: Uint8Array): RequestOp {
+  return { requestDeleteRange: { key, rangeEnd: EMPTY_BYTES, prevKv: false } }
+}

@@ -1,0 +1,129 @@
+// The connections of the gateway to its group. All requests with the same token share one, which is
+// closed after a minute without use.
+import { connectClerk } from '@coppice/clerk'
+import { CoppiceError, isPermanent } from '@coppice/protocol'
+import type { GroupAccess } from '@coppice/replica/server'
+import { clearTimeout, isCertificateToken, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
+import { invalidArgument, invalidToken, timedOut, toEtcdError, tooManyRequests, type EtcdError } from '../errors.js'
+import { pause, Store } from './store.js'
+
+const IDLE_TIMEOUT_MS = 60_000
+const MAX_TOKENS = 1_024
+/** A group normally changes to vkv/7 within a second of the first request for it. */
+const UPGRADE_TIMEOUT_MS = 10_000
+const UPGRADE_POLL_MS = 50
+
+interface Connection {
+  readonly connecting: Promise<Store>
+  store: Store | undefined
+  users: number
+  usedSinceCheck: boolean
+  timer: Timer | undefined
+}
+
+/** Serves a request by other means while the group cannot. Returns false if that is not possible either. */
+export type Fallback = (store: Store) => Promise<boolean>
+
+export class Connections {
+  readonly #access: GroupAccess
+  readonly #byToken = new Map<string, Connection>()
+  readonly #closing = new AbortController()
+
+  constructor(access: GroupAccess) {
+    this.#access = access
+    access.atEnd(() => this.#closeAll())
+  }
+
+  /** Runs `work` with the connection of a token, and translates its errors into those of etcd. */
+  async use<T>(token: string, work: (store: Store) => Promise<T>): Promise<T> {
+    // An open cluster ignores tokens, so all callers share one connection.
+    const key = this.#access.door() === 'open' ? '' : token
+    const connection = this.#byToken.get(key) ?? this.#open(key)
+    connection.users++
+    connection.usedSinceCheck = true
+    try {
+      return await work(connection.store ?? (await connection.connecting))
+    } catch (error) {
+      if (isBroken(error)) this.#close(key, connection)
+      throw await this.#explain(error, key, connection.store)
+    } finally {
+      connection.users--
+    }
+  }
+
+  #open(token: string): Connection {
+    if (this.#byToken.size >= MAX_TOKENS) throw tooManyRequests(`${MAX_TOKENS} tokens are in use at this replica`)
+    const connecting = this.#connect(token)
+    const connection: Connection = { connecting, store: undefined, users: 0, usedSinceCheck: true, timer: undefined }
+    this.#byToken.set(token, connection)
+    // Each request that waits for the connection receives the error itself.
+    connecting.then(
+      (store) => (connection.store = store),
+      () => this.#close(token, connection),
+    )
+    const closeIfIdle = (): void => {
+      if (connection.users === 0 && !connection.usedSinceCheck) return this.#close(token, connection)
+      connection.usedSinceCheck = false
+      connection.timer = setTimeout(closeIfIdle, IDLE_TIMEOUT_MS).unref()
+    }
+    closeIfIdle()
+    return connection
+  }
+
+  async #connect(token: string): Promise<Store> {
+    const { group, configServers, dial, dialAsServer } = this.#access
+    // Only a server may vouch for the holder of a client certificate.
+    const way = isCertificateToken(token) ? dialAsServer : dial
+    return new Store(await connectClerk(configServers(), { group, token, signal: this.#closing.signal }, way))
+  }
+
+  /** Clients log in again after an invalid token but not after a denied request, so the two must be told apart. */
+  async #explain(error: unknown, token: string, store: Store | undefined): Promise<EtcdError> {
+    if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') return toEtcdError(error)
+    if (token === '') return invalidArgument('etcdserver: user name is empty', error.message)
+    const isValid = store !== undefined && (await isTokenValid(store))
+    if (isValid) return toEtcdError(error)
+    const connection = this.#byToken.get(token)
+    if (connection !== undefined && connection.store === store) this.#close(token, connection)
+    return invalidToken(error.message)
+  }
+
+  #close(token: string, connection: Connection): void {
+    if (this.#byToken.get(token) === connection) this.#byToken.delete(token)
+    clearTimeout(connection.timer)
+    void connection.store?.clerk.close()
+  }
+
+  async #closeAll(): Promise<void> {
+    this.#closing.abort()
+    const all = [...this.#byToken]
+    await Promise.allSettled(all.map(([, { connecting }]) => connecting))
+    for (const [token, connection] of all) this.#close(token, connection)
+  }
+}
+
+/** Waits until the group can serve etcd requests. Returns false if `fallback` has served the request instead. */
+export async function untilReady(store: Store, fallback?: Fallback): Promise<boolean> {
+  const deadline = monotonicMs() + UPGRADE_TIMEOUT_MS
+  for (;;) {
+    const reason = await store.prepare()
+    if (reason === undefined) return true
+    if (await fallback?.(store)) return false
+    if (monotonicMs() > deadline) throw timedOut(`every replica of the group must be upgraded first: ${reason}`)
+    await pause(UPGRADE_POLL_MS)
+  }
+}
+
+/** Whether the next request needs a new connection. A denial may concern a single request, so it does not count. */
+function isBroken(error: unknown): boolean {
+  if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false
+  return error.code === 'SESSION_EXPIRED' || isPermanent(error)
+}
+
+/** Every valid token may ask for the time, in every release. */
+function isTokenValid({ clerk }: Store): Promise<boolean> {
+  return clerk.time!().then(
+    () => true,
+    (error: unknown) => !(error instanceof CoppiceError && error.code === 'UNAUTHORIZED'),
+  )
+}

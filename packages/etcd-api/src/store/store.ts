@@ -1,0 +1,135 @@
+// The group's state machine as one caller reaches it: over a clerk that carries the caller's token,
+// so the replicas apply the same access rules as for a native client.
+import type { ClerkLike } from '@coppice/clerk/core'
+import { CoppiceError, type Index } from '@coppice/protocol'
+import { monotonicMs, setTimeout } from '@coppice/runtime'
+import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
+import { readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
+import { Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, timedOut } from '../errors.js'
+
+/** The pause before a write is retried that client caches have blocked. It doubles up to the maximum. */
+const FIRST_BLOCKED_PAUSE_MS = 2
+const MAX_BLOCKED_PAUSE_MS = 50
+
+/** Many callers share one clerk, so a write that waits must not hold up the others. */
+const UNORDERED = { ordered: false }
+
+export interface QueryReply extends EtcdReply {
+  /** The reply reflects every change below this log index, so a native watch from here misses nothing. */
+  readonly nextIndex: Index
+}
+
+export type Status = ReturnType<typeof readStoreStatus> & { readonly revision: Revision; readonly nextIndex: Index }
+
+export class Store {
+  readonly clerk: ClerkLike
+  /** Whether the group is known to have enabled its etcd state. It never disables it. */
+  enabled = false
+  /** Why this caller cannot enable it, if that has been found out. */
+  #denial: string | undefined
+  #preparing: Promise<string | undefined> | undefined
+
+  constructor(clerk: ClerkLike) {
+    this.clerk = clerk
+  }
+
+  /**
+   * Makes one attempt to enable the group's etcd state. Returns undefined if requests can be served, and
+   * otherwise the reason why not yet. A caller that may only read is served without enabling it.
+   */
+  prepare(): Promise<string | undefined> {
+    return (this.#preparing ??= this.#prepare().finally(() => (this.#preparing = undefined)))
+  }
+
+  async #prepare(): Promise<string | undefined> {
+    try {
+      this.enabled = (await this.status()).enabled
+      if (this.enabled || !(await this.#mayEnable())) return undefined
+      await this.write({ kind: OP_ETCD_ENABLE })
+      this.enabled = true
+      return undefined
+    } catch (error) {
+      // These requests are always valid, so only a group or a replica that lacks vkv/7 rejects them.
+      if (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') return error.message
+      throw error
+    }
+  }
+
+  async #mayEnable(): Promise<boolean> {
+    try {
+      await this.read({ kind: QUERY_ETCD_STATUS, asWriter: true })
+      return true
+    } catch (error) {
+      if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') throw error
+      this.#denial = error.message
+      return false
+    }
+  }
+
+  async status(): Promise<Status> {
+    const { body, revision, nextIndex } = await this.read({ kind: QUERY_ETCD_STATUS, asWriter: false })
+    return { ...readStoreStatus(body), revision, nextIndex }
+  }
+
+  /** A linearizable query. Throws unless the status is OK or `tolerated`. */
+  async read(request: EtcdRequest, tolerated?: number): Promise<QueryReply> {
+    const query = encodeEtcdRequest(request)
+    for (;;) {
+      const { bytes, minIndex } = await this.clerk.readAnswer(query)
+      const { status, revision, body } = decodeEtcdReply(bytes)
+      const reply = { status, revision, body, nextIndex: minIndex }
+      if (status !== EtcdStatus.INDEXING) return checked(reply, tolerated)
+    }
+  }
+
+  /** An operation that is applied exactly once. Throws unless the status is OK or `tolerated`. */
+  async write(request: EtcdRequest, tolerated?: number): Promise<EtcdReply> {
+    if (this.#denial !== undefined && !this.enabled) throw permissionDenied(this.#denial)
+    const operation = encodeEtcdRequest(request)
+    let deadline: number | undefined
+    for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
+      const reply = decodeEtcdReply(await this.clerk.submit(operation, UNORDERED))
+      if (reply.status !== EtcdStatus.BLOCKED) return checked(reply, tolerated)
+      deadline ??= monotonicMs() + this.clerk.timeoutMs
+      if (monotonicMs() > deadline) throw timedOut('client caches still hold leases on a key, so nothing was written')
+      await pause(pauseMs)
+    }
+  }
+}
+
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms))
+}
+
+export function checked<Reply extends EtcdReply>(reply: Reply, tolerated?: number): Reply {
+  if (reply.status === EtcdStatus.OK || reply.status === tolerated) return reply
+  throw errorOf(reply)
+}
+
+function errorOf({ status, body }: EtcdReply): EtcdError {
+  switch (status) {
+    case EtcdStatus.KEY_NOT_FOUND:
+      return keyNotFound()
+    case EtcdStatus.LEASE_NOT_FOUND:
+      return new EtcdError(Code.NOT_FOUND, 'etcdserver: requested lease not found')
+    case EtcdStatus.LEASE_EXISTS:
+      return new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: lease already exists')
+    case EtcdStatus.TOO_MANY_LEASES:
+      return new EtcdError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests', 'the limit of leases is reached')
+    case EtcdStatus.COMPACTED:
+      return new CompactedRevision(body.at < body.end ? body.u53() : 0)
+    case EtcdStatus.FUTURE_REVISION:
+      return new EtcdError(Code.OUT_OF_RANGE, 'etcdserver: mvcc: required revision is a future revision')
+    case EtcdStatus.MERGEABLE:
+      return new EtcdError(Code.FAILED_PRECONDITION, 'the key holds a mergeable value: delete it before a put')
+    case EtcdStatus.REPLY_TOO_LARGE:
+      return new EtcdError(
+        Code.RESOURCE_EXHAUSTED,
+        'the response would be too large, so nothing was written: read the keys in a request of their own',
+      )
+    case EtcdStatus.NOT_EMPTY:
+      return new EtcdError(Code.FAILED_PRECONDITION, 'the group already has keys: import into an empty group')
+    default:
+      return new EtcdError(Code.INTERNAL, `the state machine replied with the unknown status ${status}`)
+  }
+}

@@ -1,0 +1,107 @@
+// Applies the etcd operations (vkv/7). A lease is a session with an ID of its own, so it expires by the
+// log's time like any other session, and its keys are deleted in the same entry.
+import { MAX_SESSIONS, writeU53, type Index, type Writer } from '@coppice/protocol'
+import type { ChangeSink } from '@coppice/replica'
+import { endSession } from '../endings.js'
+import type { KeyStore } from '../key-store.js'
+import { END_CLOSED } from '../wire/changes.js'
+import { Draft } from './draft.js'
+import { ascii } from './legacy.js'
+import { enableEtcd } from './migration.js'
+import { plainRange, someStep, spanOf, type Revision, type TxnRequest } from './model.js'
+import { EtcdStatus } from './replies.js'
+import { OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from './requests.js'
+import { OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from './requests.js'
+import { TxnEvaluation } from './txn.js'
+import { currentView } from './views.js'
+
+const ALL_KEYS = spanOf(plainRange(Uint8Array.of(0), Uint8Array.of(0)))
+
+/** Writes a reply: `writeBody` returns the status, and the body is dropped unless the status is OK. */
+export function writeReply(store: KeyStore, out: Writer, writeBody: () => number): number {
+  const head = out.grow(9)
+  const status = writeBody()
+  if (status !== EtcdStatus.OK) out.length = head + 9
+  out.buffer[head] = status
+  writeU53(out.buffer, head + 1, store.etcd.revision)
+  return status
+}
+
+export function applyEtcd(request: EtcdRequest, index: Index, store: KeyStore, out: Writer, changes: ChangeSink): void {
+  if (!store.etcd.enabled) {
+    enableEtcd(store, index)
+    store.resizeHistory()
+  }
+  writeReply(store, out, () => {
+    switch (request.kind) {
+      case OP_ETCD_TXN:
+        return applyTxn(request.txn, request.floor, index, store, out, changes)
+      case OP_ETCD_GRANT:
+        return grant(request.id, request.ttlSeconds, index, store)
+      case OP_ETCD_REVOKE: {
+        const session = store.sessions.owners.endable(store.etcd.sessionOf(request.id))
+        return endSession(store, index, session, END_CLOSED, changes) < 0 ? EtcdStatus.LEASE_NOT_FOUND : EtcdStatus.OK
+      }
+      case OP_ETCD_KEEP_ALIVE: {
+        const ttlMs = store.sessions.renew(index, store.elapsedMs, store.etcd.sessionOf(request.id))
+        out.u53(ttlMs)
+        return ttlMs === 0 ? EtcdStatus.LEASE_NOT_FOUND : EtcdStatus.OK
+      }
+      case OP_ETCD_COMPACT:
+        return compact(request.revision, index, store)
+      case OP_ETCD_BEGIN_IMPORT:
+        return beginImport(request.revision, index, store)
+      default:
+        return EtcdStatus.OK
+    }
+  })
+}
+
+/** Whether the operation is accepted while the servers are nearly out of disk space or memory. */
+export function etcdNeedsNoRoom(request: EtcdRequest): boolean {
+  if (request.kind === OP_ETCD_TXN) return !someStep(request.txn, (step) => step.requestPut !== undefined)
+  return request.kind !== OP_ETCD_GRANT
+}
+
+function applyTxn(
+  txn: TxnRequest,
+  floor: Revision,
+  index: Index,
+  store: KeyStore,
+  out: Writer,
+  changes: ChangeSink,
+): number {
+  const draft = new Draft(store, index)
+  const status = new TxnEvaluation(store, draft, floor, out).run(txn)
+  if (status !== EtcdStatus.OK) return status
+  if (draft.isBlocked(changes)) return EtcdStatus.BLOCKED
+  draft.commit(changes)
+  return EtcdStatus.OK
+}
+
+function grant(id: bigint, ttlSeconds: number, index: Index, { etcd, sessions, elapsedMs }: KeyStore): number {
+  if (etcd.sessionOf(id) !== 0) return EtcdStatus.LEASE_EXISTS
+  if (sessions.table.count >= MAX_SESSIONS) return EtcdStatus.TOO_MANY_LEASES
+  const name = ascii(`etcd lease ${id}`)
+  sessions.add(index, elapsedMs, ttlSeconds * 1_000, name, 0, name.length)
+  etcd.addLease(index, id, index)
+  return EtcdStatus.OK
+}
+
+function compact(revision: Revision, index: Index, store: KeyStore): number {
+  const { etcd } = store
+  if (revision <= etcd.compacted && etcd.compacted > 0) return EtcdStatus.COMPACTED
+  if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
+  etcd.update(index, { compacted: revision })
+  store.undo.release(revision - etcd.offset)
+  return EtcdStatus.OK
+}
+
+/** Moves the revisions above those of the source cluster. That would renumber existing keys, so there must be none. */
+function beginImport(revision: Revision, index: Index, store: KeyStore): number {
+  const { etcd } = store
+  if (currentView(store, ALL_KEYS).count() > 0) return EtcdStatus.NOT_EMPTY
+  etcd.update(index, { offset: Math.max(etcd.offset, revision) })
+  etcd.update(index, { compacted: etcd.revision })
+  return EtcdStatus.OK
+}

@@ -1,0 +1,49 @@
+// Reads watch events from the history. A record holds a key as it was before a change, so the key
+// after the change is in the key's next record, or in the store if there is no later one.
+import { EMPTY_BYTES, MAX_ETCD_EVENT_PAGE_BYTES, writeU32, type Writer } from '@coppice/protocol'
+import type { KeyStore } from '../key-store.js'
+import { NO_RECORD } from '../past/history-index.js'
+import { isReserved } from './legacy.js'
+import { spanContains, spanOf, type Revision } from './model.js'
+import { EVENT_DELETE, EVENT_HAS_PREVIOUS, writeKeyValue } from './replies.js'
+import type { EventsQuery } from './requests.js'
+import { currentKey, keyBefore } from './views.js'
+
+/** One page examines at most this many records, which takes a few milliseconds. */
+const MAX_RECORDS_PER_PAGE = 32_768
+
+/** Writes the events and the position after them. The history index must have caught up. */
+export function writeEvents(store: KeyStore, query: EventsQuery, out: Writer): void {
+  const { history, etcd } = store
+  const span = spanOf(query)
+  const last = query.to === 0 ? etcd.revision : Math.min(query.to, etcd.revision)
+  const first = history.firstRecordOf(query.from - etcd.offset) + query.skip
+  const end = history.firstRecordOf(last + 1 - etcd.offset)
+  const countAt = out.grow(4)
+  let count = 0
+  const stop = history.scan(first, Math.min(end, first + MAX_RECORDS_PER_PAGE), (record, b, keyStart, keyEnd) => {
+    if (out.length - countAt > MAX_ETCD_EVENT_PAGE_BYTES) return false
+    if (spanContains(span, b, keyStart, keyEnd) && !isReserved(b, keyStart, keyEnd))
+      if (writeEvent(store, query, record, b.subarray(keyStart, keyEnd), out)) count++
+    return true
+  })
+  writeU32(out.buffer, countAt, count)
+  const isComplete = stop >= end
+  out.u53(isComplete ? Math.max(query.from, last + 1) : history.indexOf(stop) + etcd.offset)
+  out.u53(isComplete ? 0 : stop - history.firstRecordOf(history.indexOf(stop)))
+}
+
+/** Returns false if the query's filters drop the event. */
+function writeEvent(store: KeyStore, query: EventsQuery, record: number, key: Uint8Array, out: Writer): boolean {
+  const { history } = store
+  const next = history.nextOf(record)
+  const after = next === NO_RECORD ? currentKey(store, key) : keyBefore(store, next, key)
+  if (after === undefined ? query.noDelete : query.noPut) return false
+  // One transaction can change a key twice. Both events carry the key as it was before that revision.
+  const previous = query.prevKv ? keyBefore(store, history.firstInEntry(record), key) : undefined
+  const modRevision: Revision = history.indexOf(record) + store.etcd.offset
+  out.u8((after === undefined ? EVENT_DELETE : 0) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))
+  writeKeyValue(out, after ?? { key, value: EMPTY_BYTES, createRevision: 0, modRevision, version: 0, lease: 0n })
+  if (previous !== undefined) writeKeyValue(out, previous)
+  return true
+}

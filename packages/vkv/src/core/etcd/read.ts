@@ -1,0 +1,104 @@
+// Answers the etcd queries. They work in every version of the state machine: until a group enables its
+// etcd state, they read the side keys and sessions that earlier releases wrote.
+import { MAX_ETCD_READ_BYTES, type Index, type Millis, type Writer } from '@coppice/protocol'
+import type { KeyStore } from '../key-store.js'
+import { BOUND_KEY } from '../lifetimes/session-table.js'
+import { writeReply } from './apply.js'
+import { writeEvents } from './events.js'
+import { writeInt64 } from './int64.js'
+import { isReserved, legacyLeases } from './legacy.js'
+import { spanOf, type RangeRequest, type Revision } from './model.js'
+import { EtcdStatus, writeKeyValues } from './replies.js'
+import { QUERY_ETCD_EVENTS, QUERY_ETCD_LEASE, QUERY_ETCD_LEASES, QUERY_ETCD_PAGE, QUERY_ETCD_TXN } from './requests.js'
+import type { EtcdRequest, EventsQuery } from './requests.js'
+import { select } from './select.js'
+import { TxnEvaluation } from './txn.js'
+import { currentView, pastView } from './views.js'
+
+/** Returns the newest entry that the answer depends on. `lastIndex` is the newest applied entry. */
+export function readEtcd(request: EtcdRequest, store: KeyStore, lastIndex: Index, now: Millis, out: Writer): Index {
+  const status = writeReply(store, out, () => writeBody(request, store, now, out))
+  if (status === EtcdStatus.COMPACTED) out.u53(watchFloor(store))
+  return request.kind === QUERY_ETCD_LEASE || request.kind === QUERY_ETCD_LEASES ? lastIndex : store.etcd.readDependency
+}
+
+function writeBody(request: EtcdRequest, store: KeyStore, now: Millis, out: Writer): number {
+  const { etcd, sessions, lifetimes } = store
+  switch (request.kind) {
+    case QUERY_ETCD_TXN:
+      return new TxnEvaluation(store, undefined, oldestRevision(store), out).run(request.txn)
+    case QUERY_ETCD_PAGE:
+      return writePage(request.range, store, out)
+    case QUERY_ETCD_EVENTS:
+      return writeEventsPage(request.events, store, out)
+    case QUERY_ETCD_LEASE:
+      return writeLease(request.id, request.withKeys, store, now, out)
+    case QUERY_ETCD_LEASES:
+      for (const id of etcd.enabled ? etcd.leaseIds() : legacyLeases(sessions.table, lifetimes).keys())
+        writeInt64(out, id)
+      return EtcdStatus.OK
+    default:
+      out.u8(etcd.enabled ? 1 : 0)
+      out.u53(oldestRevision(store))
+      out.u53(etcd.compacted)
+      out.u53(store.tables.reduce((sum, table) => sum + table.usedBytes, 0))
+      return EtcdStatus.OK
+  }
+}
+
+/** The oldest revision that this replica's history can reconstruct. The current one needs no history. */
+function oldestRevision({ undo, etcd }: KeyStore): Revision {
+  return Math.min(undo.oldest, etcd.lastChange) + etcd.offset
+}
+
+/** The first revision from which a new watch can start. */
+function watchFloor(store: KeyStore): Revision {
+  return Math.max(store.etcd.compacted, store.undo.isComplete ? 0 : oldestRevision(store) + 1)
+}
+
+/** A page continues a read that has already been admitted, so a compaction since then does not fail it. */
+function writePage(range: RangeRequest, store: KeyStore, out: Writer): number {
+  const { etcd } = store
+  const revision = range.revision || etcd.revision
+  if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
+  if (revision < oldestRevision(store)) return EtcdStatus.COMPACTED
+  const isPast = revision < etcd.revision
+  if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
+  const view = isPast ? pastView(store, spanOf(range), revision - etcd.offset) : currentView(store, spanOf(range))
+  const { kvs, more, overflows } = select(view, { ...range, sortOrder: 0, sortTarget: 0 }, MAX_ETCD_READ_BYTES)
+  out.u53(revision)
+  writeKeyValues(out, kvs, range.keysOnly)
+  out.u8(more || overflows ? 1 : 0)
+  out.u53(range.countOnly ? view.count() : 0)
+  return EtcdStatus.OK
+}
+
+/** A running watch is not cancelled by a compaction, only by the loss of its history. */
+function writeEventsPage(query: EventsQuery, store: KeyStore, out: Writer): number {
+  const { revision, offset } = store.etcd
+  out.u53(watchFloor(store))
+  out.u53(offset)
+  if (query.from === 0 || query.from > revision) {
+    out.u32(0)
+    out.u53(Math.max(query.from, revision + 1))
+    out.u53(0)
+    return EtcdStatus.OK
+  }
+  if (!store.undo.isComplete && query.from <= oldestRevision(store)) return EtcdStatus.COMPACTED
+  if (!store.history.catchUp()) return EtcdStatus.INDEXING
+  writeEvents(store, query, out)
+  return EtcdStatus.OK
+}
+
+function writeLease(id: bigint, withKeys: boolean, store: KeyStore, now: Millis, out: Writer): number {
+  const { etcd, sessions, lifetimes } = store
+  const session = etcd.enabled ? etcd.sessionOf(id) : (legacyLeases(sessions.table, lifetimes).get(id) ?? 0)
+  if (session === 0) return EtcdStatus.LEASE_NOT_FOUND
+  // A session expires one millisecond after its TTL, which must not show as more time than was granted.
+  out.u53(Math.max(0, Math.floor(sessions.expiryOf(session) - now) - 2))
+  out.u53(sessions.ttlOf(session))
+  if (!withKeys) return EtcdStatus.OK
+  for (const name of sessions.boundTo(session))
+    if (name[0] === BOUND_KEY && !isReserved(name, 1, name.length)) out.bytes(name.subarray(1))
+  return EtcdStatus.OK
+}

@@ -1,0 +1,172 @@
+// Evaluates an etcd transaction. As in etcd, all comparisons (nested ones too) see the store as it was
+// before the transaction, and each step sees the writes of the steps before it.
+import { EMPTY_BYTES, MAX_ETCD_READ_BYTES, MAX_ETCD_WRITE_REPLY_BYTES, type Writer } from '@coppice/protocol'
+import type { KeyStore } from '../key-store.js'
+import type { Draft } from './draft.js'
+import { compareKeys, CompareResult, CompareTarget, plainRange, spanOf } from './model.js'
+import type { Compare, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, Revision, TxnRequest } from './model.js'
+import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from './replies.js'
+import { writeDeferred, writeKeyValues } from './replies.js'
+import { select } from './select.js'
+import { currentKey, currentView, pastView } from './views.js'
+
+const MISSING_KEY: KeyValue = {
+  key: EMPTY_BYTES,
+  value: EMPTY_BYTES,
+  createRevision: 0,
+  modRevision: 0,
+  version: 0,
+  lease: 0n,
+}
+
+/** Returns the status of a read at `revision`, given the oldest revision that can be read. */
+function checkRevision({ etcd }: KeyStore, revision: Revision, floor: Revision): number {
+  if (revision === 0) return EtcdStatus.OK
+  if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
+  return revision < Math.max(floor, etcd.compacted) ? EtcdStatus.COMPACTED : EtcdStatus.OK
+}
+
+export class TxnEvaluation {
+  readonly #store: KeyStore
+  readonly #draft: Draft | undefined
+  readonly #floor: Revision
+  readonly #out: Writer
+  /** The length of `out` up to which key-values are written into the reply. */
+  readonly #maxLength: number
+
+  /** `draft` is undefined for a query. `floor` is the oldest revision that can be read. */
+  constructor(store: KeyStore, draft: Draft | undefined, floor: Revision, out: Writer) {
+    this.#store = store
+    this.#draft = draft
+    this.#floor = floor
+    this.#out = out
+    this.#maxLength = out.length + (draft === undefined ? MAX_ETCD_READ_BYTES : MAX_ETCD_WRITE_REPLY_BYTES)
+  }
+
+  /** Writes the result. If the returned status is not OK, the caller must discard the result and the draft. */
+  run(txn: TxnRequest): number {
+    const out = this.#out
+    const succeeded = txn.compare.every((compare) => this.#holds(compare))
+    const steps = succeeded ? txn.success : txn.failure
+    out.u8(succeeded ? 1 : 0)
+    out.u32(steps.length)
+    for (const { requestRange, requestPut, requestDeleteRange, requestTxn } of steps) {
+      let status: number
+      if (requestRange !== undefined) status = this.#range(requestRange)
+      else if (requestPut !== undefined) status = this.#put(requestPut, this.#draft!)
+      else if (requestDeleteRange !== undefined) status = this.#delete(requestDeleteRange, this.#draft!)
+      else {
+        out.u8(RESULT_TXN)
+        status = this.run(requestTxn!)
+      }
+      if (status !== EtcdStatus.OK) return status
+    }
+    return EtcdStatus.OK
+  }
+
+  #holds(compare: Compare): boolean {
+    let holds: boolean | undefined
+    currentView(this.#store, spanOf(compare)).scan((kv) => (holds = satisfies(kv, compare)))
+    // A missing key has no value to compare, and 0 for each of its numbers.
+    return holds ?? (compare.target !== CompareTarget.VALUE && satisfies(MISSING_KEY, compare))
+  }
+
+  #range(range: RangeRequest): number {
+    const store = this.#store
+    const draft = this.#draft
+    const out = this.#out
+    const { etcd } = store
+    const status = checkRevision(store, range.revision, this.#floor)
+    if (status !== EtcdStatus.OK) return status
+    out.u8(RESULT_RANGE)
+    out.u53(draft?.revision ?? etcd.revision)
+    const span = spanOf(range)
+    const isPast = range.revision !== 0 && range.revision < etcd.revision
+    // An operation must not depend on the history, which differs between replicas.
+    if (isPast && draft !== undefined) return this.#deferRange(range.revision)
+    if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
+    const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true
+    const view = isPast
+      ? pastView(store, span, range.revision - etcd.offset)
+      : seesDraft
+        ? draft.view(span)
+        : currentView(store, span)
+    const selection = range.countOnly ? undefined : select(view, range, this.#maxLength - out.length)
+    if (selection?.overflows === true)
+      return seesDraft ? EtcdStatus.REPLY_TOO_LARGE : this.#deferRange(range.revision || etcd.revision)
+    writeKeyValues(out, selection?.kvs ?? [], range.keysOnly)
+    out.u8(selection?.more === true ? 1 : 0)
+    out.u53(view.count())
+    return EtcdStatus.OK
+  }
+
+  #deferRange(revision: Revision): number {
+    writeDeferred(this.#out, revision)
+    this.#out.u8(0)
+    this.#out.u53(0)
+    return EtcdStatus.OK
+  }
+
+  #put(put: PutRequest, draft: Draft): number {
+    const store = this.#store
+    const out = this.#out
+    const { key, lease } = put
+    if (lease !== 0n && !store.sessions.serves(store.etcd.sessionOf(lease))) return EtcdStatus.LEASE_NOT_FOUND
+    if (store.merges.has(key, 0, key.length)) return EtcdStatus.MERGEABLE
+    const keeps = put.ignoreValue || put.ignoreLease
+    if (keeps && currentKey(store, key) === undefined) return EtcdStatus.KEY_NOT_FOUND
+    const before = draft.put(put)
+    // An earlier step has deleted the key.
+    if (keeps && before === undefined) return EtcdStatus.KEY_NOT_FOUND
+    const previous = put.prevKv && before !== undefined ? [before] : []
+    out.u8(RESULT_PUT)
+    out.u53(draft.revision)
+    writeKeyValues(out, previous)
+    return previous.length > 0 && out.length > this.#maxLength ? EtcdStatus.REPLY_TOO_LARGE : EtcdStatus.OK
+  }
+
+  #delete(request: DeleteRangeRequest, draft: Draft): number {
+    const out = this.#out
+    const span = spanOf(request)
+    const previous = request.prevKv
+      ? select(draft.view(span), plainRange(request.key, request.rangeEnd), this.#maxLength - out.length)
+      : undefined
+    if (previous?.overflows === true && draft.mayHaveChanged(span)) return EtcdStatus.REPLY_TOO_LARGE
+    const deleted = draft.delete(span)
+    out.u8(RESULT_DELETE)
+    out.u53(draft.revision)
+    if (previous?.overflows === true) writeDeferred(out, this.#store.etcd.revision)
+    else writeKeyValues(out, previous?.kvs ?? [])
+    out.u53(deleted)
+    return EtcdStatus.OK
+  }
+}
+
+function satisfies(kv: KeyValue, compare: Compare): boolean {
+  const order = orderOf(kv, compare)
+  switch (compare.result) {
+    case CompareResult.EQUAL:
+      return order === 0
+    case CompareResult.GREATER:
+      return order > 0
+    case CompareResult.LESS:
+      return order < 0
+    default:
+      return order !== 0
+  }
+}
+
+function orderOf(kv: KeyValue, compare: Compare): number {
+  switch (compare.target) {
+    case CompareTarget.VERSION:
+      return kv.version - compare.version
+    case CompareTarget.CREATE:
+      return kv.createRevision - compare.createRevision
+    case CompareTarget.MOD:
+      return kv.modRevision - compare.modRevision
+    case CompareTarget.VALUE:
+      return compareKeys(kv.value, compare.value)
+    default:
+      return Number(kv.lease - compare.lease)
+  }
+}

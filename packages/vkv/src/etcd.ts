@@ -1,0 +1,49 @@
+// The etcd operations of the state machine, for the gateway, the importer and the simulator. This entry
+// is internal to the repository and may change at any time.
+export { comparatorOf, compareKeys, mayWrite, plainRange, someStep, spanContains, spanOf } from './core/etcd/model.js'
+export { CompareResult, CompareTarget, SORT_DESCEND, SortTarget } from './core/etcd/model.js'
+export type {
+  Compare,
+  DeleteRangeRequest,
+  KeyRange,
+  KeyValue,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  Revision,
+  TxnRequest,
+} from './core/etcd/model.js'
+export {
+  encodeEtcdRequest,
+  OP_ETCD_BEGIN_IMPORT,
+  OP_ETCD_COMPACT,
+  OP_ETCD_ENABLE,
+  OP_ETCD_GRANT,
+  OP_ETCD_KEEP_ALIVE,
+  OP_ETCD_REVOKE,
+  OP_ETCD_TXN,
+  QUERY_ETCD_EVENTS,
+  QUERY_ETCD_LEASE,
+  QUERY_ETCD_LEASES,
+  QUERY_ETCD_PAGE,
+  QUERY_ETCD_STATUS,
+  QUERY_ETCD_TXN,
+  type EtcdRequest,
+} from './core/etcd/requests.js'
+export {
+  decodeEtcdReply,
+  EtcdStatus,
+  readEventsPage,
+  readLeaseIds,
+  readLeaseInfo,
+  readStepResult,
+  readStoreStatus,
+  readTxnResult,
+  RESULT_PUT,
+  RESULT_RANGE,
+  RESULT_TXN,
+  type EtcdReply,
+  type KeyEvent,
+  type StepResult,
+  type TxnResult,
+} from './core/etcd/replies.js'

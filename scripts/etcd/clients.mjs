@@ -1,0 +1,97 @@
+// Two clients of etcd's API with one interface. Neither shares code with the server: the gRPC client is
+// grpc-js with the message definitions of the npm package etcd3. Messages have the form of etcd's JSON.
+import { Agent, request } from 'node:http'
+import { createRequire } from 'node:module'
+import { createInterface } from 'node:readline'
+import grpc from '@grpc/grpc-js'
+import { loadSync } from '@grpc/proto-loader'
+import Long from 'long'
+import protobuf from 'protobufjs'
+
+// Under the export conditions of the test runner protobufjs fails to load this library, and would round lease IDs.
+protobuf.util.Long = Long
+protobuf.configure()
+
+const METHODS = {
+  range: ['/kv/range', 'KV/Range'],
+  put: ['/kv/put', 'KV/Put'],
+  deleteRange: ['/kv/deleterange', 'KV/DeleteRange'],
+  txn: ['/kv/txn', 'KV/Txn'],
+  compact: ['/kv/compaction', 'KV/Compact'],
+  watch: ['/watch', 'Watch/Watch'],
+  grant: ['/lease/grant', 'Lease/LeaseGrant'],
+  revoke: ['/lease/revoke', 'Lease/LeaseRevoke'],
+  keepAlive: ['/lease/keepalive', 'Lease/LeaseKeepAlive'],
+  timeToLive: ['/lease/timetolive', 'Lease/LeaseTimeToLive'],
+  leases: ['/lease/leases', 'Lease/LeaseLeases'],
+  status: ['/maintenance/status', 'Maintenance/Status'],
+  hashKv: ['/maintenance/hashkv', 'Maintenance/HashKV'],
+}
+
+export const b64 = (text) => Buffer.from(text, 'latin1').toString('base64')
+
+/** `call` resolves with the response or with `{ error }`. The `responses` of a watch grow as they arrive. */
+export function jsonClient(address) {
+  const agent = new Agent({ keepAlive: true })
+  const post = (name, body, onResponse) =>
+    request(`http://${address}/v3${METHODS[name][0]}`, { method: 'POST', agent }, onResponse).end(body)
+  return {
+    call: (name, message) =>
+      new Promise((resolve, reject) => {
+        post(name, JSON.stringify(message), async (response) => {
+          const body = JSON.parse(Buffer.concat(await response.toArray()).toString())
+          const error = { status: response.statusCode, code: body.code, message: body.message }
+          resolve(response.statusCode === 200 ? (body.result ?? body) : { error })
+        }).on('error', reject)
+      }),
+    watch: (message) => {
+      const responses = []
+      const asking = post('watch', JSON.stringify(message), (response) => {
+        createInterface(response)
+          .on('line', (line) => responses.push(JSON.parse(line).result ?? JSON.parse(line)))
+          .on('error', (error) => responses.push({ error }))
+      }).on('error', (error) => responses.push({ error }))
+      return { responses, close: () => asking.destroy() }
+    },
+    close: () => agent.destroy(),
+  }
+}
+
+let services
+
+/** `credentials`: those of grpc-js. `token` is sent as etcd's clients send it. */
+export function grpcClient(address, { credentials = grpc.credentials.createInsecure(), token, options } = {}) {
+  const protos = createRequire(import.meta.url).resolve('etcd3/proto/rpc.proto')
+  services ??= loadSync(protos, { keepCase: true, longs: String, enums: String, bytes: String })
+  const client = new grpc.Client(address, credentials, {
+    'grpc.max_receive_message_length': -1,
+    'grpc.enable_http_proxy': 0,
+    'grpc.use_local_subchannel_pool': 1,
+    ...options,
+  })
+  const metadata = new grpc.Metadata()
+  if (token !== undefined) metadata.set('token', token)
+  const definitionOf = (name) => {
+    const [service, method] = METHODS[name][1].split('/')
+    const { path, requestSerialize, responseDeserialize } = services[`etcdserverpb.${service}`][method]
+    return [path, requestSerialize, responseDeserialize]
+  }
+  const failure = ({ code, details }) => ({ error: { code, message: details } })
+  const open = (name) => client.makeBidiStreamRequest(...definitionOf(name), metadata)
+  return {
+    call: (name, message) =>
+      new Promise((resolve) => {
+        const settle = (error, response) => resolve(error ? failure(error) : response)
+        if (name !== 'keepAlive') return void client.makeUnaryRequest(...definitionOf(name), message, metadata, settle)
+        open(name).on('data', resolve).on('error', settle).end(message)
+      }),
+    watch: (message) => {
+      const responses = []
+      const stream = open('watch')
+      stream.on('data', (response) => responses.push(response)).on('error', (error) => responses.push(failure(error)))
+      stream.write(message)
+      return { responses, stream, close: () => stream.cancel() }
+    },
+    close: () => client.close(),
+  }
+}

@@ -1,0 +1,73 @@
+// The parts of the etcd gateway that work without a cluster.
+import { expect, test } from 'vitest'
+import { encodeFrame, FrameReader } from '../../../packages/etcd-api/src/grpc/frames.js'
+import { parseBody } from '../../../packages/etcd-api/src/json/body.js'
+import { JSON_PATHS } from '../../../packages/etcd-api/src/paths.js'
+import { PutRequest, TxnRequest } from '../../../packages/etcd-api/src/schema/kv.js'
+import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
+import { commonPrefix } from '../../../packages/etcd-api/src/store/change-signal.js'
+import { spanContains, spanOf } from '../../../packages/vkv/src/etcd.js'
+import fc from '../seeded-fast-check.js'
+
+const key = fc
+  .array(fc.constantFrom(0, 1, 2, 254, 255), { minLength: 1, maxLength: 4 })
+  .map((of) => Uint8Array.from(of))
+
+test('commonPrefix_ofAnyRange_beginsEveryKeyInIt', () => {
+  fc.assert(
+    fc.property(key, key, key, (start, rangeEnd, other) => {
+      const range = { key: start, rangeEnd }
+      if (!spanContains(spanOf(range), other)) return
+      const prefix = commonPrefix(range)
+      expect([...other.subarray(0, prefix.length)]).toEqual([...prefix])
+    }),
+    { numRuns: 5_000 },
+  )
+})
+
+test('commonPrefix_ofAPrefixRange_isThatPrefix', () => {
+  const range = { key: Buffer.from('service/'), rangeEnd: Buffer.from('service0') }
+  expect(Buffer.from(commonPrefix(range)).toString()).toBe('service/')
+})
+
+test('jsonPaths_areThoseOfTheMethods', () => {
+  expect(JSON_PATHS.toSorted()).toEqual(METHODS.flatMap(({ paths }) => paths).toSorted())
+})
+
+test('parseBody_longIntegers_keepEveryDigit_andStringsStayAsTheyAre', () => {
+  const body = '\uFEFF{"ID": 9223372036854775807, "a": "x\\": 12345678901234567}"}\r\n{"b": [1.5, -9007199254740993]}'
+  expect(parseBody(Buffer.from(body))).toEqual([
+    { ID: '9223372036854775807', a: 'x": 12345678901234567}' },
+    { b: [1.5, '-9007199254740993'] },
+  ])
+})
+
+test('frames_cutAnywhere_areDecodedAsTheyWereEncoded', () => {
+  const put = fc.record({ key: fc.uint8Array(), lease: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }) })
+  fc.assert(
+    fc.property(fc.array(put), fc.integer({ min: 1, max: 40 }), (puts, size) => {
+      const bytes = Buffer.concat(puts.map((each) => encodeFrame(PutRequest, each)))
+      const reader = new FrameReader(1_000)
+      const messages: Buffer[] = []
+      for (let at = 0; at < bytes.length; at += size) messages.push(...reader.push(bytes.subarray(at, at + size)))
+      const decoded = messages.map((each) => PutRequest.decode(each))
+      expect(decoded.map(({ key, lease }) => [[...key], lease])).toEqual(
+        puts.map(({ key, lease }) => [[...key], lease]),
+      )
+      expect(reader.hasPartialFrame).toBe(false)
+    }),
+  )
+})
+
+test('decode_ofArbitraryBytes_succeedsOrIsAnInvalidArgument', () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ max: 40, maxLength: 30 }), (bytes) => {
+      try {
+        expect(TxnRequest.decode(Buffer.from(bytes))).toHaveProperty('compare')
+      } catch (error) {
+        expect(error).toMatchObject({ code: 3 })
+      }
+    }),
+    { numRuns: 5_000 },
+  )
+})
