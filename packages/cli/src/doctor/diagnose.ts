@@ -2,8 +2,8 @@
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Diagnosis } from '@coppice/lookout/words'
-import { FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
-import type { LastWords } from '@coppice/server/internal/base'
+import { CoppiceError, FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
+import { messageOf, type LastWords } from '@coppice/server/internal/base'
 import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './here.js'
 
@@ -12,28 +12,35 @@ const PROBE_MS = 700
 const WATCH_MS = 200
 const BUSY_PART = 0.7
 const MiB = 1024 * 1024
-/** What the attempt to ask ended with when nobody spoke. */
-const NOTHING_SAID = /no answer$|no hello within|timed out/
+/** An attempt that fails sooner was ended by the other side. One that fails later has timed out. */
+const NO_RESPONSE_MS = 1_200
 
 /** A server that was asked how it is, and has not said it. */
 export interface Silent {
   readonly address: string
   /** What the attempt to ask it ended with. */
   readonly silence: string
-  /** It was heard, and will not answer this client. */
-  readonly isRefusal: boolean
+  /** `refused`: it will not serve this client. `full`: it has no room for one. `closed`: the connection failed at once. */
+  readonly how: 'refused' | 'full' | 'closed' | 'timed-out'
 }
 
-export async function diagnose(
-  { address, silence, isRefusal }: Silent,
-  here: ServerHere | undefined,
-): Promise<Diagnosis> {
-  if (isRefusal) return ofRefusal(silence)
+/** Classifies the error of a status request that has taken `tookMs`. */
+export function silentOf(address: string, error: unknown, tookMs: number): Silent {
+  const { code, cause } = error instanceof CoppiceError ? error : { code: 'UNAVAILABLE', cause: undefined }
+  const silent = { address, silence: messageOf(error) }
+  if (cause instanceof CoppiceError && cause.code === 'OVERLOADED') return { ...silent, how: 'full' }
+  if (code !== 'UNAVAILABLE' && code !== 'TIMEOUT') return { ...silent, how: 'refused' }
+  return { ...silent, how: code === 'TIMEOUT' || tookMs >= NO_RESPONSE_MS ? 'timed-out' : 'closed' }
+}
+
+export async function diagnose(silent: Silent, here: ServerHere | undefined): Promise<Diagnosis> {
+  const { address, how } = silent
+  if (how === 'refused' || how === 'full') return ofRefusal(silent)
   if (here !== undefined) {
     const found = await ofProcess(here, address)
     if (found !== undefined) return found
   }
-  return ofPort(address, silence, here?.pid)
+  return ofPort(silent, here?.pid)
 }
 
 /** Of an address that nobody but whoever asks has named. */
@@ -119,17 +126,19 @@ function whatToMend({ code }: LastWords, address: string): string {
 }
 
 /** It was heard, and does not serve whoever asks. */
-function ofRefusal(silence: string): Diagnosis {
-  const next = silence.includes('open files')
-    ? 'Restart it with a higher limit: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit'
-    : 'Check its log'
+function ofRefusal({ silence, how }: Silent): Diagnosis {
+  const next =
+    how === 'full'
+      ? 'Restart it with a higher limit: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit'
+      : 'Check its log'
   return { name: 'refuses', words: silence.replace(/^no answer: \S+: /, ''), next }
 }
 
-async function ofPort(address: string, silence: string, pid: number | undefined): Promise<Diagnosis> {
+async function ofPort(silent: Silent, pid: number | undefined): Promise<Diagnosis> {
+  const { address, silence, how } = silent
   switch (await probe(address)) {
     case 'open':
-      if (!NOTHING_SAID.test(silence)) return ofRefusal(silence)
+      if (how === 'closed') return ofRefusal(silent)
       return {
         name: 'stands-still',
         words:

@@ -1,13 +1,13 @@
 // Asks the servers of a cluster, each once and in all ways it knows.
 import type { AdminClient } from '@coppice/clerk'
 import type { Looked, Vitals } from '@coppice/lookout/words'
-import { CoppiceError, type ConfigState, type GroupHere, type ProcessStatus } from '@coppice/protocol'
+import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpWay } from '../base/ask-http.js'
 import { wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { ServerEvents, type SeenEvent } from '../events/server-events.js'
-import type { Silent } from './diagnose.js'
+import { silentOf, type Silent } from './diagnose.js'
 import type { KnownServer } from './known-servers.js'
 
 /** Who has not answered by then stands still. */
@@ -89,8 +89,7 @@ export class Interview {
       const told = seen === undefined ? {} : { clockAheadMs: events.aheadMs, events: seen.map(withAge) }
       return { status, tookMs, vitals: await vitals, groups: await groups, ...told }
     } catch (error) {
-      const isRefusal = error instanceof CoppiceError && !['UNAVAILABLE', 'TIMEOUT'].includes(error.code)
-      return { silent: { address, silence: messageOf(error), isRefusal } }
+      return { silent: silentOf(address, error, performance.now() - from) }
     }
   }
 

@@ -48,6 +48,8 @@ export interface Silence {
   readonly refused: ErrorCode | undefined
   /** It has judged the client's token: so would any other server. */
   readonly denied?: true
+  /** The server has no room for another client now. */
+  readonly overloaded?: boolean
   /** It was reached, and owed the answer when the time was up. */
   readonly owed: boolean
 }
@@ -143,7 +145,8 @@ export class AdminCall {
         if (message.kind !== 'denied') return settle(message as AnswerOf<A>)
         settle({ said: message.message, refused: 'UNAUTHORIZED', denied: true, owed: false })
       }
-      link.onClose = (reason, refusal) => settle({ said: reason, refused: lastingRefusal(refusal), owed: false })
+      link.onClose = (reason, refusal) =>
+        settle({ said: reason, refused: lastingRefusal(refusal), overloaded: refusal === 'OVERLOADED', owed: false })
       link.send(question)
     })
   }
@@ -187,7 +190,8 @@ export class AdminCall {
     }
     const refused = silences.find((silence) => silence.refused !== undefined)?.refused
     const code = refused ?? (silences.some(({ owed }) => owed) ? 'TIMEOUT' : 'UNAVAILABLE')
-    return this.#error(code, `no answer: ${words}`, refused === undefined)
+    const full = silences.find(({ overloaded }) => overloaded === true)
+    return this.#error(code, `no answer: ${words}`, refused === undefined, full && refusedCall('OVERLOADED', full.said))
   }
 
   // Retryable only if it certainly had no effect, as the errors of any call. A change can always be
