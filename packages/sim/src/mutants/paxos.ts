@@ -130,7 +130,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
       {
         file: ELECTION,
         find: ' || !sameBallot(this.#role.ballot, ballot))\n            return;\n        this.#role.promises',
-        replace: ')\n            return;\n        this.#role.promises',
+        replace: ') return; ballot = this.#role.ballot; this.#role.promises',
       },
     ],
     story: 'promises-arrive-one-ballot-late',
