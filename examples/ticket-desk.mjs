@@ -7,7 +7,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { copies, counter, latest, log, option } from 'coppice/mergeable'
+import { counter, latest, log, openWorkspace, option } from 'coppice/mergeable'
 import { connect } from 'coppice'
 
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
@@ -20,11 +20,11 @@ for (const name of [...SEATS, 'till', 'refunds']) await db.kv.delete(`hall/${nam
 
 /** A desk keeps its copies in a directory, and connects when it syncs first. */
 async function openDesk(dir) {
-  const shelf = await copies(() => connect(url), { dir, onConflict })
+  const workspace = await openWorkspace(() => connect(url), { dir, onConflict })
   const seats = new Map()
-  for (const name of SEATS) seats.set(name, await shelf.open(`hall/${name}`, SEAT))
-  const till = await shelf.open('hall/till', counter())
-  const refunds = await shelf.open('hall/refunds', log())
+  for (const name of SEATS) seats.set(name, await workspace.open(`hall/${name}`, SEAT))
+  const till = await workspace.open('hall/till', counter())
+  const refunds = await workspace.open('hall/refunds', log())
 
   /** What is read must still be so when the sale reaches the store; the till only adds up. */
   function take(t, name, buyer) {
@@ -41,9 +41,9 @@ async function openDesk(dir) {
     console.log(`  ${name} was sold elsewhere: ${buyer} gets ${other ?? 'the money back'}`)
   }
   return {
-    sell: (name, buyer) => shelf.txn((t) => take(t, name, buyer), { note: { buyer, name } }),
-    sync: () => shelf.sync(),
-    close: () => shelf.close(),
+    sell: (name, buyer) => workspace.txn((t) => take(t, name, buyer), { note: { buyer, name } }),
+    sync: () => workspace.sync(),
+    close: () => workspace.close(),
   }
 }
 
@@ -62,7 +62,7 @@ await north.sync()
 console.log('south has a network again')
 await south.sync()
 
-const hall = await copies(db, { dir: join(dir, 'hall') })
+const hall = await openWorkspace(db, { dir: join(dir, 'hall') })
 const viewOf = async (name, type) => (await (await hall.open(`hall/${name}`, type)).pull()).merged
 const seated = []
 for (const name of SEATS) seated.push(`${name} ${await viewOf(name, SEAT)}`)

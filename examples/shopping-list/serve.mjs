@@ -1,10 +1,11 @@
-// The shopping list as a page. The page itself speaks with the cluster, and works on without it.
+// Serves the shopping list as a page. The page connects to the cluster itself, and keeps working without it.
 //
 //   coppice dev --allow-origin http://127.0.0.1:8080
 //   node examples/shopping-list/serve.mjs
 //
-// Open http://127.0.0.1:8080/?as=ada and http://127.0.0.1:8080/?as=ben. End `coppice dev` with
-// Ctrl-C, edit in both pages, and start it again.
+// Open http://127.0.0.1:8080/?as=ada and http://127.0.0.1:8080/?as=ben. Stop `coppice dev` with
+// Ctrl-C, edit the list and type into the notes in both pages, and start it again. Then add &version=2
+// to one address: that version of the application has one more field, and runs beside the old one.
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 
@@ -12,7 +13,7 @@ const cluster = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0
 const here = new URL('./', import.meta.url)
 const packages = new URL('../../', import.meta.url)
 
-/** The page, and the modules that it names; nothing else of this machine. */
+/** Serves only the page and the modules that it imports. */
 async function contentOf(path) {
   if (path === '/') return ['text/html', await readFile(new URL('page.html', here))]
   if (path === '/cluster') return ['application/json', JSON.stringify({ cluster })]

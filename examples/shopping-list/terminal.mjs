@@ -16,8 +16,8 @@ const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1
 const dir = join(process.env.SHOPPING_LIST_DIR ?? join(tmpdir(), 'shopping-list'), who)
 
 let shown
-const shopping = await openShoppingList(url, dir, (items, word) => {
-  const line = `${items.join(', ') || 'nothing'} (${word})`
+const shopping = await openShoppingList(url, dir, ({ items }, status) => {
+  const line = `${items.join(', ') || 'nothing'} (${status})`
   if (line !== shown) console.log(line)
   shown = line
 })

@@ -15,16 +15,16 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const PAGE = `<!doctype html><script type="importmap">
 { "imports": { "@coppice/mergeable": "/packages/mergeable/dist/browser.js", "node-diff3": "/node_modules/node-diff3/index.mjs" } }
 </script><script type="module">
-import { copies, set } from '@coppice/mergeable'
+import { openWorkspace, set } from '@coppice/mergeable'
 const tell = (seen) => fetch('/seen', { method: 'POST', body: JSON.stringify(seen) })
 try {
   const offline = () => Promise.reject(new Error('no network'))
-  const shelf = await copies(offline, { dir: 'lists' })
-  const list = await shelf.open('list', set())
+  const workspace = await openWorkspace(offline, { dir: 'lists' })
+  const list = await workspace.open('list', set())
   const before = list.view
   list.edit((l) => l.add('load ' + (before.length + 1)))
   await list.saved()
-  const second = await copies(offline, { dir: 'lists' }).catch((error) => error.code)
+  const second = await openWorkspace(offline, { dir: 'lists' }).catch((error) => error.code)
   const sync = await list.sync().catch((error) => error.message)
   await tell({ before, second, sync })
   if (before.length === 0) location.reload()

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { copies, counter, record, set } from '@coppice/mergeable'
+import { counter, openWorkspace, record, set } from '@coppice/mergeable'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Dev } from './support/dev.js'
@@ -39,9 +39,9 @@ test('clientsKilledWhereverTheyAre_primaryToo_everyStoredEditIsMergedOnce', asyn
 
   const db = await connect(url, { timeout: '60s' })
   for (const dir of dirs) {
-    const shelf = await copies(db, { dir })
-    expect(await (await shelf.open('list', LIST)).sync()).toHaveProperty('merged')
-    await shelf.close()
+    const workspace = await openWorkspace(db, { dir })
+    expect(await (await workspace.open('list', LIST)).sync()).toHaveProperty('merged')
+    await workspace.close()
   }
   const { n, seen } = LIST.view(LIST.fromJson(JSON.parse((await db.kv.getMergeable('list'))!.value)))
   expect(n).toBe(seen.length)

@@ -98,6 +98,47 @@ test.skipIf(BROWSER === undefined)(
   },
 )
 
+test.skipIf(BROWSER === undefined)(
+  'notesInABrowser_twoPeopleTypeOffline_thenOneRunsAVersionWithOneMoreField',
+  async () => {
+    const url = await served(ports[0]!)
+    const browser = await startBrowser()
+    const field = (page: Page, name: string) => page.getByRole('textbox', { name })
+    const has = (page: Page, name: string, text: RegExp) =>
+      until(`${name} ${text}`, async () => text.test(await field(page, name).inputValue()))
+    const status = (page: Page, text: string) =>
+      until(text, async () => (await page.getByRole('status').innerText()) === text)
+    const type = async (page: Page, text: string) => {
+      await field(page, 'notes').press('Control+End')
+      await field(page, 'notes').pressSequentially(text)
+    }
+    try {
+      const [cem, dee] = [await opened(browser, `${url}/?as=cem`), await opened(browser, `${url}/?as=dee`)]
+      await type(cem, 'Buy:')
+      await has(dee, 'notes', /^Buy:$/)
+      await status(cem, 'all sent')
+      await dev.signal('SIGINT')
+      await type(cem, ' apples')
+      await type(dee, ' pears')
+      for (const page of [cem, dee]) await status(page, 'not sent yet')
+      await dev.start(allowed)
+      for (const page of [cem, dee]) await has(page, 'notes', /^Buy: (apples pears|pears apples)$/)
+
+      await dee.goto(`${url}/?as=dee&version=2`)
+      await field(dee, 'shop').fill('the market')
+      await type(dee, '!')
+      await has(cem, 'notes', /s!$/)
+      expect(await field(cem, 'shop').isVisible()).toBe(false)
+      await type(cem, '?')
+      await has(dee, 'notes', /s!\?$/)
+      // A device that has never seen the field finds it in the store, after the old version has written.
+      await has(await opened(browser, `${url}/?as=eve&version=2`), 'shop', /^the market$/)
+    } finally {
+      await browser.close()
+    }
+  },
+)
+
 test.skipIf(BROWSER === undefined)('clientInABrowser_largeValues_andPagesThatAreNotAdmitted', async () => {
   const [own, foreign] = [await served(ports[0]!), await served(ports[1]!)]
   const browser = await startBrowser()
@@ -138,7 +179,7 @@ async function opened(browser: BrowserContext, url: string): Promise<Page> {
 }
 
 async function add(page: Page, item: string): Promise<void> {
-  await page.getByRole('textbox').fill(item)
+  await page.getByRole('textbox', { name: 'item' }).fill(item)
   await page.getByRole('button', { name: 'Add' }).click()
 }
 

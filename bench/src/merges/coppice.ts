@@ -1,4 +1,4 @@
-// The store's own machine, and two shelves of working copies over it, in this process: all that a
+// The store's own machine, and two workspaces of working copies over it, in this process: all that a
 // sync computes and sends, without the network and the disk.
 import {
   type Copy,
@@ -11,7 +11,7 @@ import {
   queue,
   record,
   set,
-  Shelf,
+  Workspace,
   text,
 } from '@coppice/mergeable'
 import { Writer } from '@coppice/protocol'
@@ -75,17 +75,17 @@ export const coppice: System = {
     const copies = await Promise.all(
       Array.from({ length: COPIES }, async (_, i) => {
         let names = 0
-        const shelf = await Shelf.open(
+        const workspace = await Workspace.open(
           { kv },
           {
             storage: memory(),
             wallMs: () => Date.now(),
             monotonicMs: () => performance.now(),
-            randomId: () => `${i}${(names++).toString(36)}`.padEnd(16, 'x'),
+            randomId: () => `${i}${(names++).toString(36)}`.padEnd(16, '-'),
             after: (ms, run) => systemClock.after(ms, run),
           },
         )
-        return shelf.open(KEY, TYPES[kind] as MergeType) as Promise<Copy<unknown, Drafts[typeof kind]>>
+        return workspace.open(KEY, TYPES[kind] as MergeType) as Promise<Copy<unknown, Drafts[typeof kind]>>
       }),
     )
     return {

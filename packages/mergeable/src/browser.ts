@@ -1,9 +1,15 @@
-// @coppice/mergeable as browsers get it: copies are kept in the browser's own database.
-import { copiesIn, type OpenCopies } from './client/open-copies.js'
+// The entry point for browsers: mergeable types, and workspaces that are kept in IndexedDB.
+import { type OpenWorkspace, workspaceOpener } from './client/open-workspace.js'
 import { browserStorage } from './shell/browser-storage.js'
-import { surroundings } from './shell/surroundings.js'
+import { platform } from './shell/platform.js'
 
 export * from './core.js'
 
-/** Opens the working copies of this name. Only one tab has them at a time. */
-export const copies: OpenCopies = copiesIn(browserStorage, surroundings)
+/** Opens the workspace with the name `dir`, which one tab at a time can have open. */
+export const openWorkspace: OpenWorkspace = workspaceOpener(browserStorage, platform)
+
+/**
+ * The former name of `openWorkspace`.
+ * @deprecated Use `openWorkspace`.
+ */
+export const copies: OpenWorkspace = (db, options) => openWorkspace(db, options)

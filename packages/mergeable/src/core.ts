@@ -1,10 +1,10 @@
-// @coppice/mergeable/core: the types, and working copies over ports. Pure: the same code in servers,
-// clients and browsers.
+// @coppice/mergeable/core: the types, and working copies over injected ports. It performs no I/O, so
+// servers, clients and browsers run the same code.
 export { checkLaws } from './laws.js'
 export type { LawOptions, Random } from './laws.js'
 export { deriveMerge } from './derive.js'
 export type { Derivation, Relations } from './derive.js'
-export { applyDelta, deltaOf } from './delta.js'
+export { applyDelta, applyDeltas, deltaOf } from './delta.js'
 export type { Delta } from './delta.js'
 export { spend, withEffort } from './effort.js'
 export { MergeError } from './errors.js'
@@ -13,7 +13,24 @@ export { edit, storedText } from './merge-type.js'
 export type { DraftOf, Editing, MergeType, Stamps, ValueOf, ViewOf } from './merge-type.js'
 export type { Element, Json } from './elements/element.js'
 export { textOf } from './elements/order.js'
-export type { MergeAnswer, MergeEdit, MergeProblem, StoredType } from './operation.js'
+export type {
+  ChangesSince,
+  MergeAnswer,
+  MergedAnswer,
+  MergeEdit,
+  MergeProblem,
+  Revision,
+  SinceOptions,
+  StoredChanges,
+  StoredType,
+  StoredValue,
+  StoreRestored,
+} from './operation.js'
+export { withLegacyRules } from './legacy-rules.js'
+export { convert, hasSameFields, unionOf } from './structure/evolve.js'
+export { mergePatch } from './structure/merge-patch.js'
+export { diff } from './structure/patch.js'
+export type { Contradiction, Superseded } from './structure/reconcile.js'
 export { parseType } from './parse.js'
 export { ruleFor } from './rule.js'
 export type { Judged, MergeRule } from './rule.js'
@@ -36,26 +53,30 @@ export type { RegisterDraft, Stamped } from './types/registers.js'
 export type { Relation } from './types/relation.js'
 export { dwflag, ewflag, log, orset, pq, set } from './types/sets.js'
 export type { FlagDraft, LogDraft, PriorityDraft, SetDraft } from './types/sets.js'
-export { text } from './types/text.js'
-export type { TextDraft } from './types/text.js'
+export { text } from './text/text.js'
+export type { TextDraft } from './text/text.js'
+export { sharedText } from './text/shared-text.js'
+export type { TextRun } from './text/runs.js'
 export { tree } from './types/tree.js'
 export type { TreeDraft } from './types/tree.js'
 export { CopiesError } from './client/copies-error.js'
 export type { CopiesErrorCode } from './client/copies-error.js'
-export type { Contradiction } from './client/conflicts.js'
+export type { Migrate } from './client/copy-entry.js'
 export { Copy } from './client/copy.js'
 export type {
   CallOptions,
   CallSignal,
   MergeOptions,
   MergeStore,
-  StoredValue,
+  ClosableStore,
   StoreEvent,
 } from './client/merge-store.js'
-export type { ClosableStore } from './client/late-store.js'
-export type { CopiesOptions, OpenCopies } from './client/open-copies.js'
-export type { SyncOutcome } from './client/outcomes.js'
+export type { StoreSource } from './client/connection.js'
+export type { OpenWorkspace, OpenWorkspaceOptions } from './client/open-workspace.js'
+export type { Restored, SyncOutcome } from './client/outcomes.js'
 export type { CopyPorts, CopyStorage } from './client/ports.js'
-export { Shelf } from './client/shelf.js'
-export type { CopyOptions, ShelfOptions } from './client/shelf.js'
+export { Workspace } from './client/workspace.js'
+export type { CopyOptions, WorkspaceOptions } from './client/workspace.js'
+export { Shelf } from './client/deprecated.js'
+export type { CopiesOptions, OpenCopies, ShelfOptions } from './client/deprecated.js'
 export type { FailedPart, FailedTxn, OnConflict, Txn } from './client/transactions.js'

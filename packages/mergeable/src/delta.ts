@@ -1,85 +1,149 @@
-// How one text differs from another: pieces of the first and what is new between them. Made in one
-// pass, so a long value with small edits at several places stays short on its way.
-import { MergeError } from './errors.js'
+// Encodes a string as pieces of another string with literal text between them. The encoder makes one
+// pass, and a long string with small edits in several places has a short delta. Stores keep deltas
+// in their replicated state, so the encoder's output for given inputs must never change.
+import { invalid, MergeError } from './errors.js'
+import { MESSAGES } from './messages.js'
 
-/** In their order: new text, or `[from, length]`, a piece of the first text. */
+/** The parts of a string, in order: literal text, or `[from, length]` for a piece of the base string. */
 export type Delta = readonly (string | readonly [from: number, length: number])[]
 
-/** Shorter pieces cost more to name than to say. */
-const PIECE = 24
-/** So many characters behind the last piece are searched, for so many characters of new text. */
+/** The shortest match that is worth a reference, in characters. */
+const MIN_MATCH = 24
+/** The first NEAR_SEARCHES characters of a literal are looked for within NEAR characters of the last match. */
 const NEAR = 1_000
 const NEAR_SEARCHES = 200
+/** Long matches are extended in blocks of this many characters, which the engine compares natively. */
+const BLOCK = 512
 
-/** How `next` differs from `base`; undefined: it would be as long as `next` itself. */
-export function deltaOf(base: string, next: string): Delta | undefined {
+/**
+ * Returns the delta that turns `base` into `next`, or undefined if it would be no shorter than `next`
+ * or would contain more than about `maxLiteral` characters of literal text.
+ */
+export function deltaOf(base: string, next: string, maxLiteral = Infinity): Delta | undefined {
   const delta: (string | [number, number])[] = []
-  let places: ReadonlyMap<string, number> | undefined
-  /** Up to here `next` is said, by a piece that ended there in `base`. */
-  let said = 0
+  let index: ReadonlyMap<string, number> | undefined
+  // `next` is encoded up to `encoded`, by a match that ended at `expected` in `base`.
+  let encoded = 0
   let expected = 0
-  for (let at = 0; at + PIECE <= next.length;) {
-    const piece = next.slice(at, at + PIECE)
+  let misses = 0
+  for (let at = 0; at + MIN_MATCH <= next.length;) {
+    const piece = next.slice(at, at + MIN_MATCH)
     let from = -1
     if (base.startsWith(piece, expected)) from = expected
-    else if (at - said < NEAR_SEARCHES) {
+    else if (at - encoded < NEAR_SEARCHES) {
       const near = base.slice(expected, expected + NEAR).indexOf(piece)
       if (near >= 0) from = expected + near
-    } else from = (places ??= placesOf(base)).get(piece) ?? -1
+    } else from = (index ??= indexOf(base)).get(piece) ?? -1
     if (from < 0) {
+      if (++misses > maxLiteral) return undefined
       at++
       continue
     }
-    while (at > said && from > 0 && base[from - 1] === next[at - 1]) {
+    while (at > encoded && from > 0 && base[from - 1] === next[at - 1]) {
       at--
       from--
     }
-    let end = at + PIECE
-    while (end < next.length && from + end - at < base.length && base[from + end - at] === next[end]) end++
-    if (at > said) delta.push(next.slice(said, at))
-    delta.push([from, end - at])
-    expected = from + end - at
-    said = at = end
+    const length = matchLength(base, from, next, at)
+    if (at > encoded) delta.push(next.slice(encoded, at))
+    delta.push([from, length])
+    expected = from + length
+    encoded = at += length
   }
-  if (said < next.length) delta.push(next.slice(said))
-  return JSON.stringify(delta).length < JSON.stringify(next).length ? delta : undefined
+  if (encoded < next.length) delta.push(next.slice(encoded))
+  const { length } = JSON.stringify(delta)
+  return length < next.length || length < JSON.stringify(next).length ? delta : undefined
 }
 
-/** For what was moved, or follows a long text that was taken out. */
-function placesOf(base: string): ReadonlyMap<string, number> {
-  const places = new Map<string, number>()
-  for (let at = 0; at + PIECE <= base.length; at += PIECE) {
-    const piece = base.slice(at, at + PIECE)
-    if (!places.has(piece)) places.set(piece, at)
+/** The number of characters that `a` from `i` on and `b` from `j` on have in common. */
+export function matchLength(a: string, i: number, b: string, j: number): number {
+  const max = Math.min(a.length - i, b.length - j)
+  let n = 0
+  while (n + BLOCK <= max && a.slice(i + n, i + n + BLOCK) === b.slice(j + n, j + n + BLOCK)) n += BLOCK
+  while (n < max && a.charCodeAt(i + n) === b.charCodeAt(j + n)) n++
+  return n
+}
+
+/** Indexes the base by aligned pieces, to find text that was moved or that follows a long deletion. */
+function indexOf(base: string): ReadonlyMap<string, number> {
+  const offsets = new Map<string, number>()
+  for (let at = 0; at + MIN_MATCH <= base.length; at += MIN_MATCH) {
+    const piece = base.slice(at, at + MIN_MATCH)
+    if (!offsets.has(piece)) offsets.set(piece, at)
   }
-  return places
+  return offsets
 }
 
 /**
- * The text that `deltaOf` was given. Throws a MergeError for what is no delta of this text, and for
- * more than `longest` characters.
+ * Returns the string that `delta` encodes. Throws a MergeError if `delta` is not a delta of `base`, or
+ * if the result would have more than `longest` characters.
  */
 export function applyDelta(base: string, delta: unknown, longest = Infinity): string {
-  if (!Array.isArray(delta)) throw new MergeError('INVALID_VALUE', 'a delta must be a list')
+  if (!Array.isArray(delta)) throw invalid(MESSAGES.notArray('a delta'))
   const pieces: string[] = []
   let length = 0
   for (const each of delta as readonly unknown[]) {
     const piece = typeof each === 'string' ? each : pieceOf(base, each)
     length += piece.length
-    if (length > longest) throw new MergeError('TOO_LARGE', `the delta makes more than ${longest} characters`)
+    if (length > longest) throw new MergeError('TOO_LARGE', `the delta produces more than ${longest} characters`)
     pieces.push(piece)
   }
   return pieces.join('')
 }
 
-function pieceOf(base: string, place: unknown): string {
-  const [from, length] = Array.isArray(place) && place.length === 2 ? (place as unknown[]) : []
+function pieceOf(base: string, reference: unknown): string {
+  const [from, length] = Array.isArray(reference) && reference.length === 2 ? (reference as unknown[]) : []
   const isInside =
     Number.isSafeInteger(from) &&
     Number.isSafeInteger(length) &&
     (from as number) >= 0 &&
     (length as number) >= 0 &&
     (from as number) + (length as number) <= base.length
-  if (!isInside) throw new MergeError('INVALID_VALUE', 'the delta was not made from this value')
+  if (!isInside) throw invalid(MESSAGES.wrongDeltaBase())
   return base.slice(from as number, (from as number) + (length as number))
+}
+
+/**
+ * Applies valid deltas one after the other without building the strings between them.
+ * @internal
+ */
+export function applyDeltas(base: string, deltas: readonly Delta[]): string {
+  if (deltas.length <= 1) return deltas.length === 0 ? base : applyDelta(base, deltas[0])
+  return applyDelta(base, composed(deltas))
+}
+
+/** Composes by halves, so that each part is copied a logarithmic number of times. */
+function composed(deltas: readonly Delta[]): Delta {
+  if (deltas.length === 1) return deltas[0]!
+  const middle = deltas.length >>> 1
+  const [first, second] = [composed(deltas.slice(0, middle)), composed(deltas.slice(middle))]
+  const ends: number[] = []
+  for (const part of first) ends.push((ends.at(-1) ?? 0) + (typeof part === 'string' ? part.length : part[1]))
+  const result: Delta[number][] = []
+  for (const part of second) {
+    if (typeof part === 'string') {
+      result.push(part)
+      continue
+    }
+    const end = part[0] + part[1]
+    for (let at = part[0], i = firstAbove(ends, at); at < end; i++) {
+      const source = first[i]!
+      const offset = at - (ends[i - 1] ?? 0)
+      const length = Math.min(end, ends[i]!) - at
+      result.push(typeof source === 'string' ? source.slice(offset, offset + length) : [source[0] + offset, length])
+      at += length
+    }
+  }
+  return result
+}
+
+/** The position of the first number in an ascending array that is greater than `value`. */
+export function firstAbove(sorted: readonly number[], value: number): number {
+  let low = 0
+  let high = sorted.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle]! <= value) low = middle + 1
+    else high = middle
+  }
+  return low
 }

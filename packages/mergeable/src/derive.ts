@@ -1,25 +1,29 @@
-// Types of one's own, by the definition (Kaki et al., OOPSLA'19): a value is a few relations; each
-// merges by ⋄, and the value is made of them again.
+// Derives the merge of a custom type from its relations (Kaki et al., OOPSLA'19): a value is
+// decomposed into relations, each relation is merged as a set, and the value is rebuilt from them.
 import { diamond } from './elements/diamond.js'
 import type { Element } from './elements/element.js'
 import { sortedUnique } from './elements/order.js'
 
-/** Named relations: lists of elements, mostly of tuples. */
+/** Named relations. Each is an array of elements, usually of tuples. */
 export type Relations = { readonly [name: string]: readonly Element[] }
 
-/** What `deriveMerge` needs to know of a type. */
+/** Describes a type to `deriveMerge`. */
 export interface Derivation<V, R extends Relations> {
-  /** What characterises a value: `{ members, before }` for a list. */
+  /** Returns the relations that characterise a value: `{ members, before }` for a list. */
   relations(value: V): R
-  /** Adds what decides between elements that the merged relations leave open. */
-  arbitrate?(merged: R): R
-  /** Makes the value that has these relations. It must not depend on anything else. */
-  concretize(merged: R): V
+  /** Adds tuples that decide the cases which the merged relations leave open. */
+  arbitrate?(merged: R, agreed: R): R
+  /**
+   * Builds the value that has the `merged` relations. It must be a pure function. The merged relations
+   * can contradict each other, for example an order with a cycle. `agreed` has the tuples that both
+   * sides have; resolve a contradiction by giving up other tuples, never these.
+   */
+  concretize(merged: R, agreed: R): V
 }
 
 /**
- * The merge that follows from a type's relations. Its cost is that of the relations: a list has as
- * many pairs as the square of its length.
+ * Returns the merge that follows from a type's relations. Its cost is the size of the relations,
+ * which is quadratic for the order of a list.
  */
 export function deriveMerge<V, R extends Relations>({
   relations,
@@ -27,11 +31,16 @@ export function deriveMerge<V, R extends Relations>({
   concretize,
 }: Derivation<V, R>): (lca: V, current: V, incoming: V) => V {
   return (lca, current, incoming) => {
-    const [l, c, i] = [relations(lca), relations(current), relations(incoming)]
-    const merged = Object.keys(l).map((name) => [
-      name,
-      diamond(...([l, c, i].map((each) => sortedUnique(each[name]!)) as [Element[], Element[], Element[]])),
-    ])
-    return concretize(arbitrate(Object.fromEntries(merged) as R))
+    const three = [relations(lca), relations(current), relations(incoming)]
+    const merged: [string, readonly Element[]][] = []
+    const agreed: [string, readonly Element[]][] = []
+    for (const name of Object.keys(three[0]!)) {
+      const [l, c, i] = three.map((each) => sortedUnique(each[name]!)) as [Element[], Element[], Element[]]
+      merged.push([name, diamond(l, c, i)])
+      // With the union as the ancestor neither side has added anything, which leaves the intersection.
+      agreed.push([name, diamond(diamond([], c, i), c, i)])
+    }
+    const common = Object.fromEntries(agreed) as R
+    return concretize(arbitrate(Object.fromEntries(merged) as R, common), common)
   }
 }

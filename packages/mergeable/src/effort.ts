@@ -1,23 +1,23 @@
-// Bounds the work of merges in a server that everybody waits for. Some merges take the square of
-// what they are given; they say beforehand what they are about to do. It is counted, not measured,
-// so that all servers give up at the same merge.
+// Bounds the CPU time of merges in a server, where a merge blocks all other requests. A merge with
+// quadratic cost declares its steps before it takes them. Steps are counted rather than timed, so
+// that every replica rejects the same merges.
 import { MergeError } from './errors.js'
 
-let left = Infinity
+let remaining = Infinity
 
-/** Of steps that cost about as much as comparing two numbers. Throws TOO_LARGE when they are used up. */
+/** Charges steps, each of which costs about one comparison of numbers. Throws TOO_LARGE when none remain. */
 export function spend(steps: number): void {
-  left -= steps
-  if (left < 0) throw new MergeError('TOO_LARGE', 'merging the two would take too long')
+  remaining -= steps
+  if (remaining < 0) throw new MergeError('TOO_LARGE', 'the merge would take too long')
 }
 
-/** Runs merges that may take so many steps together. */
+/** Runs `work` with a budget of `steps` for all merges in it. */
 export function withEffort<T>(steps: number, work: () => T): T {
-  const before = left
-  left = steps
+  const before = remaining
+  remaining = steps
   try {
     return work()
   } finally {
-    left = before
+    remaining = before
   }
 }

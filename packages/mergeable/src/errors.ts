@@ -1,7 +1,7 @@
-// Why two edits cannot be merged, or a value cannot be read. A merge that throws has changed
-// nothing.
+// The error for edits that cannot be merged and values that cannot be read. A merge that throws has
+// changed nothing.
 
-/** What is wrong. `CONFLICT`: only a person can decide; the error has both sides. */
+/** The kind of a MergeError. For `CONFLICT` a person must decide, and the error has both sides. */
 export type MergeErrorCode =
   | 'OVERFLOW'
   | 'DUPLICATE_ELEMENT'
@@ -11,20 +11,24 @@ export type MergeErrorCode =
   | 'INVALID_VALUE'
   | 'INVALID_TYPE'
 
-/** Both sides of a conflict, and what they were made from. */
+/** Both sides of a conflict, and their common ancestor. */
 export interface Conflict {
   readonly base: unknown
   readonly current: unknown
   readonly incoming: unknown
 }
 
-/** A merge that cannot be made, or a value that is none of its type. */
+/** Field names, map keys, element ids and positions that lead to a part of a value, outermost first. */
+export type Path = readonly (string | number)[]
+
+/** Thrown when a merge has no correct result, or when a value is not valid for its type. */
 export class MergeError extends Error {
   override readonly name = 'MergeError'
   readonly code: MergeErrorCode
-  /** Where in the value: names of fields, keys and numbers of elements, outermost first. */
+  /** The location in the value: field names, keys and element ids or positions, outermost first. */
   readonly path: readonly (string | number)[]
   readonly conflict: Conflict | undefined
+  readonly #messageWithoutPath: string
 
   constructor(
     code: MergeErrorCode,
@@ -35,18 +39,16 @@ export class MergeError extends Error {
     this.code = code
     this.path = path
     this.conflict = conflict
-    this.#plain = message
+    this.#messageWithoutPath = message
   }
 
-  readonly #plain: string
-
-  /** The same error as the owner of that part sees it. */
+  /** Returns the same error with `step` added to the front of its path. */
   under(step: string | number): MergeError {
-    return new MergeError(this.code, this.#plain, { path: [step, ...this.path], conflict: this.conflict })
+    return new MergeError(this.code, this.#messageWithoutPath, { path: [step, ...this.path], conflict: this.conflict })
   }
 }
 
-/** Runs `work` on a part of a value; an error in it names that part. */
+/** Runs `work` on a part of a value, and adds `step` to the path of any MergeError that it throws. */
 export function within<T>(step: string | number, work: () => T): T {
   try {
     return work()

@@ -1,13 +1,18 @@
-// @coppice/mergeable: values that are edited at several places and merged three ways, and working
-// copies of them that are kept in a directory.
-import { copiesIn, type OpenCopies } from './client/open-copies.js'
+// The entry point for Node: mergeable types, and workspaces that are kept in a directory.
+import { type OpenWorkspace, workspaceOpener } from './client/open-workspace.js'
 import { directoryStorage } from './shell/directory-storage.js'
-import { surroundings } from './shell/surroundings.js'
+import { platform } from './shell/platform.js'
 
 export * from './core.js'
 
 /**
- * Opens the working copies in a directory; `db` is a connected client of @coppice/vkv. Only one
- * process has them at a time. Throws a CopiesError: IN_USE, DAMAGED, STORAGE.
+ * Opens the workspace in a directory, which one process at a time can have open. `db` is a connected
+ * client of @coppice/vkv, or a function that connects one. Throws a CopiesError: IN_USE, DAMAGED or STORAGE.
  */
-export const copies: OpenCopies = copiesIn(directoryStorage, surroundings)
+export const openWorkspace: OpenWorkspace = workspaceOpener(directoryStorage, platform)
+
+/**
+ * The former name of `openWorkspace`.
+ * @deprecated Use `openWorkspace`.
+ */
+export const copies: OpenWorkspace = (db, options) => openWorkspace(db, options)

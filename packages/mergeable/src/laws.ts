@@ -1,36 +1,43 @@
-// The laws that every merge keeps, tried on values of a type. For the tests of types of one's own.
+// Checks the laws of a three-way merge on random values of a type, for the tests of custom types.
+import type { Element } from './elements/element.js'
+import { keyOf } from './elements/order.js'
 import type { MergeType } from './merge-type.js'
+import { traitsOf } from './structure/traits.js'
 
-/** Numbers from 0 to below 1. Seed it, so that a failure can be repeated. */
+/** Returns a number from 0 up to but not including 1. Seed it, so that a failure can be reproduced. */
 export type Random = () => number
 
-/** How the laws are tried. */
-export interface LawOptions {
-  /** How many times the laws are tried. Default 200. */
+/** Options of `checkLaws`. */
+export interface LawOptions<V = unknown> {
+  /** The number of random cases. Default 200. */
   readonly runs?: number
   readonly random?: Random
+  /**
+   * For an ordered type, returns the unique elements of a value in their order. The merge must then
+   * keep every order of two elements on which both sides agree. Built-in ordered types need none.
+   */
+  readonly order?: (value: V) => readonly Element[]
 }
 
 /**
- * Throws an Error that names the law and the values that break it. `arbitrary` makes a value, from
- * `from` if it is given, as edits of one copy would: whatever must be unlike everything else, such
- * as a token, is drawn anew.
+ * Throws an Error that names a broken law and the values that break it. `arbitrary` returns a random
+ * value, derived from `from` if that is given, as the edits of one copy would derive it: anything that
+ * must be unique, such as a token, is generated anew.
  */
 export function checkLaws<V>(
   type: MergeType<V>,
   arbitrary: (random: Random, from?: V) => V,
-  { runs = 200, random = Math.random }: LawOptions = {},
+  { runs = 200, random = Math.random, order = traitsOf(type).order }: LawOptions<V> = {},
 ): void {
+  const shown = (value: V): string => JSON.stringify(type.toJson(value))
   for (let run = 0; run < runs; run++) {
     const l = arbitrary(random)
     const a = arbitrary(random, l)
     const b = arbitrary(random, l)
+    const broken = (law: string, found: string): Error =>
+      new Error(`${law} does not hold for ${type.name}: l = ${shown(l)}, a = ${shown(a)}, b = ${shown(b)}; ${found}`)
     const holds = (law: string, found: V, wanted: V): void => {
-      if (type.equals(found, wanted)) return
-      const say = (value: V): string => JSON.stringify(type.toJson(value))
-      throw new Error(
-        `${law} does not hold for ${type.name}: l = ${say(l)}, a = ${say(a)}, b = ${say(b)}; got ${say(found)}, not ${say(wanted)}`,
-      )
+      if (!type.equals(found, wanted)) throw broken(law, `got ${shown(found)}, not ${shown(wanted)}`)
     }
     const merged = type.merge(l, a, b)
     holds('merge(l, a, l) = a', type.merge(l, a, l), a)
@@ -40,5 +47,18 @@ export function checkLaws<V>(
     holds('merge(l, a, b) = merge(l, b, a)', type.merge(l, b, a), merged)
     holds('fromJson(toJson(v)) = v', type.fromJson(type.toJson(merged)), merged)
     holds('fromJson(toJson(v, short)) = v', type.fromJson(type.toJson(merged, 'short')), merged)
+    if (order !== undefined && !keepsAgreedOrder(order(a), order(b), order(merged)))
+      throw broken('x before y in a and in b implies x before y in merge(l, a, b)', `got ${shown(merged)}`)
   }
+}
+
+function keepsAgreedOrder(a: readonly Element[], b: readonly Element[], merged: readonly Element[]): boolean {
+  // A comparison with NaN is false, so an element that a side lacks has no agreed order.
+  const [inA, inB] = [a, b].map((side) => {
+    const positions = new Map(side.map((element, i) => [keyOf(element), i]))
+    return merged.map((element) => positions.get(keyOf(element)) ?? Number.NaN)
+  }) as [number[], number[]]
+  for (let y = 0; y < merged.length; y++)
+    for (let x = y + 1; x < merged.length; x++) if (inA[x]! < inA[y]! && inB[x]! < inB[y]!) return false
+  return true
 }

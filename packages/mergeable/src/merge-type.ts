@@ -1,70 +1,73 @@
-// What every mergeable type can do. Values are immutable: a merge and an edit make new ones.
+// The interface of a mergeable type. Values are immutable: a merge or an edit returns a new value.
 import type { Json } from './elements/element.js'
 import { textOf } from './elements/order.js'
 import { invalid } from './errors.js'
+import { MESSAGES } from './messages.js'
+import { setTraits, type Traits, traitsOf } from './structure/traits.js'
 
-/**
- * Gives edits what must be unlike everything else: who makes them, and tokens that nobody has used.
- */
+/** Supplies an edit with the identity of its writer and with unique tokens. */
 export interface Stamps {
-  /** Name of this copy, unlike those of nearly all others: it is kept beside each write. */
+  /** A short name of the writer, stored with each write of a register. It only breaks ties. */
   readonly by: string
-  /** A text that no copy has used before. */
+  /** Returns a string that no copy has used before. */
   fresh(): string
 }
 
-/** A value that is being edited. */
+/** An edit in progress. */
 export interface Editing<V, Draft> {
-  /** What the user's function changes. */
+  /** The object that the application's function changes. */
   readonly draft: Draft
-  /** The value after the changes so far. */
+  /** Returns the value with all changes so far. */
   result(): V
 }
 
 /**
- * A type whose values merge. `V`: a value as it is stored; `View`: what its readers see; `Draft`:
- * what changes it. `merge` throws a MergeError where there is no right answer.
+ * A type whose values merge. `V` is the internal value, `View` is the value as the application reads
+ * it, and `Draft` is the interface that edits it. `merge` throws a MergeError if there is no correct result.
  */
 export interface MergeType<V = unknown, View = unknown, Draft = unknown> {
-  /** Its text, which `parseType` reads: `map<record{cost:counter,tags:set}>`. */
+  /** The type expression that `parseType` reads: `map<record{cost:counter,tags:set}>`. */
   readonly name: string
   readonly empty: V
-  /** Merges two values that were both made from `lca`. */
+  /** Merges two values that were both derived from `lca`, their lowest common ancestor. */
   merge(lca: V, current: V, incoming: V): V
   equals(a: V, b: V): boolean
   view(value: V): View
   /**
-   * The value as JSON. Equal values have equal JSON, but for the order of keys. `short`: the form in
-   * which it is stored and sent; types that hold others pass it on.
+   * Returns the value as JSON. Equal values have equal JSON, apart from the order of keys. `short`
+   * selects the form that is stored and sent; a type that contains other types passes it on.
    */
   toJson(value: V, form?: 'short'): Json
-  /** Reads what `toJson` has written, in either form. Throws a MergeError that names what is wrong. */
+  /** Reads either form that `toJson` writes. Throws a MergeError that describes an invalid value. */
   fromJson(json: unknown): V
   edit(value: V, stamps: Stamps): Editing<V, Draft>
 }
 
-/** What readers see of values of a type. */
+/** The view of a type's values. */
 export type ViewOf<T> = T extends MergeType<infer _V, infer View, infer _D> ? View : never
-/** What changes values of a type. */
+/** The draft that edits a type's values. */
 export type DraftOf<T> = T extends MergeType<infer _V, infer _W, infer Draft> ? Draft : never
-/** A stored value of a type. */
+/** The internal value of a type. */
 export type ValueOf<T> = T extends MergeType<infer V, infer _W, infer _D> ? V : never
 
-/**
- * A type whose merge is asked only when both sides have changed: whoever changed alone is right.
- */
-export function mergeType<V, View, Draft>(type: MergeType<V, View, Draft>): MergeType<V, View, Draft> {
-  return {
-    ...type,
+/** Defines a built-in type. Its `merge` is called only when both sides differ from the ancestor. */
+export function mergeType<V, View, Draft>(
+  definition: MergeType<V, View, Draft>,
+  traits: Traits<V> = {},
+): MergeType<V, View, Draft> {
+  const type: MergeType<V, View, Draft> = {
+    ...definition,
     merge(lca, current, incoming) {
-      if (type.equals(lca, current)) return incoming
-      if (type.equals(lca, incoming)) return current
-      return type.merge(lca, current, incoming)
+      if (definition.equals(lca, current)) return incoming
+      if (definition.equals(lca, incoming)) return current
+      return definition.merge(lca, current, incoming)
     },
   }
+  setTraits(type, traits)
+  return type
 }
 
-/** Changes a value by `change` and answers the new one. */
+/** Applies `change` to a draft of `value` and returns the new value. */
 export function edit<V, View, Draft>(
   type: MergeType<V, View, Draft>,
   value: V,
@@ -76,18 +79,24 @@ export function edit<V, View, Draft>(
   return editing.result()
 }
 
-/** The text in which a value is stored and sent. Equal values have equal texts. */
+/** Returns the canonical JSON text in which a value is stored and sent. Equal values have equal texts. */
 export function storedText<V>(type: Pick<MergeType<V>, 'toJson'>, value: V): string {
-  return textOf(type.toJson(value, 'short'))
+  return traitsOf(type).text?.(value) ?? textOf(type.toJson(value, 'short'))
 }
 
-/** Own enumerable fields of a JSON object; a key such as `__proto__` is a key like any other. */
-export function fieldsOf(json: unknown, what: string): Map<string, unknown> {
+/** Throws unless `json` is a JSON object. */
+export function objectOf(json: unknown, what: string): Readonly<Record<string, unknown>> {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) throw invalid(`${what} must be an object`)
-  return new Map(Object.entries(json))
+  return json as Record<string, unknown>
 }
 
-export function listOfJson(json: unknown, what: string): readonly unknown[] {
-  if (!Array.isArray(json)) throw invalid(`${what} must be a list`)
+/** The own properties of a JSON object. A key such as `__proto__` is treated like any other. */
+export function fieldsOf(json: unknown, what: string): Map<string, unknown> {
+  return new Map(Object.entries(objectOf(json, what)))
+}
+
+/** Throws unless `json` is an array. */
+export function arrayOf(json: unknown, what: string): readonly unknown[] {
+  if (!Array.isArray(json)) throw invalid(MESSAGES.notArray(what))
   return json
 }

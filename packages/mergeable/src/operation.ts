@@ -1,74 +1,131 @@
-// What a store of mergeable values is asked, and what it answers: the words between working copies
-// and the store.
+// The requests and answers between working copies and a store of mergeable values.
 import type { Delta } from './delta.js'
 import type { Conflict, MergeErrorCode } from './errors.js'
 
-/** What was made of one value elsewhere, to be merged into what the store has now. */
+/**
+ * Identifies one version of a key in one history of the store. A restore from a backup file starts a
+ * new history, in which the same version number can belong to a different value.
+ */
+export interface Revision {
+  readonly version: number
+  /** A checksum of the key's history up to this version. A store before vkv/7 has none. */
+  readonly stamp?: number | undefined
+  /** The id of the cluster that reported this version. */
+  readonly cluster?: string | undefined
+}
+
+/** A value that was edited elsewhere, to be merged into the store's present value. */
 export interface MergeEdit<Key = string> {
   readonly key: Key
-  /** The type's name, `parseType` reads it. */
+  /** The name of the type. It can differ from the key's type in the fields of its records. */
   readonly type: string
-  /** Whatever changes when old and new programs must not share a value. Default 1. */
+  /** Programs with different type versions cannot share a value. Default 1. */
   readonly typeVersion?: number | undefined
   /**
-   * Name of a rule that the store's servers have: it may refuse the merged value. The store keeps it
-   * with the key, for whoever merges and names none.
+   * The name of a rule of the store's servers, which can reject the merged value. The store keeps the
+   * name with the key, and applies the rule to later merges that name none.
    */
   readonly accept?: string | undefined
   /**
-   * What it was made from: a version that the store had (0: the key was missing), or, once it has
-   * forgotten that one, the value.
+   * The ancestor that was edited: a version of the key (0 if the key was missing), or the value itself
+   * if the store no longer has that version.
    */
   readonly lca: { readonly version: number } | { readonly value: string }
   /**
-   * What came of it: the whole value, or how it differs from the ancestor. Who gives both has only the
-   * difference sent, and gets a short answer.
+   * The edited value, or its delta from the ancestor. If both are given, only the delta is sent, and
+   * the answer is a delta too. Working copies send a structural `patch` to a store that gave them a stamp.
    */
   readonly incoming:
-    | { readonly value: string; readonly delta?: undefined }
-    | { readonly delta: Delta; readonly value?: string | undefined }
-  /**
-   * Only if the key has this version (0: it is missing); `changed` otherwise. What an offline
-   * transaction has read is validated so.
-   */
+    | { readonly value: string; readonly delta?: undefined; readonly patch?: undefined }
+    | { readonly delta: Delta; readonly value?: string | undefined; readonly patch?: undefined }
+    | { readonly patch: string; readonly value?: undefined; readonly delta?: undefined }
+  /** Merges only if the key has this version (0 if it is missing), and answers `changed` otherwise. */
   readonly ifVersion?: number | undefined
+  /**
+   * Asks for the `stamp` and `cluster` of the merged version, and moves the group to vkv/7 if it can. If a
+   * `stamp` is given, the version in `lca` must have it; otherwise the answer is `needLca`.
+   */
+  readonly lineage?: { readonly stamp?: number | undefined } | undefined
+  /**
+   * Replaces a value of a lower `typeVersion` with `incoming.value`, whatever its type. It needs
+   * `ifVersion` and vkv/7.
+   */
+  readonly migrates?: boolean | undefined
+}
+
+/** The answer to an edit that was merged. */
+export interface MergedAnswer extends Revision {
+  readonly ok: true
+  /** The store's value at `version`. It is omitted if it equals the incoming value, and for a patch. */
+  readonly value?: string
+  /** For a patch, the patch from the incoming value to the merged one. It is omitted if the two are equal. */
+  readonly patch?: string
+  /** Set if the store's value has changes or fields that the answer does not describe. */
+  readonly partial?: true
 }
 
 /**
- * What became of one edit. Values are texts as `storedText` makes them. Either all
- * edits of a request are `ok` or none was applied.
+ * The result of one edit. Values are texts as `storedText` returns them. Either every edit of a
+ * request is `ok`, or none was applied.
  */
 export type MergeAnswer =
-  /** `value`: what the store has at `version`; left out when that is what came in. */
-  | { readonly ok: true; readonly version: number; readonly value?: string }
-  /** The store has forgotten the ancestor: ask again, as a new request, with its value. */
+  | MergedAnswer
+  /** The store does not have the ancestor. Send a new request with the ancestor's value. */
   | { readonly needLca: true }
-  /** The key was deleted after the ancestor; a deletion wins. */
+  /** The key was deleted after the ancestor, and the deletion wins. */
   | { readonly deleted: true }
-  /** The key has a value of another type; null: it has an ordinary value. */
+  /** The key has a value of an incompatible type, or (null) an ordinary value. */
   | { readonly typeMismatch: StoredType | null }
-  /** The two cannot be merged. */
+  /** The two values cannot be merged. */
   | { readonly conflict: MergeProblem }
-  /** A rule's words. */
+  /** The message of the rule that rejected the merged value. */
   | { readonly refused: string }
-  /** The merged value, or the work of merging so many at once, is above the store's limits. */
+  /** The merged value, or the work of merging it, is above the store's limits. */
   | { readonly tooLarge: true }
-  /** It has another version than `ifVersion` says: this one, 0 if it is missing. */
+  /** The key does not have the version in `ifVersion`, but this one (0 if it is missing). */
   | { readonly changed: number }
-  /** Nothing is wrong with this edit, but with another one of the request. */
+  /** This edit was not applied because another edit of the request failed. */
   | { readonly held: true }
 
-/** What the store knows of a key's type. */
+/** The type of a key in the store. */
 export interface StoredType {
   readonly type: string
   readonly typeVersion: number
 }
 
-/** A MergeError as the store tells it. */
+/** A MergeError as the store reports it. */
 export interface MergeProblem {
   readonly code: MergeErrorCode
   readonly message: string
   readonly path: readonly (string | number)[]
-  /** Both sides, where a person must decide; left out when they are long. */
+  /** Both sides of a conflict that a person must decide. They are omitted if they are long. */
   readonly sides?: Conflict
+}
+
+/** A mergeable value as the store has it: its stored text, its type and its version. */
+export interface StoredValue extends StoredType, Revision {
+  readonly value: string
+}
+
+/** The changes of a mergeable value after the revision that the reader has. */
+export interface StoredChanges extends StoredType, Revision {
+  /** One patch for each later version, oldest first, with the stamp of that version. */
+  readonly changes: readonly { readonly stamp: number; readonly patch: string }[]
+}
+
+/** The store has gone back to a state that does not include the revision that the reader has. */
+export interface StoreRestored {
+  /** The value that the store has now, or undefined if the key is missing. */
+  readonly restored: StoredValue | undefined
+}
+
+/** The answer to a read of the changes since a revision. It is undefined if the key is missing. */
+export type ChangesSince = StoredValue | StoredChanges | StoreRestored | undefined
+
+/** Asks for the changes of a mergeable value since a revision. */
+export interface SinceOptions {
+  /** The revision that the reader has. Its version is 0 if the reader has none. */
+  readonly since: Revision
+  /** Returns the whole value instead of changes. A restore is still reported. */
+  readonly whole?: boolean | undefined
 }

@@ -1,6 +1,9 @@
-// The text of a type and back: `map<record{cost:counter,tags:set}>`.
+// Parses a type expression such as `map<record{cost:counter,tags:set}>`.
 import { MergeError } from './errors.js'
+import { isLegacy } from './legacy-rules.js'
 import type { MergeType } from './merge-type.js'
+import { sharedText } from './text/shared-text.js'
+import { text } from './text/text.js'
 import { counter, pncounter } from './types/counters.js'
 import { graph } from './types/graph.js'
 import { heap } from './types/heap.js'
@@ -10,7 +13,6 @@ import { map, option } from './types/maps.js'
 import { record, tuple } from './types/products.js'
 import { latest, mvreg } from './types/registers.js'
 import { dwflag, ewflag, log, orset, pq, set } from './types/sets.js'
-import { text } from './types/text.js'
 import { tree } from './types/tree.js'
 
 const SIMPLE: readonly (() => MergeType)[] = [
@@ -31,6 +33,7 @@ const SIMPLE: readonly (() => MergeType)[] = [
   tree,
   log,
   text,
+  sharedText,
 ]
 const simpleByName = new Map(SIMPLE.map((make) => [make().name, make()]))
 const generics = new Map<string, (...types: MergeType[]) => MergeType>([
@@ -40,18 +43,21 @@ const generics = new Map<string, (...types: MergeType[]) => MergeType>([
   ['pair', tuple],
   ['tuple', tuple],
 ])
-/** Any characters but signs: which ones are letters depends on the platform's version of Unicode. */
+/**
+ * A name is any run of characters other than punctuation, because the set of letters depends on the
+ * platform's version of Unicode.
+ */
 const WORD = /^[^\s<>{}:,"]+/
-/** Types within types, so that no text can exhaust the stack. */
-const DEEPEST = 64
+/** Limits the nesting of types, so that no expression can exhaust the stack. */
+const MAX_DEPTH = 64
 
 /**
- * Reads a type's name. `own`: types that are not of this package, by their names. Throws
- * INVALID_TYPE with the place of the mistake.
+ * Returns the type with this name. `own` lists custom types that the expression can refer to. Throws
+ * INVALID_TYPE with the position of the error.
  */
 export function parseType(name: string, own: readonly MergeType[] = []): MergeType {
   const parser = new Parser(name, new Map(own.map((type) => [type.name, type])))
-  return parser.whole()
+  return parser.parse()
 }
 
 class Parser {
@@ -65,15 +71,15 @@ class Parser {
     this.#own = own
   }
 
-  whole(): MergeType {
+  parse(): MergeType {
     const type = this.#type()
     this.#skipSpace()
-    if (this.#at < this.#text.length) throw this.#mistake('the type ends before this')
+    if (this.#at < this.#text.length) throw this.#error('unexpected characters after the type')
     return type
   }
 
   #type(): MergeType {
-    if (++this.#depth > DEEPEST) throw this.#mistake('types are nested too deeply')
+    if (++this.#depth > MAX_DEPTH) throw this.#error('types are nested too deeply')
     const begin = this.#at
     const word = this.#word()
     const made = word === 'record' ? this.#record() : this.#named(word, begin)
@@ -86,13 +92,14 @@ class Parser {
     if (generic !== undefined) {
       const types = this.#list('<', '>', () => this.#type())
       const wanted = word === 'pair' ? 2 : 1
-      if (word !== 'tuple' && types.length !== wanted) throw this.#mistake(`${word} takes ${wanted} of them`)
+      if (word !== 'tuple' && types.length !== wanted)
+        throw this.#error(`${word} takes ${wanted === 1 ? 'one type' : 'two types'}`)
       return generic(...types)
     }
-    const type = this.#own.get(word) ?? simpleByName.get(word)
+    const type = this.#own.get(word) ?? (isLegacy() && word === 'sharedText' ? undefined : simpleByName.get(word))
     if (type !== undefined) return type
     this.#at = begin
-    throw this.#mistake(word === '' ? 'a type is missing' : `there is no type ${word}`)
+    throw this.#error(word === '' ? 'a type is missing' : `there is no type ${word}`)
   }
 
   #record(): MergeType {
@@ -101,7 +108,7 @@ class Parser {
       this.#take(':')
       return [name, this.#type()] as const
     })
-    if (new Set(fields.map(([name]) => name)).size < fields.length) throw this.#mistake('a field stands there twice')
+    if (new Set(fields.map(([name]) => name)).size < fields.length) throw this.#error('a field name occurs twice')
     return record(Object.fromEntries(fields))
   }
 
@@ -110,14 +117,14 @@ class Parser {
     const quoted = /^"(?:[^"\\]|\\.)*"/.exec(this.#text.slice(this.#at))
     if (quoted === null) {
       const word = this.#word()
-      if (word === '') throw this.#mistake('the name of a field is missing')
+      if (word === '') throw this.#error('the name of a field is missing')
       return word
     }
     this.#at += quoted[0].length
     try {
       return JSON.parse(quoted[0]) as string
     } catch {
-      throw this.#mistake('the name of the field is no text')
+      throw this.#error('the field name is not a valid JSON string')
     }
   }
 
@@ -138,22 +145,22 @@ class Parser {
     return word
   }
 
-  #has(sign: string): boolean {
+  #has(symbol: string): boolean {
     this.#skipSpace()
-    if (this.#text[this.#at] !== sign) return false
+    if (this.#text[this.#at] !== symbol) return false
     this.#at++
     return true
   }
 
-  #take(sign: string): void {
-    if (!this.#has(sign)) throw this.#mistake(`${sign} is missing`)
+  #take(symbol: string): void {
+    if (!this.#has(symbol)) throw this.#error(`${symbol} is missing`)
   }
 
   #skipSpace(): void {
     while (/\s/.test(this.#text[this.#at] ?? '')) this.#at++
   }
 
-  #mistake(what: string): MergeError {
+  #error(what: string): MergeError {
     return new MergeError('INVALID_TYPE', `${what}: ${JSON.stringify(this.#text)}, character ${this.#at + 1}`)
   }
 }

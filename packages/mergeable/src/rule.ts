@@ -1,26 +1,26 @@
-// Rules that a store asks before it takes a merged value: a budget, a capacity, a unique name.
+// Rules that a store checks before it accepts a merged value, such as a budget or a capacity.
 import type { MergeType } from './merge-type.js'
 
-/** What a rule judges. */
+/** The input of a rule. */
 export interface Judged<View = unknown> {
   readonly key: string
-  /** What readers would see after the merge. */
+  /** The view of the value after the merge. */
   readonly value: View
-  /** What they see now; undefined: the key is missing. */
+  /** The view of the value before the merge, or undefined if the key is missing. */
   readonly before: View | undefined
 }
 
 /**
- * A named rule. It runs in every server and must say the same in each: no clock, no randomness,
- * nothing but what it is given. A rule that changes gets another name.
+ * A named rule. It runs at every replica and must be a pure function of its input, without clocks or
+ * randomness. Give a changed rule a new name.
  */
 export interface MergeRule {
   readonly name: string
-  /** Why the merged value is refused, in words for its users; undefined: it is not. */
+  /** Returns a message for the user that says why the merged value is rejected, or undefined to accept it. */
   readonly judge: (judged: Judged) => string | undefined
 }
 
-/** A rule for values of `type`: `ruleFor(trip, 'budget', ({ value }) => …)`. */
+/** Defines a rule for values of a type: `ruleFor(trip, 'budget', ({ value }) => …)`. */
 export function ruleFor<V, View, Draft>(
   _type: MergeType<V, View, Draft>,
   name: string,

@@ -58,15 +58,15 @@ export const MAX_IDEMPOTENCY_KEY_BYTES = 128
 export const MAX_IDEMPOTENCY_KEYS = 1_000_000
 /** Bytes of the keys and answers that a store remembers at one time. */
 export const MAX_IDEMPOTENCY_BYTES = 256 * MiB
-/** Largest mergeable value, as text: all members merge it while everything else waits. */
-export const MAX_MERGED_BYTES = MiB
-/** Values that one operation merges, and the bytes of such an operation. */
+/** Largest stored text of a mergeable value, in bytes. It was 1 MiB before vkv/7. */
+export const MAX_MERGED_BYTES = MAX_VALUE_BYTES
+/** The most values that one operation merges. */
 export const MAX_MERGES = 256
-/** Bytes of one operation that merges. */
-export const MAX_MERGE_BYTES = 4 * MiB
-/** Older versions of a mergeable value that are kept as ancestors. */
+/** Largest merge operation, in bytes: one value and its ancestor. It was 4 MiB before vkv/7. */
+export const MAX_MERGE_BYTES = 2 * MAX_MERGED_BYTES + 32 * KiB
+/** The most older versions of a short mergeable value that are kept as ancestors. */
 export const KEPT_VERSIONS = 16
-/** One is dropped when the version behind it is so many entries old. */
+/** An older version of a short value is dropped this many entries after it was replaced. */
 export const KEPT_ENTRIES = 10_000
 /** Largest encoded operation or query: one value, one expected value, one key and their headers. */
 export const MAX_OPERATION_BYTES = 2 * MAX_VALUE_BYTES + 64 * KiB

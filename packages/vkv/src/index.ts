@@ -100,6 +100,12 @@ export interface Session extends Omit<PortableSession, 'signal'> {
 
 /** A connected client of the store. It keeps the process alive until `close()`, connected or not. */
 export class Db extends PortableDb {
+  /**
+   * Opens another client with the same address and options. A workspace uses it after a restore.
+   * @internal
+   */
+  reconnect: (() => Promise<Db>) | undefined = undefined
+
   override async session(options?: SessionOptions): Promise<PortableSession & Session> {
     const session = await super.session(options)
     return Object.assign(session, { [Symbol.asyncDispose]: () => session.close() }) as unknown as PortableSession &
@@ -150,7 +156,7 @@ function asLock(lock: HeldLock): HeldLock & Lock {
  */
 export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Promise<Db> {
   const clerk: ClosableClerk = await connectClerk(url, options, dial)
-  return new Db(clerk, NODE_PORTS)
+  return Object.assign(new Db(clerk, NODE_PORTS), { reconnect: () => connect(url, options, dial) })
 }
 
 /**
@@ -158,7 +164,9 @@ export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: 
  * by a constructor. Takes what `connect` takes; throws INVALID_ARGUMENT at once.
  */
 export function open(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Db {
-  return new Db(openClerk(url, options, dial), NODE_PORTS)
+  return Object.assign(new Db(openClerk(url, options, dial), NODE_PORTS), {
+    reconnect: () => connect(url, options, dial),
+  })
 }
 
 /**

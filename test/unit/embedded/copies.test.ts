@@ -4,7 +4,7 @@ import { counter, latest, option, queue, record, set } from '@coppice/mergeable'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, test } from 'vitest'
 import { seeded } from '../mergeable/random-edits.js'
-import { Machine } from '../mergeable/shelf-in-memory.js'
+import { Device } from '../mergeable/device.js'
 
 const TYPE = record({ n: counter(), seen: set(), line: queue() })
 const COPIES = 1_000
@@ -15,8 +15,8 @@ test('thousandCopies_offlineAndDying_whilePrimariesCrash_nothingLostOrMergedTwic
   const cluster = await startEmbedded()
   const db = await cluster.connect({ timeout: '60s' })
   const random = seeded(7)
-  const machines = Array.from({ length: COPIES }, () => new Machine(db))
-  const open = async (i: number, steps?: number) => (await machines[i]!.open({}, steps)).open(`list/${i % KEYS}`, TYPE)
+  const devices = Array.from({ length: COPIES }, () => new Device(db))
+  const open = async (i: number, steps?: number) => (await devices[i]!.open({}, steps)).open(`list/${i % KEYS}`, TYPE)
   const kept = new Set<string>()
 
   /** Two edits and a sync, by a process that ends behind so many writes and calls. */
@@ -34,7 +34,7 @@ test('thousandCopies_offlineAndDying_whilePrimariesCrash_nothingLostOrMergedTwic
       }
       await copy.sync()
     }
-    await Promise.race([work(), machines[i]!.life.ended])
+    await Promise.race([work(), devices[i]!.life.ended])
   }
   /** All copies in turn, some at once; a primary crashes under every fifth group of them. */
   const inGroups = async (each: (i: number) => Promise<unknown>): Promise<void> => {
@@ -72,8 +72,8 @@ test('live_throughACrash_givesWhatOthersMake_andThatItWasDeleted', async () => {
   const [mine, theirs] = [await cluster.connect(), await cluster.connect()]
   const SEAT = option(latest())
   const [copy, other] = [
-    await (await new Machine(mine).open()).open('seat', SEAT),
-    await (await new Machine(theirs).open()).open('seat', SEAT),
+    await (await new Device(mine).open()).open('seat', SEAT),
+    await (await new Device(theirs).open()).open('seat', SEAT),
   ]
   const end = new AbortController()
   const views = copy.live({ signal: end.signal })

@@ -2,13 +2,13 @@
 import { counter, latest, list, map, record, set, text } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
 import { FakeStore } from './fake-store.js'
-import { Machine } from './shelf-in-memory.js'
+import { Device } from './device.js'
 
 const TRIP = record({ title: latest(), tags: set(), cost: counter(), notes: text() })
 
 test('sync_editsOfTwoCopies_bothHaveBoth', async () => {
   const store = new FakeStore()
-  const [ada, bob] = [await new Machine(store).open(), await new Machine(store).open()]
+  const [ada, bob] = [await new Device(store).open(), await new Device(store).open()]
   const [hers, his] = [await ada.open('trip', TRIP), await bob.open('trip', TRIP)]
   hers.edit((t) => {
     t.tags.add('sea')
@@ -26,14 +26,14 @@ test('sync_editsOfTwoCopies_bothHaveBoth', async () => {
 
 test('sync_answerLostAndProcessDead_counterHasItOnce', async () => {
   const store = new FakeStore()
-  const machine = new Machine(store)
-  const before = await (await machine.open()).open('n', counter())
+  const device = new Device(store)
+  const before = await (await device.open()).open('n', counter())
   before.edit((n) => n.add(5))
   store.fault = () => 'answerLost'
   await expect(before.sync()).rejects.toMatchObject({ code: 'UNAVAILABLE' })
   store.fault = () => undefined
 
-  const after = await (await machine.open()).open('n', counter())
+  const after = await (await device.open()).open('n', counter())
   after.edit((n) => n.add(1))
   expect(await after.sync()).toEqual({ merged: 6 })
   expect(store.view('n')).toBe(6)
@@ -42,10 +42,10 @@ test('sync_answerLostAndProcessDead_counterHasItOnce', async () => {
 
 test('sync_editedMeanwhile_nothingIsLost', async () => {
   const store = new FakeStore()
-  const other = await (await new Machine(store).open()).open('l', list())
+  const other = await (await new Device(store).open()).open('l', list())
   other.edit((l) => l.insert('theirs'))
   await other.sync()
-  const mine = await (await new Machine(store).open()).open('l', list())
+  const mine = await (await new Device(store).open()).open('l', list())
   mine.edit((l) => l.insert('first'))
   store.fault = () => {
     store.fault = () => undefined
@@ -61,12 +61,12 @@ test('sync_editedMeanwhile_nothingIsLost', async () => {
 
 test('sync_storeHasForgottenTheAncestor_sendsItsValue', async () => {
   const store = new FakeStore()
-  const machine = await new Machine(store).open()
-  const copy = await machine.open('n', counter())
+  const device = await new Device(store).open()
+  const copy = await device.open('n', counter())
   copy.edit((n) => n.add(1))
   await copy.sync()
   store.history.clear()
-  const other = await (await new Machine(store).open()).open('n', counter())
+  const other = await (await new Device(store).open()).open('n', counter())
   await other.pull()
   other.edit((n) => n.add(10))
   await other.sync()
@@ -77,8 +77,8 @@ test('sync_storeHasForgottenTheAncestor_sendsItsValue', async () => {
 test('sync_contradictingTexts_tellsBothSidesAndGoesOnAfterResolve', async () => {
   const store = new FakeStore()
   const [hers, his] = [
-    await (await new Machine(store).open()).open('trip', TRIP),
-    await (await new Machine(store).open()).open('trip', TRIP),
+    await (await new Device(store).open()).open('trip', TRIP),
+    await (await new Device(store).open()).open('trip', TRIP),
   ]
   hers.edit((t) => t.notes.set('Bring a tent.\n'))
   await hers.sync()
@@ -101,7 +101,7 @@ test('sync_contradictingTexts_tellsBothSidesAndGoesOnAfterResolve', async () => 
 test('sync_ruleRefuses_editStaysWithTheReason', async () => {
   const store = new FakeStore()
   store.rules.set('budget', (spent) => ((spent as number) > 100 ? 'over budget' : undefined))
-  const copy = await (await new Machine(store).open()).open('spent', counter(), { accept: 'budget' })
+  const copy = await (await new Device(store).open()).open('spent', counter(), { accept: 'budget' })
   copy.edit((n) => n.add(120))
   expect(await copy.sync()).toEqual({ refused: 'over budget' })
   expect(copy.view).toBe(120)
@@ -111,8 +111,8 @@ test('sync_ruleRefuses_editStaysWithTheReason', async () => {
 
 test('sync_keyDeleted_editStaysUntilItIsResolvedOrDiscarded', async () => {
   const store = new FakeStore()
-  const shelf = await new Machine(store).open()
-  const [a, b] = [await shelf.open('a', counter()), await shelf.open('b', counter())]
+  const workspace = await new Device(store).open()
+  const [a, b] = [await workspace.open('a', counter()), await workspace.open('b', counter())]
   for (const copy of [a, b]) {
     copy.edit((n) => n.add(1))
     await copy.sync()
@@ -129,7 +129,7 @@ test('sync_keyDeleted_editStaysUntilItIsResolvedOrDiscarded', async () => {
 
 test('undo_takesBackWhatWasNotSent', async () => {
   const store = new FakeStore()
-  const copy = await (await new Machine(store).open()).open('n', counter())
+  const copy = await (await new Device(store).open()).open('n', counter())
   copy.edit((n) => n.add(1))
   await copy.sync()
   copy.edit((n) => n.add(10))
@@ -142,30 +142,30 @@ test('undo_takesBackWhatWasNotSent', async () => {
 test('syncOfSeveral_oneIsRefused_noneIsMerged', async () => {
   const store = new FakeStore()
   store.rules.set('never', () => 'no')
-  const shelf = await new Machine(store).open()
-  const [a, b] = [await shelf.open('a', counter()), await shelf.open('b', counter(), { accept: 'never' })]
+  const workspace = await new Device(store).open()
+  const [a, b] = [await workspace.open('a', counter()), await workspace.open('b', counter(), { accept: 'never' })]
   for (const copy of [a, b]) copy.edit((n) => n.add(1))
-  expect(await shelf.sync([a, b])).toEqual([{ held: true }, { refused: 'no' }])
+  expect(await workspace.sync([a, b])).toEqual([{ held: true }, { refused: 'no' }])
   expect(store.values.size).toBe(0)
   b.undo()
-  expect(await shelf.sync([a, b])).toEqual([{ merged: 1 }, { merged: 0 }])
+  expect(await workspace.sync([a, b])).toEqual([{ merged: 1 }, { merged: 0 }])
 })
 
 test('syncOfSeveral_editTakenBackWhileAnotherIsPulled_isNotSent', async () => {
   const store = new FakeStore()
-  const shelf = await new Machine(store).open()
-  const [a, b] = [await shelf.open('a', counter()), await shelf.open('b', counter())]
+  const workspace = await new Device(store).open()
+  const [a, b] = [await workspace.open('a', counter()), await workspace.open('b', counter())]
   a.edit((n) => n.add(1))
   store.fault = () => void a.undo()
-  expect(await shelf.sync([a, b, a])).toEqual([{ merged: 0 }, { merged: 0 }, { merged: 0 }])
+  expect(await workspace.sync([a, b, a])).toEqual([{ merged: 0 }, { merged: 0 }, { merged: 0 }])
   expect(store.requests).toEqual([])
 })
 
 test('discard_afterALaterMerge_keepsWhatWasMerged', async () => {
   const store = new FakeStore()
   const [mine, theirs] = [
-    await (await new Machine(store).open()).open('t', text()),
-    await (await new Machine(store).open()).open('t', text()),
+    await (await new Device(store).open()).open('t', text()),
+    await (await new Device(store).open()).open('t', text()),
   ]
   theirs.edit((t) => t.set('one\n'))
   await theirs.sync()
@@ -182,28 +182,28 @@ test('discard_afterALaterMerge_keepsWhatWasMerged', async () => {
 
 test('edit_inWhateverMomentOfAWrite_isWrittenToo', async () => {
   for (let steps = 0; steps < 30; steps++) {
-    const machine = new Machine(new FakeStore())
-    const copy = await (await machine.open()).open('n', counter())
+    const device = new Device(new FakeStore())
+    const copy = await (await device.open()).open('n', counter())
     copy.edit((n) => n.add(1))
     for (let i = 0; i < steps; i++) await undefined
     copy.edit((n) => n.add(1))
     await new Promise((resolve) => setImmediate(resolve))
-    expect((await (await machine.open()).open('n', counter())).view).toBe(2)
+    expect((await (await device.open()).open('n', counter())).view).toBe(2)
   }
 })
 
 test('sync_storeMayHaveForgottenTheRequest_isUnknownAndNotSentAgain', async () => {
   const store = new FakeStore()
-  const machine = new Machine(store)
-  const before = await (await machine.open()).open('n', counter())
+  const device = new Device(store)
+  const before = await (await device.open()).open('n', counter())
   before.edit((n) => n.add(5))
   store.fault = () => 'answerLost'
   await expect(before.sync()).rejects.toThrow()
   store.fault = () => undefined
   store.forget()
-  machine.wallMs += 23 * 3_600_000
+  device.wallMs += 23 * 3_600_000
 
-  const copy = await (await machine.open()).open('n', counter())
+  const copy = await (await device.open()).open('n', counter())
   expect(await copy.sync()).toEqual({ unknown: true })
   expect(await copy.sync()).toEqual({ unknown: true })
   expect(store.requests).toHaveLength(1)
@@ -214,14 +214,14 @@ test('sync_storeMayHaveForgottenTheRequest_isUnknownAndNotSentAgain', async () =
 
 test('sync_clockWasSetBack_isUnknown', async () => {
   const store = new FakeStore()
-  const machine = new Machine(store)
-  const before = await (await machine.open()).open('n', counter())
+  const device = new Device(store)
+  const before = await (await device.open()).open('n', counter())
   before.edit((n) => n.add(5))
   store.fault = () => 'lost'
   await expect(before.sync()).rejects.toThrow()
   store.fault = () => undefined
-  machine.wallMs -= 1
-  const copy = await (await machine.open()).open('n', counter())
+  device.wallMs -= 1
+  const copy = await (await device.open()).open('n', counter())
   expect(await copy.sync()).toEqual({ unknown: true })
   await copy.settle('lost')
   expect(await copy.sync()).toEqual({ merged: 5 })
@@ -229,24 +229,24 @@ test('sync_clockWasSetBack_isUnknown', async () => {
 
 test('sync_forgottenRequestOfAKeyThatNobodyChanged_isSentAnew', async () => {
   const store = new FakeStore()
-  const machine = new Machine(store)
-  const before = await (await machine.open()).open('n', counter())
+  const device = new Device(store)
+  const before = await (await device.open()).open('n', counter())
   before.edit((n) => n.add(5))
   await before.sync()
   before.edit((n) => n.add(1))
   store.fault = () => 'lost'
   await expect(before.sync()).rejects.toThrow()
   store.fault = () => undefined
-  machine.wallMs += 23 * 3_600_000
-  const copy = await (await machine.open()).open('n', counter())
+  device.wallMs += 23 * 3_600_000
+  const copy = await (await device.open()).open('n', counter())
   expect(await copy.sync()).toEqual({ merged: 6 })
 })
 
 test('live_givesWhatOthersHaveMadeWithOwnEditsOnTop', async () => {
   const store = new FakeStore()
   const [mine, other] = [
-    await (await new Machine(store).open()).open('m', map(counter())),
-    await (await new Machine(store).open()).open('m', map(counter())),
+    await (await new Device(store).open()).open('m', map(counter())),
+    await (await new Device(store).open()).open('m', map(counter())),
   ]
   mine.edit((m) => m.at('mine').add(1))
   const end = new AbortController()
@@ -262,21 +262,21 @@ test('live_givesWhatOthersHaveMadeWithOwnEditsOnTop', async () => {
 })
 
 test('open_otherTypeThanBefore_isRefusedByName', async () => {
-  const machine = new Machine(new FakeStore())
-  const shelf = await machine.open()
-  const copy = await shelf.open('trip', counter())
+  const device = new Device(new FakeStore())
+  const workspace = await device.open()
+  const copy = await workspace.open('trip', counter())
   copy.edit((n) => n.add(1))
   await copy.saved()
-  await expect((await machine.open()).open('trip', set())).rejects.toThrow(/trip is kept as counter/)
+  await expect((await device.open()).open('trip', set())).rejects.toThrow(/trip is kept as counter/)
 })
 
 test('edit_ofAClosedShelf_isRefused', async () => {
-  const shelf = await new Machine(new FakeStore()).open()
-  const copy = await shelf.open('n', counter())
+  const workspace = await new Device(new FakeStore()).open()
+  const copy = await workspace.open('n', counter())
   copy.edit((n) => n.add(1))
-  await shelf.close()
+  await workspace.close()
   expect(() => copy.edit((n) => n.add(1))).toThrow('closed')
   expect(copy.view).toBe(1)
   await expect(copy.sync()).rejects.toMatchObject({ code: 'CLOSED' })
-  await expect(shelf.open('m', counter())).rejects.toMatchObject({ code: 'CLOSED' })
+  await expect(workspace.open('m', counter())).rejects.toMatchObject({ code: 'CLOSED' })
 })

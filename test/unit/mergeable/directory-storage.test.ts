@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { copies, counter, set } from '@coppice/mergeable'
+import { counter, openWorkspace, set } from '@coppice/mergeable'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { directoryStorage } from '../../../packages/mergeable/src/shell/directory-storage.js'
 import { FakeStore } from './fake-store.js'
@@ -20,12 +20,12 @@ const fileOf = (part: string): string =>
 
 test('copies_openedAgain_haveTheirEdits', async () => {
   const store = new FakeStore()
-  const before = await copies(store, { dir })
+  const before = await openWorkspace(store, { dir })
   const [n, tags] = [await before.open('trips/42', counter()), await before.open('__proto__', set())]
   n.edit((value) => value.add(3))
   tags.edit((value) => value.add('ü'))
   await before.close()
-  const after = await copies(store, { dir })
+  const after = await openWorkspace(store, { dir })
   expect((await after.open('trips/42', counter())).view).toBe(3)
   expect((await after.open('__proto__', set())).view).toEqual(['ü'])
   await after.close()
@@ -33,46 +33,46 @@ test('copies_openedAgain_haveTheirEdits', async () => {
 
 test('copies_inUse_othersAreTold', async () => {
   const store = new FakeStore()
-  const first = await copies(store, { dir })
-  await expect(copies(store, { dir })).rejects.toMatchObject({
+  const first = await openWorkspace(store, { dir })
+  await expect(openWorkspace(store, { dir })).rejects.toMatchObject({
     code: 'IN_USE',
     message: expect.stringContaining(String(process.pid)),
   })
   await first.close()
-  await (await copies(store, { dir })).close()
+  await (await openWorkspace(store, { dir })).close()
 })
 
 test.each([
   ['cut off', (file: string) => truncateSync(file, 90)],
   ['empty', (file: string) => truncateSync(file, 0)],
-  ['changed', (file: string) => writeFileSync(file, readFileSync(file, 'utf8').replace('"text":"3"', '"text":"4"'))],
+  ['changed', (file: string) => writeFileSync(file, readFileSync(file, 'utf8').replace('["3"]', '["4"]'))],
 ])('open_fileIs_%s_refusedByNameAndNothingSent', async (_, damage) => {
   const store = new FakeStore()
-  const before = await copies(store, { dir })
+  const before = await openWorkspace(store, { dir })
   const copy = await before.open('trips/42', counter())
   copy.edit((value) => value.add(3))
   await before.close()
   const file = fileOf('copy_trips_42')
   damage(file)
-  const after = await copies(store, { dir })
+  const after = await openWorkspace(store, { dir })
   await expect(after.open('trips/42', counter())).rejects.toMatchObject({
     code: 'DAMAGED',
     message: expect.stringContaining(file),
   })
-  await after.sync()
+  expect(await after.sync()).toEqual([{ key: 'trips/42', unreadable: expect.stringContaining(file) }])
   expect(store.requests).toEqual([])
   await after.close()
 })
 
 /** Two copies whose merge was not answered, and nobody has them open. */
 async function unanswered(store: FakeStore) {
-  const shelf = await copies(store, { dir })
-  const [a, b] = [await shelf.open('a', counter()), await shelf.open('b', counter())]
+  const workspace = await openWorkspace(store, { dir })
+  const [a, b] = [await workspace.open('a', counter()), await workspace.open('b', counter())]
   for (const copy of [a, b]) copy.edit((value) => value.add(3))
   store.fault = () => 'answerLost'
-  await expect(shelf.sync()).rejects.toThrow()
+  await expect(workspace.sync()).rejects.toThrow()
   store.fault = () => undefined
-  await shelf.close()
+  await workspace.close()
 }
 
 test('damagedCopy_movedAwayWhileItsMergeIsUnderWay_othersGoOn', async () => {
@@ -80,29 +80,29 @@ test('damagedCopy_movedAwayWhileItsMergeIsUnderWay_othersGoOn', async () => {
   await unanswered(store)
   const file = fileOf('copy_a')
   truncateSync(file, 90)
-  const shelf = await copies(store, { dir })
-  const b = await shelf.open('b', counter())
+  const workspace = await openWorkspace(store, { dir })
+  const b = await workspace.open('b', counter())
   await expect(b.sync()).rejects.toMatchObject({ code: 'DAMAGED', message: expect.stringContaining(file) })
   rmSync(file)
   expect(await b.sync()).toEqual({ merged: 3 })
-  const a = await shelf.open('a', counter())
+  const a = await workspace.open('a', counter())
   a.edit((value) => value.add(1))
-  expect(await shelf.sync([a, b])).toEqual([{ merged: 4 }, { merged: 3 }])
-  await shelf.close()
+  expect(await workspace.sync([a, b])).toEqual([{ merged: 4 }, { merged: 3 }])
+  await workspace.close()
 })
 
 test('damagedShelf_movedAwayWhileAMergeIsUnderWay_itsUserSaysWhatBecameOfIt', async () => {
   const store = new FakeStore()
   await unanswered(store)
   truncateSync(fileOf('shelf'), 90)
-  await expect(copies(store, { dir })).rejects.toMatchObject({ code: 'DAMAGED' })
+  await expect(openWorkspace(store, { dir })).rejects.toMatchObject({ code: 'DAMAGED' })
   rmSync(fileOf('shelf'))
-  const shelf = await copies(store, { dir })
-  const a = await shelf.open('a', counter())
+  const workspace = await openWorkspace(store, { dir })
+  const a = await workspace.open('a', counter())
   expect(await a.sync()).toEqual({ unknown: true })
   await a.settle('merged')
-  expect(await shelf.sync()).toEqual([{ merged: 3 }])
-  await shelf.close()
+  expect(await workspace.sync()).toEqual([{ merged: 3 }])
+  await workspace.close()
 })
 
 test('write_endsBetweenTwoFiles_isDoneWholeByTheNextProcess', async () => {
@@ -123,7 +123,9 @@ test('write_endsBetweenTwoFiles_isDoneWholeByTheNextProcess', async () => {
 })
 
 test('copies_withoutADirectory_areRefused', async () => {
-  await expect(copies(new FakeStore(), {} as { dir: string })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await expect(openWorkspace(new FakeStore(), {} as { dir: string })).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+  })
   writeFileSync(join(dir, 'file'), '')
-  await expect(copies(new FakeStore(), { dir: join(dir, 'file') })).rejects.toMatchObject({ code: 'STORAGE' })
+  await expect(openWorkspace(new FakeStore(), { dir: join(dir, 'file') })).rejects.toMatchObject({ code: 'STORAGE' })
 })

@@ -124,7 +124,7 @@ export class FakeStore implements MergeStore {
           : this.history.get(key)?.find(({ version }) => version === lca.version)?.value
     if (current === undefined && !('version' in lca && lca.version === 0)) return { deleted: true }
     if (ancestor === undefined) return { needLca: true }
-    const next = incoming.delta === undefined ? incoming.value : applyDelta(ancestor, incoming.delta)
+    const next = incoming.delta === undefined ? incoming.value! : applyDelta(ancestor, incoming.delta)
     if (next === ancestor) return { stored: current, incoming: next }
     const read = (text: string) => type.fromJson(JSON.parse(text))
     try {

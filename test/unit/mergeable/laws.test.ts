@@ -1,5 +1,5 @@
 // Laws and the relational definition, on random edits of every type and of nested ones.
-import { checkLaws, deriveMerge, type MergeError, parseType } from '@coppice/mergeable'
+import { checkLaws, deriveMerge, type MergeError, type MergeType, parseType } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
 import { edited, seeded } from './random-edits.js'
 
@@ -19,6 +19,7 @@ const TYPES = [
   'graph',
   'heap',
   'log',
+  'sharedText',
   'map<counter>',
   'option<orset>',
   'listOf<counter>',
@@ -52,35 +53,97 @@ test('laws_tree_orItSaysThatItCannot', () => {
 
 const pairsOf = (sequence: readonly number[]) => sequence.flatMap((x, i) => sequence.slice(i + 1).map((y) => [x, y]))
 
-/** The definition of a list: members, and every pair of them in its order. */
-const byDefinition = deriveMerge({
-  relations: (sequence: readonly number[]) => ({ members: sequence, before: pairsOf(sequence) }),
-  concretize: ({ members, before }) => {
-    const left = [...members] as number[]
-    const order = before as unknown as [number, number][]
-    const result: number[] = []
-    while (left.length > 0) {
-      const free = left.find((y) => !order.some(([x, z]) => z === y && left.includes(x)))
-      const next = free ?? left[0]!
-      left.splice(left.indexOf(next), 1)
-      result.push(next)
-    }
-    return result
-  },
-})
+type Pairs = readonly (readonly [number, number])[]
+
+/** Whether no remaining element must precede `y`. */
+const isFree = (pairs: unknown, left: readonly number[]) => (y: number) =>
+  !(pairs as Pairs).some(([x, z]) => z === y && left.includes(x))
+
+/** The definition of a list: its members, and every pair of them in order. `onCycle` picks the next element in a cycle. */
+const byDefinition = (onCycle: (left: readonly number[], agreed: unknown) => number) =>
+  deriveMerge({
+    relations: (sequence: readonly number[]) => ({ members: sequence, before: pairsOf(sequence) }),
+    concretize: ({ members, before }, agreed) => {
+      const left = [...members] as number[]
+      const result: number[] = []
+      while (left.length > 0) {
+        const next = left.find(isFree(before, left)) ?? onCycle(left, agreed.before)
+        left.splice(left.indexOf(next), 1)
+        result.push(next)
+      }
+      return result
+    },
+  })
 
 test('list_isMergedAsByDefinition_alsoWhenBothSidesMoveElements', () => {
   const type = parseType('list')
   const random = seeded(3)
-  let reordered = 0
-  for (let run = 0; run < 1_000; run++) {
+  let [reordered, cycles] = [0, 0]
+  for (let run = 0; run < 1_500; run++) {
     const l = edited(type, random, edited(type, random)) as number[]
     const [a, b] = [edited(type, random, l), edited(type, random, l)] as [number[], number[]]
-    const shared = a.filter((x) => b.includes(x))
-    if (`${shared}` !== `${b.filter((x) => a.includes(x))}`) reordered++
-    expect(type.merge(l, a, b)).toEqual(byDefinition(l, a, b))
+    let hasCycle = false
+    const defined = byDefinition((left) => ((hasCycle = true), left[0]!))(l, a, b)
+    const merged = type.merge(l, a, b) as number[]
+    if (`${a.filter((x) => b.includes(x))}` !== `${b.filter((x) => a.includes(x))}`) reordered++
+    cycles += Number(hasCycle)
+    // The definition leaves open which pairs a cycle gives up, except that the agreed ones stay.
+    if (!hasCycle) expect(merged).toEqual(defined)
+    else expect(merged.toSorted()).toEqual(defined.toSorted())
+    const kept = new Set(pairsOf(merged).map(String))
+    const inB = new Set(pairsOf(b).map(String))
+    expect(pairsOf(a).filter((pair) => inB.has(String(pair)) && !kept.has(String(pair)))).toEqual([])
   }
-  expect(reordered).toBeGreaterThan(40)
+  expect(reordered - cycles).toBeGreaterThan(20)
+  expect(cycles).toBeGreaterThan(20)
+})
+
+test('checkLaws_mergeThatBreaksACycleAnywhere_failsTheLawOfAgreedOrder', () => {
+  const type = parseType('list') as MergeType<readonly number[]>
+  const lawsOf = (onCycle: Parameters<typeof byDefinition>[0]) => () =>
+    checkLaws(
+      { ...type, merge: byDefinition(onCycle) },
+      (random, from) => edited(type, random, from ?? edited(type, random)) as number[],
+      {
+        runs: 300,
+        random: seeded(5),
+        order: (value) => value,
+      },
+    )
+  expect(lawsOf((left) => left[0]!)).toThrow('x before y in a and in b')
+  expect(lawsOf((left, agreed) => left.find(isFree(agreed, left))!)).not.toThrow()
+})
+
+test('list_shuffledOnBothSides_keepsTheLaws', () => {
+  const shuffled = (random: () => number, from: readonly number[] = [1, 2, 3, 4, 5, 6]) => {
+    const next = from.filter(() => random() < 0.9)
+    for (const added of [7, 8, 9 + Math.floor(random() * 99)])
+      if (random() < 0.5 && !next.includes(added)) next.push(added)
+    return next
+      .map((x) => [random(), x] as const)
+      .sort(([a], [b]) => a - b)
+      .map(([, x]) => x)
+  }
+  checkLaws(parseType('list') as MergeType<readonly number[]>, shuffled, { runs: 1_000, random: seeded(2) })
+})
+
+test.each([
+  ['mix pour bake cool', 'pour bake cool mix', 'mix taste pour bake cool', 'taste pour bake cool mix'],
+  ['mix pour bake cool', 'pour bake cool mix', 'mix pour taste bake cool', 'pour taste bake cool mix'],
+  ['a b c d', 'd a b c', 'a b c x y z d', 'd a b c x y z'],
+])('list_%s_movedTo_%s_andExtendedTo_%s_insertionsStayWithUnmovedNeighbours', (...lists) => {
+  const [l, a, b, merged] = lists.map((each) => each.split(' '))
+  expect(parseType('list').merge(l, a, b)).toEqual(merged)
+})
+
+test('list_longAndMovedOnOneSide_hasNoLimit', () => {
+  const base = Array.from({ length: 20_000 }, (_, i) => i)
+  expect(parseType('list').merge(base, [...base.slice(1), 0], base.toSpliced(2, 0, -1))).toEqual([
+    1,
+    -1,
+    ...base.slice(2),
+    0,
+  ])
 })
 
 test('merge_ofTwoSidesThatChangedMuch_isQuick', () => {

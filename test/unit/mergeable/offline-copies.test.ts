@@ -4,7 +4,7 @@ import { counter, latest, log, type OnConflict, option, queue, record, set } fro
 import { expect, test } from 'vitest'
 import { FakeStore } from './fake-store.js'
 import { seeded } from './random-edits.js'
-import { Machine } from './shelf-in-memory.js'
+import { Device } from './device.js'
 
 const SEEDS = Array.from({ length: 30 }, (_, i) => i + 1)
 const TYPE = record({ n: counter(), seen: set(), line: queue() })
@@ -35,13 +35,13 @@ test.each(SEEDS)('editsOfManyCopies_areMergedOnce_seed_%i', async (seed) => {
   let isClosed = false
   store.rules.set('opening hours', () => (isClosed ? 'closed' : undefined))
   const heal = trouble(store, random)
-  const machines = Array.from({ length: 5 }, () => new Machine(store))
+  const devices = Array.from({ length: 5 }, () => new Device(store))
   const kept: string[] = []
 
   for (let life = 0; life < 40; life++) {
-    const by = some(machines.length)
-    const machine = machines[by]!
-    const copy = await (await machine.open({}, some(25))).open('k', TYPE, { accept: 'opening hours' })
+    const by = some(devices.length)
+    const device = devices[by]!
+    const copy = await (await device.open({}, some(25))).open('k', TYPE, { accept: 'opening hours' })
     const live = async (): Promise<void> => {
       for (let i = 0; i < 8; i++) {
         const dice = random()
@@ -61,20 +61,20 @@ test.each(SEEDS)('editsOfManyCopies_areMergedOnce_seed_%i', async (seed) => {
         isClosed = random() < 0.3
       }
     }
-    await Promise.race([live(), machine.life.ended])
+    await Promise.race([live(), device.life.ended])
   }
 
   heal()
   isClosed = false
-  for (const machine of machines) {
-    const copy = await (await machine.open()).open('k', TYPE, { accept: 'opening hours' })
+  for (const device of devices) {
+    const copy = await (await device.open()).open('k', TYPE, { accept: 'opening hours' })
     expect(await copy.sync()).toHaveProperty('merged')
     expect(copy.isEdited).toBe(false)
   }
   const { n, seen, line } = store.view('k') as { n: number; seen: string[]; line: string[] }
   expect(n).toBe(kept.length)
   expect(seen).toEqual([...kept].sort())
-  for (const by of machines.keys()) {
+  for (const by of devices.keys()) {
     const own = (names: readonly string[]) => names.filter((name) => name.startsWith(`${by}/`))
     expect(own(line)).toEqual(own(kept))
   }
@@ -85,25 +85,25 @@ test.each(SEEDS)('seatsSoldOffline_neverTwiceWithoutARefund_seed_%i', async (see
   const some = (n: number) => Math.floor(random() * n)
   const store = new FakeStore()
   const heal = trouble(store, random)
-  const machines = Array.from({ length: 3 }, () => new Machine(store))
+  const devices = Array.from({ length: 3 }, () => new Device(store))
   const SEATS = Array.from({ length: 12 }, (_, i) => `seat/${i}`)
   const sold: string[] = []
 
-  const open = async (machine: Machine, steps?: number) => {
+  const open = async (device: Device, steps?: number) => {
     const onConflict: OnConflict = async ({ note }, t) => {
-      t.edit(await shelf.open('refunds', log()), (refunds) => refunds.append(note as string))
+      t.edit(await workspace.open('refunds', log()), (refunds) => refunds.append(note as string))
     }
-    const shelf = await machine.open({ onConflict }, steps)
-    return { shelf, till: await shelf.open('till', counter()), refunds: await shelf.open('refunds', log()) }
+    const workspace = await device.open({ onConflict }, steps)
+    return { workspace, till: await workspace.open('till', counter()), refunds: await workspace.open('refunds', log()) }
   }
   for (let life = 0; life < 30; life++) {
-    const machine = machines[some(machines.length)]!
-    const { shelf, till } = await open(machine, some(30))
+    const device = devices[some(devices.length)]!
+    const { workspace, till } = await open(device, some(30))
     const live = async (): Promise<void> => {
       for (let i = 0; i < 5; i++) {
-        const seat = await shelf.open(SEATS[some(SEATS.length)]!, option(latest()))
+        const seat = await workspace.open(SEATS[some(SEATS.length)]!, option(latest()))
         const buyer = `buyer ${life}.${i}`
-        const isSold = await shelf.txn(
+        const isSold = await workspace.txn(
           (t) => {
             if (t.read(seat) !== null) return false
             t.edit(seat, (s) => s.some.set(buyer))
@@ -113,18 +113,18 @@ test.each(SEEDS)('seatsSoldOffline_neverTwiceWithoutARefund_seed_%i', async (see
           { note: buyer },
         )
         if (isSold) sold.push(buyer)
-        if (random() < 0.4) await tried(shelf.sync())
+        if (random() < 0.4) await tried(workspace.sync())
         if (random() < 0.2) store.deliver()
       }
     }
-    await Promise.race([live(), machine.life.ended])
+    await Promise.race([live(), device.life.ended])
   }
 
   heal()
-  for (const machine of machines) {
-    const { shelf } = await open(machine)
-    await shelf.sync()
-    await shelf.sync()
+  for (const device of devices) {
+    const { workspace } = await open(device)
+    await workspace.sync()
+    await workspace.sync()
   }
   const seated = SEATS.map((seat) => store.view(seat)).filter((buyer) => buyer !== undefined && buyer !== null)
   const refunded = ((store.view('refunds') ?? []) as [number, string][]).map(([, buyer]) => buyer)

@@ -2,7 +2,7 @@
 import { counter, option } from '@coppice/mergeable'
 import { textKv } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { Machine } from '../mergeable/shelf-in-memory.js'
+import { Device } from '../mergeable/device.js'
 import { World } from './memory-clerk.js'
 
 const edit = (value: string, more = {}) => ({
@@ -28,12 +28,12 @@ test('refusedMerge_arrivesAgainLate_changesNothing', async () => {
 test('txn_readsAMissingKey_makesNone', async () => {
   const world = new World(1, [])
   const kv = textKv(world.client(), world.ports)
-  const shelf = await new Machine({ kv }).open({ onConflict: () => undefined })
-  const [seat, till] = [await shelf.open('seat', option(counter())), await shelf.open('till', counter())]
-  await shelf.txn((t) => {
+  const workspace = await new Device({ kv }).open({ onConflict: () => undefined })
+  const [seat, till] = [await workspace.open('seat', option(counter())), await workspace.open('till', counter())]
+  await workspace.txn((t) => {
     if (t.read(seat) === null) t.edit(till, (sum) => sum.add(1))
   })
-  expect(await world.run(shelf.sync())).toEqual([{ merged: null }, { merged: 1 }])
+  expect(await world.run(workspace.sync())).toEqual([{ merged: null }, { merged: 1 }])
   expect(await world.run(kv.get('seat'))).toBeUndefined()
   expect(await world.run(kv.get('till'))).toBe('1')
 })

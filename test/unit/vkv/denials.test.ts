@@ -3,6 +3,7 @@
 import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
+import { encodeGetChanges } from '../../../packages/vkv/src/core/merges/read-changes.js'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import {
@@ -193,6 +194,7 @@ const OPERATIONS: readonly Case[] = [
 const QUERIES: readonly Case[] = [
   { of: 'get', needs: ['read'], make: (n) => encodeGet(n('a')) },
   { of: 'get of a mergeable value', needs: ['read'], make: (n) => encodeGetMergeable(n('a')) },
+  { of: 'changes of a mergeable value', needs: ['read'], make: (n) => encodeGetChanges(n('a'), 1, 1, false) },
   {
     of: 'getMany',
     needs: ['read'],

@@ -162,15 +162,17 @@ test('history_isDroppedByTheLogAlone_andStaysShort', async () => {
   const versions: number[] = []
   for (let i = 0; i < 30; i++)
     versions.push(versionOf((await merge([counted('n', { version: versions.at(-1) ?? 0 }, i)]))[0]))
-  expect(past.count).toBe(16)
+  // Each key also has one record with its stamps.
+  expect(past.count).toBe(16 + 1)
   expect(await merge([counted('n', { version: versions.at(-18)! }, 0)])).toEqual([{ needLca: true }])
   expect(await merge([counted('n', { version: versions.at(-16)! }, 15)])).toMatchObject([{ ok: true }])
   // Others write for a while.
   world.driven.index += 10_000
   expect(await merge([counted('n', { version: versions.at(-1)! }, 0)])).toEqual([{ needLca: true }])
   await merge([counted('other', CREATED, 1)])
-  expect(past.count).toBe(0)
+  expect(past.count).toBe(2)
   await run((kv) => kv.delete('n'))
+  expect(past.count).toBe(1)
 })
 
 test('merge_ofALongValue_isToldByItsDifference_alsoOfWhatWasWrittenInAnotherWay', async () => {

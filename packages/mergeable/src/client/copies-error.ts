@@ -1,16 +1,16 @@
-// Failures of working copies, as against the outcomes of a sync.
+// The errors of working copies. The expected results of a sync are outcomes, not errors.
 
-/** What is wrong. */
+/** The kind of a CopiesError. */
 export type CopiesErrorCode =
-  | 'IN_USE' // another process, or another tab, has these copies
-  | 'DAMAGED' // what is stored is not what was written; nothing of it is sent
-  | 'TYPE_MISMATCH' // the copy is kept as another type
-  | 'TOO_LARGE' // above a limit of a copy
+  | 'IN_USE' // another process or browser tab has the workspace open
+  | 'DAMAGED' // a stored record is corrupt, and nothing from it is sent
+  | 'TYPE_MISMATCH' // the copy is stored with an incompatible type
+  | 'TOO_LARGE' // a limit of a copy is exceeded
   | 'INVALID_ARGUMENT'
   | 'CLOSED'
-  | 'STORAGE' // the disk, or the browser's storage, refuses
+  | 'STORAGE' // the disk or the browser's storage has failed
 
-/** Why copies cannot be opened, edited or kept. */
+/** Thrown when working copies cannot be opened, edited or saved. */
 export class CopiesError extends Error {
   override readonly name = 'CopiesError'
   readonly code: CopiesErrorCode
@@ -22,5 +22,11 @@ export class CopiesError extends Error {
 }
 
 export function closed(): CopiesError {
-  return new CopiesError('CLOSED', 'these copies were closed')
+  return new CopiesError('CLOSED', 'the workspace is closed')
+}
+
+/** The `code` of an error from any source, or an empty string. */
+export function codeOf(error: unknown): string {
+  const code = (error as { code?: unknown } | null | undefined)?.code
+  return typeof code === 'string' ? code : ''
 }

@@ -1,62 +1,197 @@
-// A working copy as it is stored.
-import { applyDelta, deltaOf, type Delta } from '../delta.js'
+// The stored form of a working copy. Each value is stored as the patches that lead to it: the base from
+// the empty value, and each link from the value before it. Long patches are separate, immutable records,
+// so saving an edit or a pull writes little more than the change.
+import { applyDelta, type Delta } from '../delta.js'
 import type { MergeType } from '../merge-type.js'
-import { type CopyState, isPlain, type Link, readText, type Sent } from './copy-state.js'
+import { applyPatch, diff, NO_CHANGE } from '../structure/patch.js'
+import type { Superseded } from '../structure/reconcile.js'
+import { CopiesError } from './copies-error.js'
+import type { CopyEntry, CopyKind } from './copy-entry.js'
+import {
+  type CopyState,
+  derived,
+  essentialLinks,
+  type Link,
+  type LinkMarks,
+  type Origin,
+  type Sent,
+  sharing,
+  type Sized,
+} from './copy-state.js'
+import type { CopyStorage } from './ports.js'
 
-/** What a copy is of. It is stored with it, so that whatever it is waiting for can be sent at once. */
-export interface CopyKind {
-  readonly key: string
-  readonly type: string
-  readonly typeVersion: number
-  readonly accept?: string | undefined
-}
+export const COPY_PREFIX = 'copy/'
+/** A longer patch is stored as a part. */
+const MAX_INLINE_CHARS = 16 * 1_024
+/** A value that needs more parts than this, or parts of more than twice its size, is rewritten as one. */
+const MAX_PARTS = 256
 
-/** A link's text, or how it differs from the one before. */
-type StoredText = { readonly text: string } | { readonly delta: Delta }
-type StoredLink = StoredText & Pick<Link<unknown>, 'txn' | 'isRead' | 'isStale'>
+/** Patches in the order of their application. A number refers to a part. */
+type Patches = readonly (string | number)[]
 
-/** A stored copy before its type is known. */
-export interface CopyRecord extends CopyKind {
-  readonly base: { readonly text: string; readonly version?: number | undefined }
-  readonly links: readonly StoredLink[]
+interface Format2 extends CopyKind {
+  readonly format: 2
+  readonly base: Origin & { readonly size: number; readonly patches: Patches }
+  readonly links: readonly (LinkMarks & { readonly patches: Patches })[]
   readonly sent?: Sent | undefined
+  readonly superseded?: readonly Superseded[] | undefined
+  readonly recovered?: Patches | undefined
 }
 
-/** Links never change, and most were stored before. */
-const deltas = new WeakMap<Link<unknown>, { readonly before: string; readonly stored: StoredText }>()
-
-/** Only whole steps outlive the process: edits without a transaction between them become one. */
-export function recordOf(kind: CopyKind, { base, links, sent }: CopyState<unknown>): CopyRecord {
-  const first = sent === undefined ? 0 : 1
-  const kept = links.filter((link, i) => i < first || !isPlain(link) || !(links[i + 1] && isPlain(links[i + 1]!)))
-  let before = base.text
-  const stored = kept.map((link): StoredLink => {
-    const { txn, isRead, isStale } = link
-    const text = storedText(before, link)
-    before = link.text
-    return { ...text, txn, isRead, isStale }
-  })
-  return { ...kind, base: { text: base.text, version: base.version }, links: stored, sent }
+/** The format of the first releases, with whole texts. It is only read. */
+interface Format1 extends CopyKind {
+  readonly format?: undefined
+  readonly base: { readonly text: string; readonly version?: number | undefined }
+  readonly links: readonly (LinkMarks & ({ readonly text: string } | { readonly delta: Delta }))[]
+  readonly sent?: Sent | undefined
+  readonly superseded?: undefined
 }
 
-function storedText(before: string, link: Link<unknown>): StoredText {
-  const known = deltas.get(link)
-  if (known?.before === before) return known.stored
-  const delta = deltaOf(before, link.text)
-  const stored = delta === undefined ? { text: link.text } : { delta }
-  deltas.set(link, { before, stored })
-  return stored
+export type CopyRecord = Format1 | Format2
+
+/** A stored patch between two values, which are recognised by identity. */
+interface Part {
+  readonly id: number
+  readonly from: unknown
+  readonly to: unknown
+  readonly chars: number
 }
 
-export function stateOf<V>(type: MergeType<V>, { base, links, sent }: CopyRecord): CopyState<V> {
-  let before = base.text
-  return {
-    base: { ...readText(type, base.text), version: base.version },
-    links: links.map((link) => {
-      const { txn, isRead, isStale } = link
-      before = 'delta' in link ? applyDelta(before, link.delta) : link.text
-      return { ...readText(type, before), txn, isRead, isStale }
-    }),
-    sent,
+/** The way from one value to another: some parts, and a short patch for the rest. */
+interface Route {
+  readonly from: unknown
+  readonly parts: readonly Part[]
+  readonly rest: string
+}
+
+/** Stands for the empty value, whose identity differs between instances of a type. */
+const START = Symbol('empty value')
+
+/** Reads and writes the records of one copy, and remembers which parts are stored. */
+export class CopyFile {
+  readonly #key: string
+  #parts: readonly Part[] = []
+  /** The routes of the last write, by the value that they lead to. */
+  #routes = new Map<unknown, Route>()
+  /** The type that the parts were written with. */
+  #typeName = ''
+  #nextId = 0
+
+  constructor(key: string) {
+    this.#key = key
   }
+
+  async decode(type: MergeType, record: CopyRecord, storage: CopyStorage): Promise<CopyState> {
+    if (record.format === undefined) return decodeFormat1(type, record)
+    const parts = new Map<number, Part>()
+    const follow = async (start: unknown, patches: Patches): Promise<unknown> => {
+      let at = start
+      for (const each of patches) {
+        const patch = typeof each === 'string' ? each : await this.#readPart(each, storage)
+        const to = applyPatch(type, at === START ? type.empty : at, patch)
+        if (typeof each === 'number') parts.set(each, { id: each, from: at, to, chars: patch.length })
+        at = to
+      }
+      return at === START ? type.empty : at
+    }
+    const { patches, ...origin } = record.base
+    const base = { ...origin, value: await follow(START, patches) }
+    const links: Link[] = []
+    for (const { patches: own, ...marks } of record.links) {
+      const previous = links.at(-1) ?? base
+      links.push({ ...marks, ...derived(type, previous, await follow(previous.value, own)) })
+    }
+    const recovered = record.recovered && derived(type, base, await follow(base.value, record.recovered))
+    this.#parts = [...parts.values()]
+    this.#typeName = type.name
+    this.#nextId = Math.max(-1, ...parts.keys()) + 1
+    return { base, links, sent: record.sent, superseded: record.superseded, recovered }
+  }
+
+  /** Adds the records that have changed to `records`. They must be written before those of the next call. */
+  encode({ kind, type, state }: CopyEntry, records: Map<string, string | undefined>): void {
+    const isSameType = type.name === this.#typeName
+    const stored = new Map(isSameType ? this.#parts.map((part) => [part.from, part]) : [])
+    const routes = new Map<unknown, Route>()
+    const used = new Set<Part>()
+    const patchesTo = (from: unknown, to: Sized): Patches => {
+      const known = isSameType ? this.#routes.get(to.value) : undefined
+      const route = known !== undefined && known.from === from ? known : this.#route(type, from, to, stored, records)
+      routes.set(to.value, route)
+      for (const part of route.parts) used.add(part)
+      return [...route.parts.map(({ id }) => id), ...(route.rest === NO_CHANGE ? [] : [route.rest])]
+    }
+    const { value, ...origin } = state.base
+    const record: Format2 = {
+      format: 2,
+      ...kind,
+      base: { ...origin, patches: patchesTo(START, state.base) },
+      links: essentialLinks(state).map((link, i, links) => {
+        const { txn, isRead, isStale, superseded } = link
+        return { txn, isRead, isStale, superseded, patches: patchesTo(i === 0 ? value : links[i - 1]!.value, link) }
+      }),
+      sent: state.sent,
+      superseded: state.superseded,
+      recovered: state.recovered && patchesTo(value, state.recovered),
+    }
+    for (const part of this.#parts) if (!used.has(part)) records.set(this.#partName(part.id), undefined)
+    records.set(COPY_PREFIX + this.#key, JSON.stringify(record))
+    this.#parts = [...used]
+    this.#routes = routes
+    this.#typeName = type.name
+  }
+
+  /** Follows stored parts as far as they go. Any route is correct, because its last patch makes up the difference. */
+  #route(
+    type: MergeType,
+    from: unknown,
+    to: Sized,
+    stored: ReadonlyMap<unknown, Part>,
+    records: Map<string, string | undefined>,
+  ): Route {
+    const diffFrom = (value: unknown): string => diff(type, value === START ? type.empty : value, to.value)
+    let parts: Part[] = []
+    let at = from
+    for (let part; at !== to.value && (part = stored.get(at)) !== undefined && parts.length < MAX_PARTS; at = part.to)
+      parts.push(part)
+    let rest = diffFrom(at)
+    const chars = parts.reduce((sum, part) => sum + part.chars, rest.length)
+    if (parts.length >= MAX_PARTS || (parts.length > 0 && chars > 2 * to.size + MAX_INLINE_CHARS)) {
+      parts = []
+      at = from
+      rest = diffFrom(from)
+    }
+    if (rest.length <= MAX_INLINE_CHARS) return { from, parts, rest }
+    const id = this.#nextId++
+    records.set(this.#partName(id), rest)
+    return { from, parts: [...parts, { id, from: at, to: to.value, chars: rest.length }], rest: NO_CHANGE }
+  }
+
+  async #readPart(id: number, storage: CopyStorage): Promise<string> {
+    const patch = await storage.read(this.#partName(id))
+    if (patch !== undefined) return patch
+    throw new CopiesError(
+      'DAMAGED',
+      `part ${id} of the copy of ${this.#key} is missing. Nothing of the copy was sent. Restore the part from a backup, or remove the copy's record (the file whose name begins with "copy_" and the key) and lose its unsent edits`,
+    )
+  }
+
+  #partName(id: number): string {
+    return `part/${id}/${this.#key}`
+  }
+}
+
+function decodeFormat1(type: MergeType, { base: { text, version }, links: stored, sent }: Format1): CopyState {
+  const origin = version === undefined || version === 0 ? {} : { revision: { version }, isUnverified: true }
+  const base = { value: type.fromJson(JSON.parse(text)), size: text.length, version, ...origin }
+  const links: Link[] = []
+  let before = text
+  for (const link of stored) {
+    const { txn, isRead, isStale } = link
+    const previous = links.at(-1) ?? base
+    before = 'delta' in link ? applyDelta(before, link.delta) : link.text
+    const value = sharing(type, previous.value, type.fromJson(JSON.parse(before)))
+    links.push({ ...derived(type, previous, value), txn, isRead, isStale })
+  }
+  return { base, links, sent }
 }

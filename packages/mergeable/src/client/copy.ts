@@ -1,153 +1,161 @@
-// One working copy, as its user sees it.
-import { edit, type MergeType, type Stamps } from '../merge-type.js'
-import type { Book, Held } from './book.js'
-import { mergeYielding } from './conflicts.js'
+// One working copy, as the application uses it.
+import { edit } from '../merge-type.js'
 import { CopiesError } from './copies-error.js'
-import { appended, isPlain, joinedHead, latestOf, plainHead, settled, written } from './copy-state.js'
+import { baseOf, type CopyEntry } from './copy-entry.js'
+import { appended, type CopyState, derived, isPlain, joinedHead, latestOf, plainHead, settled } from './copy-state.js'
 import type { CallOptions, CallSignal } from './merge-store.js'
 import type { SyncOutcome } from './outcomes.js'
+import { resolved } from './resolution.js'
+import type { WorkspaceState } from './workspace-state.js'
 
-/** What a copy needs of its shelf. */
+/** The services that a copy needs from its workspace. */
 export interface CopyHost {
-  readonly book: Book
-  readonly stamps: Stamps
-  sync(all: readonly Held[], call: CallOptions): Promise<readonly SyncOutcome[]>
-  pull(held: Held, call: CallOptions): Promise<SyncOutcome>
-  settle(held: Held, belief: 'merged' | 'lost', call: CallOptions): Promise<void>
-  live(held: Held, signal: CallSignal | undefined): AsyncGenerator<unknown, void, undefined>
+  readonly state: WorkspaceState
+  sync(all: readonly CopyEntry[], call: CallOptions): Promise<readonly SyncOutcome[]>
+  pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome>
+  settle(entry: CopyEntry, belief: 'merged' | 'lost', call: CallOptions): Promise<void>
+  live(entry: CopyEntry, signal: CallSignal | undefined): AsyncGenerator<unknown, void, undefined>
 }
 
-const inside = new WeakMap<object, { readonly held: Held; readonly book: Book }>()
+const internals = new WeakMap<object, { readonly entry: CopyEntry; readonly state: WorkspaceState }>()
 
-/** Throws INVALID_ARGUMENT for what is no copy of this shelf. */
-export function heldOf(copy: unknown, book: Book): Held {
-  const found = typeof copy === 'object' && copy !== null ? inside.get(copy) : undefined
-  if (found?.book === book) return found.held
-  throw new CopiesError('INVALID_ARGUMENT', 'a copy of this shelf is wanted')
+/** Throws INVALID_ARGUMENT for anything but a copy of this workspace. */
+export function entryOf(copy: unknown, state: WorkspaceState): CopyEntry {
+  const found = typeof copy === 'object' && copy !== null ? internals.get(copy) : undefined
+  if (found?.state === state) return found.entry
+  throw new CopiesError('INVALID_ARGUMENT', 'the argument must be a copy that this workspace has opened')
 }
 
 /**
- * A value of the store that is edited here, with or without a network. Edits are there at once, on
- * the disk some milliseconds later, and in the store after a sync.
+ * A value of the store that is edited locally, with or without a network. An edit is visible at once,
+ * durable a few milliseconds later, and in the store after a sync.
  */
 export class Copy<View = unknown, Draft = unknown> {
   readonly key: string
   readonly #host: CopyHost
-  readonly #held: Held
-  readonly #type: MergeType<unknown, View, Draft>
+  readonly #entry: CopyEntry
 
   /**
-   * Copies are made by `Shelf.open`.
+   * Copies are created by `Workspace.open`.
    * @internal
    */
-  constructor(host: CopyHost, held: Held) {
-    this.key = held.kind.key
+  constructor(host: CopyHost, entry: CopyEntry) {
+    this.key = entry.kind.key
     this.#host = host
-    this.#held = held
-    this.#type = held.type as MergeType<unknown, View, Draft>
-    inside.set(this, { held, book: host.book })
+    this.#entry = entry
+    internals.set(this, { entry, state: host.state })
   }
 
-  /** The value with all edits that were made here. */
+  /** The value with all local edits. Each read builds the view anew, so keep it in a variable if the value is large. */
   get view(): View {
-    return this.#type.view(latestOf(this.#held.state).value)
+    return this.#entry.type.view(latestOf(this.#entry.state).value) as View
   }
 
-  /** Whether there are edits of which it is not known that the store has them. */
+  /** Whether the copy has edits that the store is not known to have. */
   get isEdited(): boolean {
-    return this.#held.state.links.length > 0
+    return this.#entry.state.links.length > 0
   }
 
-  /** Changes the copy. An edit that throws has changed nothing. */
+  /** Whether a restore has removed data from the store that this copy has. `sync` then returns `restored`. */
+  get isRestored(): boolean {
+    return this.#entry.state.base.isLost === true
+  }
+
+  /** Changes the copy. If `change` throws, nothing has changed. */
   edit(change: (draft: Draft) => void): void {
-    const { state } = this.#held
-    const before = latestOf(state)
-    const after = written(this.#type, edit(this.#type, before.value, this.#host.stamps, change))
-    if (after.text !== before.text) this.#host.book.set(this.#held, appended(state, after))
+    const { state } = this.#entry
+    const next = this.#edited(state, change)
+    if (next !== state) this.#host.state.set(this.#entry, next)
   }
 
   /**
-   * Takes the latest edit back; false: there is none that was not sent. Edits of an earlier process
-   * are one. A transaction is not taken back.
+   * Takes back the latest edit, and returns false if there is no unsent one. The edits of an earlier
+   * process count as one. A transaction, and data that `resolve` has recovered, cannot be undone.
    */
   undo(): boolean {
-    const { state } = this.#held
+    const { state } = this.#entry
     const last = state.links.at(-1)
-    if (last === undefined || !isPlain(last) || (state.sent !== undefined && state.links.length === 1)) return false
-    this.#host.book.set(this.#held, { ...state, links: state.links.slice(0, -1) })
+    const isPinned = state.links.length === 1 && (state.sent ?? state.recovered) !== undefined
+    if (last === undefined || !isPlain(last) || isPinned) return false
+    this.#host.state.set(this.#entry, { ...state, links: state.links.slice(0, -1) })
     return true
   }
 
-  /** Resolves when all edits so far are on the disk. */
+  /** Resolves when all edits so far are durable. */
   saved(): Promise<void> {
-    return this.#host.book.saved()
+    return this.#host.state.saved()
   }
 
   /**
-   * Merges the edits into the store, once, however often it is tried. Without edits it is a `pull`.
-   * Rejects with the store's error when that cannot be reached; the edits stay and go first the next
-   * time.
+   * Merges the edits into the store exactly once, however often it is retried. Without edits it is a
+   * `pull`. It rejects with the store's error if the store cannot be reached, and the edits stay in the copy.
    */
   async sync(options: CallOptions = {}): Promise<SyncOutcome<View>> {
-    const [outcome] = await this.#host.sync([this.#held], options)
+    const [outcome] = await this.#host.sync([this.#entry], options)
     return outcome as SyncOutcome<View>
   }
 
-  /** Takes what the store has, with the edits on top of it. Nothing is sent. */
+  /** Fetches the changes of others and puts the local edits on top of them. It sends no new edits. */
   pull(options: CallOptions = {}): Promise<SyncOutcome<View>> {
-    return this.#host.pull(this.#held, options) as Promise<SyncOutcome<View>>
+    return this.#host.pull(this.#entry, options) as Promise<SyncOutcome<View>>
   }
 
   /**
-   * Follows the store: pulls whenever somebody has changed the key, also after hours without a
-   * network, and gives each new view. The first one is that of now. Edits are sent by `sync` alone.
+   * Yields the present view, then pulls whenever the key changes and yields each new view. It survives
+   * network failures, and yields once when it finds the store restored. Only `sync` sends edits.
    */
   live(options: { readonly signal?: CallSignal | undefined } = {}): AsyncGenerator<View, void, undefined> {
-    return this.#host.live(this.#held, options.signal) as AsyncGenerator<View, void, undefined>
+    return this.#host.live(this.#entry, options.signal) as AsyncGenerator<View, void, undefined>
   }
 
   /**
-   * After a `conflict`: the store's side has its way where both contradict each other, the edits
-   * have theirs everywhere else, and `change` says what is to be there. After `deleted`: the next
-   * sync makes the key again.
+   * Continues after a sync that could not merge, and then applies `change`. After `conflict`, the
+   * conflicting regions take the store's side and all other edits stay. After `deleted`, the next sync
+   * creates the key again. After `restored`, the next sync merges the lost data in again.
    */
   resolve(change: (draft: Draft) => void = () => undefined): void {
-    const { state, theirs } = this.#given('resolve')
-    const mine = plainHead(state)
-    if (theirs === undefined || mine === undefined)
-      throw new CopiesError('INVALID_ARGUMENT', `${this.key}: no sync has found anything to resolve`)
-    const type = this.#type
-    const merged =
-      theirs.version === 0 ? mine.value : mergeYielding(type, state.base.value, theirs.value, mine.value).merged
-    const resolved = written(type, edit(type, merged, this.#host.stamps, change))
-    const behind = state.links.slice(1).map((link) => {
-      const { merged: value } = mergeYielding(type, mine.value, resolved.value, link.value)
-      return { ...link, ...written(type, value), isStale: link.isRead }
-    })
-    this.#host.book.set(this.#held, { base: theirs, links: [resolved, ...behind] })
-    this.#held.theirs = undefined
-  }
-
-  /** Gives the edits up, but for transactions and what was edited behind them. */
-  discard(): void {
-    const { state, theirs } = this.#given('discard')
-    const isEdited = plainHead(state) !== undefined
-    this.#host.book.set(this.#held, settled(this.#type, state, isEdited ? 1 : 0, theirs ?? state.base))
-    this.#held.theirs = undefined
+    const entry = this.#idle('resolve')
+    const { theirs } = entry
+    if (theirs === undefined || (!theirs.isRestored && plainHead(entry.state) === undefined))
+      throw new CopiesError('INVALID_ARGUMENT', `resolve: no sync of ${this.key} has found anything to resolve`)
+    this.#host.state.set(entry, this.#edited(resolved(entry, theirs, this.#host.state.stamps), change))
+    entry.theirs = undefined
   }
 
   /**
-   * After `unknown`: whether the store has what was sent. `merged`: it is taken for done. `lost`: it
-   * is sent again, and merged twice if that was wrong. Look at what the store has first.
+   * Drops the unsent edits, except transactions and the edits after them. After `restored` it also drops
+   * the data that the store has lost.
    */
-  settle(belief: 'merged' | 'lost', options: CallOptions = {}): Promise<void> {
-    return this.#host.settle(this.#held, belief, options)
+  discard(): void {
+    const entry = this.#idle('discard')
+    const state = joinedHead(entry.state)
+    const taken = plainHead(state) === undefined ? 0 : 1
+    const base = entry.theirs === undefined ? state.base : baseOf(entry, entry.theirs)
+    this.#host.state.set(entry, { ...settled(entry.type, state, taken, base), superseded: state.superseded })
+    entry.theirs = undefined
   }
 
-  /** The copy with the edits before the first transaction in one step. */
-  #given(what: string) {
-    if (this.#held.state.sent !== undefined)
-      throw new CopiesError('INVALID_ARGUMENT', `${what}: edits of ${this.key} are on their way: sync first`)
-    return { state: joinedHead(this.#held.state), theirs: this.#held.theirs }
+  /**
+   * Continues after `unknown`. With `merged` the request counts as done. With `lost` it is sent again, and
+   * is merged twice if the store did have it. Check the store's value first.
+   */
+  settle(belief: 'merged' | 'lost', options: CallOptions = {}): Promise<void> {
+    return this.#host.settle(this.#entry, belief, options)
+  }
+
+  #edited(state: CopyState, change: (draft: Draft) => void): CopyState {
+    const { type } = this.#entry
+    const before = latestOf(state)
+    const link = derived(
+      type,
+      before,
+      edit(type, before.value, this.#host.state.stamps, change as (draft: unknown) => void),
+    )
+    return link.weight === 0 ? state : appended(state, link)
+  }
+
+  #idle(method: string): CopyEntry {
+    if (this.#entry.state.sent === undefined) return this.#entry
+    throw new CopiesError('INVALID_ARGUMENT', `${method}: a request with edits of ${this.key} is in flight; sync first`)
   }
 }

@@ -1,19 +1,23 @@
-// Bounds of working copies.
+// The limits of working copies.
 
-/** Characters of a value: a store takes 16 MiB, and UTF-8 never has fewer bytes than characters. */
-export const LONGEST_TEXT = 16 * 1024 * 1024
-/** Characters of all steps of a copy that wait for the store. */
-export const LONGEST_CHAIN = 4 * LONGEST_TEXT
-/** Edits that can be undone one by one; older ones are one step. */
-export const UNDO_STEPS = 1_000
-/** Transactions that wait for the store. */
-export const MOST_WAITING = 10_000
-/** A transaction whose copies are never at rest while it runs is given up. */
-export const MOST_RUNS = 100
-/** Places of a conflict that are told at once: each costs a merge. */
-export const MOST_CONTRADICTIONS = 100
+/** The longest stored text of a value, in characters. A store accepts 16 MiB, and a character takes at least one byte. */
+export const MAX_VALUE_CHARS = 16 * 1024 * 1024
+/** The most characters that all unsent steps of a copy can have changed together. */
+export const MAX_UNSENT_CHARS = 4 * MAX_VALUE_CHARS
+/** The number of edits that can be undone one by one. Older edits are combined into one step. */
+export const MAX_UNDO_STEPS = 1_000
+/** The most transactions that can wait for the store. */
+export const MAX_PENDING_TXNS = 10_000
+/** A transaction fails if its copies were changed during this many runs of its function. */
+export const MAX_TXN_RUNS = 100
+/** The most edits that a store merges in one request. */
+export const MAX_EDITS_PER_REQUEST = 256
+/** The most requests that one sync makes while the store's value keeps changing under them. */
+export const MAX_ATTEMPTS = 8
+/** The number of recent versions whose stamps a copy keeps, to recognise one after a restore. */
+export const MAX_STAMPS = 512
 /**
- * For so long an unanswered request is sent again, ms. Stores remember its idempotency key for 24
- * hours; clocks that differ and slow networks have the rest.
+ * An unanswered request is repeated for this long, in ms. A store keeps its idempotency key for 24
+ * hours, and the difference allows for clock skew and slow networks.
  */
-export const REMEMBERED_MS = 22 * 3_600_000
+export const RETRY_WINDOW_MS = 22 * 3_600_000

@@ -1,57 +1,68 @@
-// Follows a key of the store and keeps its copy up to date, through hours without a network.
-import type { Held } from './book.js'
+// Follows a key of the store and keeps its copy up to date, through network failures and restores.
+import type { Connection } from './connection.js'
+import { codeOf } from './copies-error.js'
+import type { CopyEntry } from './copy-entry.js'
 import { latestOf } from './copy-state.js'
-import type { CallOptions, CallSignal, MergeStore } from './merge-store.js'
+import type { CallOptions, CallSignal } from './merge-store.js'
 import type { SyncOutcome } from './outcomes.js'
 import type { CopyPorts } from './ports.js'
 
-/** After a failure the store is asked again so soon. */
-const PAUSE_MS = 1_000
-/** It ends no later than this when it is told to. */
-const LOOK_MS = 100
-/** Failures that no waiting mends. */
-const FINAL = new Set(['ABORTED', 'CLOSED', 'INVALID_ARGUMENT', 'UNAUTHORIZED', 'WRONG_CLUSTER', 'PROTOCOL_VERSION'])
+/** The delay before the store is tried again after a failure. */
+const RETRY_MS = 1_000
+/** The signal is checked this often during that delay. */
+const CHECK_MS = 100
+/** Errors that no retry can fix: the store's permanent errors, and those of the caller or the copy. */
+const FINAL = new Set([
+  'CLOSED',
+  'WRONG_CLUSTER',
+  'PROTOCOL_VERSION',
+  'UNAUTHORIZED',
+  'NOT_FOUND',
+  'ABORTED',
+  'INVALID_ARGUMENT',
+  'INVALID_VALUE',
+  'DAMAGED',
+])
 
-/** What `live` stands on. */
 interface Following {
-  readonly store: MergeStore
+  readonly connection: Connection
   readonly ports: CopyPorts
-  pull(held: Held, call: CallOptions): Promise<SyncOutcome>
+  pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome>
 }
 
-/** Gives the view of now, and every other one that a pull has made. Ends when `signal` is aborted. */
+/** Yields the present view, and then the view after each pull that changes it or finds a restored store. */
 export async function* follow(
-  { store, ports, pull }: Following,
-  held: Held,
+  { connection, ports, pull }: Following,
+  entry: CopyEntry,
   signal: CallSignal | undefined,
 ): AsyncGenerator<unknown, void, undefined> {
-  let told = latestOf(held.state)
-  yield held.type.view(told.value)
-  const isOver = (): boolean => signal?.aborted === true
-  while (!isOver()) {
+  const snapshot = () => ({ type: entry.type, value: latestOf(entry.state).value, isLost: entry.state.base.isLost })
+  let shown = snapshot()
+  yield shown.type.view(shown.value)
+  const isAborted = (): boolean => signal?.aborted === true
+  while (!isAborted()) {
+    const { generation } = connection
     try {
-      for await (const { version } of store.kv.bytes.watch(held.kind.key, { exact: true, signal })) {
-        // Old news: the copy has it, or something newer.
-        if (version !== undefined && version <= (held.state.base.version ?? 0)) continue
-        await pull(held, { signal })
-        const now = latestOf(held.state)
-        if (now.text === told.text) continue
-        told = now
-        yield held.type.view(now.value)
+      for await (const { version } of connection.kv.bytes.watch(entry.kind.key, { exact: true, signal })) {
+        // Version numbers are not compared by size, because a restore makes them go back.
+        if (version !== undefined && version === entry.state.base.version) continue
+        await pull(entry, { signal })
+        const now = snapshot()
+        if (now.type.name === shown.type.name && now.isLost === shown.isLost && now.type.equals(now.value, shown.value))
+          continue
+        shown = now
+        yield now.type.view(now.value)
       }
     } catch (error) {
-      if (isOver()) return
-      if (FINAL.has((error as { code?: string }).code ?? '')) throw error
+      if (isAborted()) return
+      if (!(await connection.recover(error, generation)) && FINAL.has(codeOf(error))) throw error
     }
-    await pause(ports, isOver)
+    await pause(ports, isAborted)
   }
 }
 
-/**
- * The signal is looked at instead of listened to: many copies share one, and Node warns of a leak when
- * an eleventh listener is added.
- */
-async function pause(ports: CopyPorts, isOver: () => boolean): Promise<void> {
-  for (let waited = 0; waited < PAUSE_MS && !isOver(); waited += LOOK_MS)
-    await new Promise<void>((resolve) => void ports.after(LOOK_MS, resolve))
+/** Polls the signal, because many copies can share one, and Node warns of a leak at the eleventh listener. */
+async function pause(ports: CopyPorts, isAborted: () => boolean): Promise<void> {
+  for (let waited = 0; waited < RETRY_MS && !isAborted(); waited += CHECK_MS)
+    await new Promise<void>((resolve) => void ports.after(CHECK_MS, resolve))
 }

@@ -1,55 +1,58 @@
-// What working copies need of a store. `Db` of @coppice/vkv has it.
-import type { MergeAnswer, MergeEdit, StoredType } from '../operation.js'
+// The interface that working copies need from a store. The `Db` of @coppice/vkv implements it.
+import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../operation.js'
 
-/** Of one call to the store. */
+/** Options of one call to the store. */
 export interface CallOptions {
   readonly signal?: CallSignal | undefined
-  /** For the whole call, ms. */
+  /** The timeout of the call, in ms. */
   readonly timeout?: number | undefined
 }
 
-/** Of one merge. */
+/** Options of one merge. */
 export interface MergeOptions extends CallOptions {
   /**
-   * The same request under the same key is done once and answered again, also if it was refused: one
-   * that arrives late changes nothing.
+   * The store applies a request with this key once, and gives every repetition the same answer. That
+   * includes a rejection, so a delayed duplicate changes nothing.
    */
   readonly idempotencyKey?: string | undefined
-}
-
-/** A mergeable value as the store has it: text of its JSON, and the version that it has there. */
-export interface StoredValue extends StoredType {
-  readonly value: string
-  readonly version: number
+  /** False if the merge need not wait for, or hold up, the other writes of the connection. */
+  readonly ordered?: boolean | undefined
 }
 
 /** The part of a store that working copies use. */
 export interface MergeStore {
   readonly kv: {
-    /** All edits at one index, or none. */
+    /** Applies all edits at one index, or none. */
     merge(edits: readonly MergeEdit[], options?: MergeOptions): Promise<readonly MergeAnswer[]>
     /**
-     * A mergeable value; undefined: the key is missing. An error with the code CONFLICT: it has an
-     * ordinary one.
+     * Returns a mergeable value, or undefined if the key is missing. It rejects with the code CONFLICT if
+     * the key has an ordinary value. A store can ignore `since` and always return the whole value.
      */
-    getMergeable(key: string, options?: CallOptions): Promise<StoredValue | undefined>
+    getMergeable(key: string, options: CallOptions & SinceOptions): Promise<ChangesSince>
     readonly bytes: {
-      /** Tells of every change of this very key, and when it has caught up. */
+      /** Reports every change of this key, and a `sync` event when the watch has caught up. */
       watch(
         key: string,
         options: { readonly exact: true; readonly signal?: CallSignal | undefined },
       ): AsyncIterable<StoreEvent>
     }
   }
+  /** Opens another connection to the same address. A workspace calls it after the cluster was restored. */
+  readonly reconnect?: (() => Promise<ClosableStore>) | undefined
 }
 
-/** What a watch tells; `version` is that of the change. */
+/** A store that can be closed. */
+export interface ClosableStore extends MergeStore {
+  close?(): Promise<void>
+}
+
+/** An event of a watch. `version` is the version of the change. */
 export interface StoreEvent {
   readonly type: 'put' | 'delete' | 'expire' | 'sync'
   readonly version?: number
 }
 
-/** The part of an AbortSignal that is needed here. */
+/** The part of an AbortSignal that working copies use. */
 export interface CallSignal {
   readonly aborted: boolean
   readonly reason?: unknown

@@ -1,35 +1,65 @@
-// What a sync can come to.
-import type { Contradiction } from './conflicts.js'
+// The outcomes of a sync or a pull.
+import type { Contradiction, Superseded } from '../structure/reconcile.js'
 
-/** An object with exactly one of these fields. */
+/** An object with exactly one of the fields of `T`. */
 type OneOf<T> = {
   [K in keyof T]: { readonly [P in K]: T[P] } & { readonly [P in Exclude<keyof T, K>]?: undefined }
 }[keyof T]
 
+/** Describes a store that was restored to a state without data that the copy has. */
+export interface Restored<View = unknown> {
+  /** The view of the store's value. It is the view of the empty value if the key is missing. */
+  readonly theirs: View
+  /** The parts of the copy that `resolve` cannot merge in again. They keep the store's value. */
+  readonly conflicts: readonly Contradiction[]
+}
+
 /**
- * What became of the edits of one copy; exactly one field is there. Unless it is `merged` the edits
- * stay in the copy.
+ * The result for one copy. It has exactly one of the fields from `merged` to `unreadable`. Unless that is
+ * `merged`, the edits stay in the copy.
  */
 export type SyncOutcome<View = unknown> = OneOf<{
-  /** The store has all that was edited before the call. The value that readers see there. */
+  /** The view of the store's value. After a sync it has every earlier edit, except those in `superseded`. */
   merged: View
-  /** Where others have changed the same in another way; `resolve` or `discard` goes on. */
+  /** The locations that others have changed in an incompatible way. Continue with `resolve` or `discard`. */
   conflict: readonly Contradiction[]
-  /** A rule of the store does not accept the merged value, in its words. */
+  /** The message of a rule of the store that has rejected the merged value. */
   refused: string
-  /** The key was deleted since. `resolve` makes it again from this copy, `discard` gives it up. */
+  /** The key was deleted. `resolve` creates it again from this copy, and `discard` drops the edits. */
   deleted: true
-  /** What the store has there instead: another type's name, or that it is an ordinary value. */
+  /** The store has lost data that this copy has. `resolve` merges it in again, and `discard` drops it. */
+  restored: Restored<View>
+  /** The name of the incompatible type that the key has in the store, or "an ordinary value". */
   typeMismatch: string
-  /** The merged value is above the store's limit. */
+  /** The merged value is above the store's limit of 16 MiB, or the merge would take too long. */
   tooLarge: true
   /**
-   * A request was sent so long ago that the store may have forgotten it, and nobody can tell whether
-   * it was merged. It is not sent again; `settle` says what is to be believed.
+   * A request is so old that the store may have forgotten it, so it is unknown whether it was merged.
+   * It is not sent again until `settle` is called.
    */
   unknown: true
-  /** Others have changed what a transaction has read; only `onConflict` is told so. */
+  /**
+   * Others have changed the value that a transaction has read; `onConflict` gets this outcome. A sync
+   * returns it only if others kept writing while it tried to migrate the key.
+   */
   changed: true
-  /** Nothing is wrong with this copy, but with another one that goes with it. */
+  /** This copy was not merged because another copy of the same sync failed. */
   held: true
-}>
+  /** The reason why a copy that is not open could not be loaded. Only `Workspace.sync()` returns it. */
+  unreadable: string
+}> & {
+  /**
+   * With `merged`, the edits that have lost against concurrent changes by the rule of their type. It is
+   * omitted if there are none. A pull lists them too, and they stay listed until a sync has returned them.
+   */
+  readonly superseded?: readonly Superseded[]
+  /** The key of a copy that `Workspace.sync()` has synced although it is not open. */
+  readonly key?: string
+}
+
+/** Stands for `merged` until the outcome is returned, so that no view is built for internal use. */
+export const MERGED: SyncOutcome = { merged: undefined }
+export const HELD: SyncOutcome = { held: true }
+
+/** The `typeMismatch` of a key that has no mergeable value. */
+export const ORDINARY = 'an ordinary value'

@@ -1,27 +1,29 @@
-// What working copies need besides a store. Node, browsers and tests give their own.
+// The platform services that working copies need besides a store. Node, browsers and tests each supply their own.
 
-/** Texts under names that outlive the process. One process at a time has them. */
+/** Durable storage for named strings. One process at a time has it open. */
 export interface CopyStorage {
-  /** Throws a CopiesError with the code DAMAGED and the place for what is not what was written. */
+  /** Throws a CopiesError with the code DAMAGED, and the location, for a corrupt record. */
   read(name: string): Promise<string | undefined>
-  /**
-   * Resolves when all of it would survive the end of the machine; of what fails, all or nothing is
-   * there. undefined deletes.
-   */
+  /** Writes all records atomically, and resolves when they are durable. The value undefined deletes a record. */
   write(records: ReadonlyMap<string, string | undefined>): Promise<void>
-  /** Lets others have them. */
+  /**
+   * Yields the content of every intact record whose name begins with `prefix`. A workspace uses it to
+   * rebuild its list of unsent copies, which the first releases did not keep.
+   */
+  scan?(prefix: string): AsyncIterable<string>
+  /** Releases the storage for other processes. */
   close(): Promise<void>
 }
 
-/** Surroundings of working copies. */
+/** The storage, clocks, randomness and timers of a workspace. */
 export interface CopyPorts {
   readonly storage: CopyStorage
-  /** Time of day, ms since 1970; it may jump. */
+  /** The wall clock, in ms since 1970. It can jump. */
   wallMs(): number
-  /** Never goes back; it may stand still while the machine sleeps. */
+  /** A clock that never goes back, in ms. It can pause while the host sleeps. */
   monotonicMs(): number
-  /** A text that nobody has drawn before. */
+  /** Returns a globally unique string. */
   randomId(): string
-  /** Calls `run` later; the answer cancels that. */
+  /** Calls `run` after a delay. Returns a function that cancels the call. */
   after(delayMs: number, run: () => void): () => void
 }

@@ -1,58 +1,68 @@
-// Brings what has changed to the disk: everything that changed in one turn in one write, and one
-// write at a time.
+// Writes changes to the storage. All changes of one turn of the event loop go into one atomic write,
+// and only one write is in flight at a time.
 import { CopiesError } from './copies-error.js'
 import type { CopyStorage } from './ports.js'
 
+/** Adds the records of one changed object to a write. */
+type Encode = (records: Map<string, string | undefined>) => void
+
 export class Saver {
   readonly #storage: CopyStorage
-  /** What changed since the last write began, and how to write it down. */
-  #dirty = new Map<string, () => string | undefined>()
+  /** The objects that have changed since the last write began. */
+  readonly #dirty = new Map<string, Encode>()
+  /** The records that are encoded but not durable. After a failure they are part of the next write. */
+  #records = new Map<string, string | undefined>()
   #writing: Promise<void> | undefined = undefined
 
   constructor(storage: CopyStorage) {
     this.#storage = storage
   }
 
-  /** `encode` is asked when the write begins. A write that fails is told by `saved`. */
-  changed(name: string, encode: () => string | undefined): void {
+  /** Schedules a write. `encode` is called when the write begins, and `saved` reports a failure. */
+  changed(name: string, encode: Encode): void {
     this.#dirty.set(name, encode)
     this.#write().catch(() => undefined)
   }
 
-  /** Resolves when everything that has changed so far is safe. */
+  /** Resolves when all changes so far are durable. */
   async saved(): Promise<void> {
-    // One that is under way may have begun before the last change, and may fail.
+    // The write in flight can have begun before the last change. If it fails, it is repeated below.
     await this.#writing?.catch(() => undefined)
-    if (this.#dirty.size > 0) await this.#write()
+    if (this.#isPending) await this.#write()
   }
 
-  /** Writes until nothing is left to be written. */
+  get #isPending(): boolean {
+    return this.#dirty.size > 0 || this.#records.size > 0
+  }
+
+  /** Writes until no change is left. */
   #write(): Promise<void> {
     this.#writing ??= this.#writeAll()
     return this.#writing
   }
 
   async #writeAll(): Promise<void> {
-    // All changes of this turn belong together.
+    // Wait for the remaining changes of this turn.
     await Promise.resolve()
     try {
-      while (this.#dirty.size > 0) await this.#writeDirty()
+      while (this.#isPending) await this.#writeOnce()
     } finally {
-      // In the same step that has found nothing left: what changes next begins a write of its own.
+      // This runs in the same step as the last check, so that the next change starts a new write.
       this.#writing = undefined
     }
   }
 
-  async #writeDirty(): Promise<void> {
-    const taken = this.#dirty
-    this.#dirty = new Map()
+  async #writeOnce(): Promise<void> {
     try {
-      await this.#storage.write(new Map([...taken].map(([name, encode]) => [name, encode()])))
+      for (const [name, encode] of this.#dirty) {
+        encode(this.#records)
+        this.#dirty.delete(name)
+      }
+      await this.#storage.write(new Map(this.#records))
+      this.#records = new Map()
     } catch (error) {
-      // To be tried again, with what has changed meanwhile.
-      this.#dirty = new Map([...taken, ...this.#dirty])
       if (error instanceof CopiesError) throw error
-      throw new CopiesError('STORAGE', `copies cannot be kept: ${(error as Error).message}`, error)
+      throw new CopiesError('STORAGE', `the workspace cannot be saved: ${(error as Error).message}`, error)
     }
   }
 }

@@ -1,205 +1,228 @@
-// Sends edits so that each is merged once: what is about to be sent is on the disk first, with its
-// idempotency key; whatever happens then, the same request goes first the next time.
+// Sends edits so that each is merged exactly once. A request is saved with its idempotency key before it
+// is sent, and after any failure the same request is repeated before a new one is made.
 import { deltaOf } from '../delta.js'
-import type { MergeAnswer, MergeEdit } from '../operation.js'
-import type { Book, Held, Request } from './book.js'
-import { type Base, missing, readText, settled } from './copy-state.js'
-import { REMEMBERED_MS } from './limits.js'
+import { storedText } from '../merge-type.js'
+import type { MergeAnswer, MergedAnswer, MergeEdit } from '../operation.js'
+import { applyPatch, diff, MAX_LITERAL_CHARS } from '../structure/patch.js'
+import { supersededEdits } from '../structure/reconcile.js'
+import { codeOf } from './copies-error.js'
+import { baseOf, type CopyEntry, type Remote, schemaOf } from './copy-entry.js'
+import { combined, derived, detached, missing, settled, sharing } from './copy-state.js'
+import { RETRY_WINDOW_MS } from './limits.js'
 import type { CallOptions, MergeStore } from './merge-store.js'
 import type { CopyPorts } from './ports.js'
+import { originOf, type Reader } from './reader.js'
+import type { Request, WorkspaceState } from './workspace-state.js'
 
 /** A copy whose first link is to be merged. */
 export interface Outgoing {
-  readonly held: Held
-  /** Only if nobody has changed the key since. */
-  readonly isExact: boolean
+  readonly entry: CopyEntry
+  /** Whether to send the ancestor's value instead of its version. */
+  readonly byValue: boolean
 }
 
-/** `unknown`: it was sent so long ago that nobody can tell what became of it. */
+/** `unknown` means that the request is too old to find out whether it was merged. */
 type Answers = readonly MergeAnswer[] | 'unknown'
 
-/** What the type of a plain value is called. */
-export const ORDINARY = 'an ordinary value'
+/** The copy's new base after its first link was merged. */
+interface Settlement {
+  readonly remote: Remote
+  /** The first link as the merge has left it, if that is known. Otherwise the new base stands in for it. */
+  readonly merged?: Remote | undefined
+}
+
+/** A value below this size is always sent as a patch, if the store accepts patches. */
+const SHORT_CHARS = 1_024
 
 export class Sender {
   readonly #store: MergeStore
-  readonly #book: Book
+  readonly #state: WorkspaceState
+  readonly #reader: Reader
   readonly #ports: CopyPorts
-  /** This process's latest request, by the clock that never jumps. */
-  #made: { readonly id: string; readonly atMs: number } | undefined = undefined
+  /** The latest request of this process, with its time on the monotonic clock. */
+  #latest: { readonly id: string; readonly atMs: number } | undefined = undefined
 
-  constructor(store: MergeStore, book: Book, ports: CopyPorts) {
+  constructor(store: MergeStore, state: WorkspaceState, reader: Reader, ports: CopyPorts) {
     this.#store = store
-    this.#book = book
+    this.#state = state
+    this.#reader = reader
     this.#ports = ports
   }
 
   /**
-   * Merges the first link of each copy, all at one index. When all answers are `ok`, the copies know
-   * it and the transaction is done; else nothing has changed.
+   * Merges the first link of each copy, all at one index. If all answers are `ok`, the copies have moved to
+   * their new bases and the transaction is complete. Otherwise nothing has changed.
    */
   async send(outgoing: readonly Outgoing[], txn: string | undefined, call: CallOptions): Promise<Answers> {
-    const answers = await this.#sendNew(outgoing, txn, false, call)
-    if (answers === 'unknown' || !answers.some((answer) => 'needLca' in answer)) return answers
-    // Nothing was written, so this is another request.
-    return this.#sendNew(outgoing, txn, true, call)
-  }
-
-  /** What was on its way when the process or the network ended. */
-  async finish(call: CallOptions): Promise<void> {
-    const { request } = this.#book
-    if (request === undefined) return
-    // What was not merged is sent by whoever wants it, as a new request.
-    await this.#ask(request, await this.#book.partsOf(request.edits.map(({ key }) => key)), false, call)
-  }
-
-  /** What the store has now, or the type that it has there instead. */
-  async read<V>({ kind, type }: Held<V>, call: CallOptions): Promise<Base<V> | string> {
-    const stored = await this.#store.kv.getMergeable(kind.key, call).catch((error: unknown) => {
-      if ((error as { code?: unknown }).code !== 'CONFLICT') throw error
-      return { type: ORDINARY, typeVersion: 0, value: '', version: 0 }
-    })
-    if (stored === undefined) return missing(type)
-    if (stored.type !== kind.type || stored.typeVersion !== kind.typeVersion) return stored.type
-    return { ...readText(type, stored.value), version: stored.version }
-  }
-
-  /** The first link of each copy is in the store, whatever the store has now. */
-  async believeMerged(all: readonly Held[], txn: string | undefined, call: CallOptions): Promise<void> {
-    const now = await Promise.all(all.map((held) => this.read(held, call)))
-    // A key that has another type now was deleted since.
-    this.#settle(
-      all,
-      txn,
-      now.map((base, i) => (typeof base === 'string' ? missing(all[i]!.type) : base)),
-    )
-  }
-
-  /** The first link of each copy is not in the store. */
-  believeUndone(all: readonly Held[]): void {
-    for (const held of all) this.#book.set(held, { ...held.state, sent: undefined })
-    this.#book.change({ request: undefined })
-  }
-
-  async #sendNew(
-    outgoing: readonly Outgoing[],
-    txn: string | undefined,
-    withValues: boolean,
-    call: CallOptions,
-  ): Promise<Answers> {
     const id = this.#ports.randomId()
-    const edits = outgoing.map((each) => editOf(each, withValues))
+    const edits = outgoing.map(editOf)
     const request: Request = { id, sentAtMs: this.#ports.wallMs(), edits, txn }
     const keys = edits.map(({ key }) => key)
-    const all = outgoing.map(({ held }) => held)
-    this.#made = { id, atMs: this.#ports.monotonicMs() }
-    for (const held of all) this.#book.set(held, { ...held.state, sent: { keys, txn } })
-    this.#book.change({ request })
+    const all = outgoing.map(({ entry }) => entry)
+    this.#latest = { id, atMs: this.#ports.monotonicMs() }
+    for (const entry of all) this.#state.set(entry, { ...entry.state, sent: { keys, txn } })
+    this.#state.change({ request })
     try {
-      await this.#book.saved()
+      await this.#state.saved()
     } catch (error) {
-      this.believeUndone(all)
+      this.assumeLost(all)
       throw error
     }
-    return this.#ask(request, all, true, call)
+    return this.#submit(request, all, true, call)
   }
 
-  async #ask(request: Request, all: readonly Held[], isFirst: boolean, call: CallOptions): Promise<Answers> {
-    if (!this.#isRemembered(request)) return this.#lookFor(all, call)
-    const heldOf = (edit: MergeEdit): Held | undefined => all.find(({ kind }) => kind.key === edit.key)
+  /** Repeats the request that was in flight when the process or the network failed. */
+  async finish(call: CallOptions): Promise<void> {
+    const { request } = this.#state
+    if (request === undefined) return
+    // If the store rejects it, the next sync of each copy makes a new request and reports the reason.
+    await this.#submit(request, await this.#state.partsOf(request.edits.map(({ key }) => key)), false, call)
+  }
+
+  /** Continues as if the first link of each copy had been merged. */
+  async assumeMerged(all: readonly CopyEntry[], txn: string | undefined, call: CallOptions): Promise<void> {
+    const settlements = all.map(async (entry): Promise<Settlement> => {
+      const found = await this.#reader.read(entry, call)
+      if (typeof found !== 'string' && !found.isRestored) return { remote: found }
+      // A key that has another type now was deleted. A restore is left for the next sync to report.
+      const { base, links } = entry.state
+      const next = typeof found === 'string' ? missing(entry.type) : detached(links[0]!, base)
+      return { remote: { ...schemaOf(entry), base: next, isRestored: false } }
+    })
+    this.#settle(all, txn, await Promise.all(settlements))
+  }
+
+  /** Continues as if the first link of each copy had not been merged. */
+  assumeLost(all: readonly CopyEntry[]): void {
+    for (const entry of all) this.#state.set(entry, { ...entry.state, sent: undefined })
+    this.#state.change({ request: undefined })
+  }
+
+  async #submit(request: Request, all: readonly CopyEntry[], isFirst: boolean, call: CallOptions): Promise<Answers> {
+    if (!this.#canRepeat(request)) return this.#investigate(all, call)
+    const entries = new Map(all.map((entry) => [entry.kind.key, entry]))
     let answers: readonly MergeAnswer[]
     try {
-      const edits = request.edits.map((edit) => withText(edit, heldOf(edit)))
-      answers = await this.#store.kv.merge(edits, { ...call, idempotencyKey: request.id })
+      const edits = request.edits.map((edit) => withValue(edit, entries.get(edit.key)))
+      answers = await this.#store.kv.merge(edits, { ...call, idempotencyKey: request.id, ordered: false })
     } catch (error) {
-      const { code, outcome } = error as { code?: unknown; outcome?: unknown }
-      // It was answered, in the words of another version of this code: merged, or refused.
-      if (code === 'IDEMPOTENCY_CONFLICT') return this.#lookFor(all, call)
-      // An earlier attempt may have been merged, whatever is said of this one.
-      if (isFirst && outcome === 'not-applied') this.believeUndone(all)
+      // Another release has encoded this request differently, and the store has already answered it.
+      if (codeOf(error) === 'IDEMPOTENCY_CONFLICT') return this.#investigate(all, call)
+      // After a repetition, an earlier attempt can have been merged whatever became of this one.
+      if (isFirst && (error as { outcome?: unknown }).outcome === 'not-applied') this.assumeLost(all)
       throw error
     }
     if (answers.every((answer) => 'ok' in answer)) {
-      const answerTo = ({ kind }: Held) => answers[request.edits.findIndex(({ key }) => key === kind.key)]!
-      this.#settle(
-        all,
-        request.txn,
-        all.map((held) => mergedOf(held, answerTo(held))),
-      )
-    } else this.believeUndone(all)
+      const settlements = all.map((entry) => {
+        const i = request.edits.findIndex(({ key }) => key === entry.kind.key)
+        return this.#settlementOf(entry, request.edits[i]!, answers[i]!, call)
+      })
+      this.#settle(all, request.txn, await Promise.all(settlements))
+    } else this.assumeLost(all)
     return answers
   }
 
-  /** The store cannot tell any more what became of the request; perhaps its keys do. */
-  async #lookFor(all: readonly Held[], call: CallOptions): Promise<'unknown'> {
-    if (await this.#isSurelyUndone(all, call)) this.believeUndone(all)
-    else this.#doubt(all)
+  async #settlementOf(entry: CopyEntry, edit: MergeEdit, answer: MergedAnswer, call: CallOptions): Promise<Settlement> {
+    const { type, state } = entry
+    const sent = state.links[0]!
+    const isReadable = hasTypeOf(edit, entry)
+    let { value } = sent
+    if (isReadable && answer.value !== undefined) value = sharing(type, value, type.fromJson(JSON.parse(answer.value)))
+    else if (isReadable && answer.patch !== undefined) value = applyPatch(type, value, answer.patch)
+    const base = { value, size: derived(type, sent, value).size, ...originOf(answer, state.base) }
+    const merged: Remote = { ...schemaOf(entry), base, isRestored: false }
+    if (isReadable && answer.partial !== true) return { remote: merged, merged }
+
+    const known = isReadable && (answer.value ?? answer.patch) !== undefined ? merged : undefined
+    const found = await this.#reader.read(entry, call)
+    if (typeof found !== 'string' && !found.isRestored && found.base.version !== 0) {
+      const isSeen = answer.stamp !== undefined && found.base.stamps?.includes(answer.stamp) === true
+      if (isSeen || (await this.#reader.includes(entry, base.revision ?? answer, call)))
+        return { remote: found, merged: known }
+    }
+    // The key was deleted, migrated or restored since the merge. The next sync reports which.
+    return { remote: { ...merged, base: detached(base, { ...base, isMigrated: state.base.isMigrated }) } }
+  }
+
+  #settle(all: readonly CopyEntry[], txn: string | undefined, settlements: readonly Settlement[]): void {
+    const states = all.map((entry, i) => {
+      const { type, state } = entry
+      const { remote, merged = remote } = settlements[i]!
+      const lost = supersededEdits(type, state.base.value, state.links[0]!.value, baseOf(entry, merged).value)
+      return settled(type, { ...state, superseded: combined(state.superseded, lost) }, 1, baseOf(entry, remote))
+    })
+    for (const [i, entry] of all.entries()) {
+      this.#state.set(entry, states[i]!)
+      entry.theirs = undefined
+    }
+    this.#state.change({ request: undefined, txns: this.#state.txns.filter(({ id }) => id !== txn) })
+  }
+
+  /** The store can no longer say whether the request was merged, but the versions of its keys may. */
+  async #investigate(all: readonly CopyEntry[], call: CallOptions): Promise<'unknown'> {
+    if (await this.#isSurelyLost(all, call)) this.assumeLost(all)
+    else {
+      for (const entry of all)
+        this.#state.set(entry, { ...entry.state, sent: { ...entry.state.sent!, isUnknown: true } })
+      this.#state.change({ request: undefined })
+    }
     return 'unknown'
   }
 
-  #settle(all: readonly Held[], txn: string | undefined, now: readonly Base<unknown>[]): void {
-    const states = all.map(({ type, state }, i) => settled(type, state, 1, now[i]!))
-    for (const [i, held] of all.entries()) {
-      this.#book.set(held, states[i]!)
-      held.theirs = undefined
-    }
-    this.#book.change({ request: undefined, txns: this.#book.txns.filter(({ id }) => id !== txn) })
-  }
-
-  #doubt(all: readonly Held[]): void {
-    for (const held of all) {
-      const { state } = held
-      this.#book.set(held, { ...state, sent: { ...state.sent!, isUnknown: true } })
-    }
-    this.#book.change({ request: undefined })
-  }
-
   /**
-   * Counted from before the request left. The time of day may have been set back since: then nobody
-   * can tell, unless this process has made the request.
+   * Whether the store still has the request's idempotency key. If the wall clock was set back, the age of
+   * a request is known only to the process that made it.
    */
-  #isRemembered({ id, sentAtMs }: Request): boolean {
-    const byDay = this.#ports.wallMs() - sentAtMs
-    if (this.#made?.id !== id) return byDay >= 0 && byDay < REMEMBERED_MS
-    return Math.max(byDay, this.#ports.monotonicMs() - this.#made.atMs) < REMEMBERED_MS
+  #canRepeat({ id, sentAtMs }: Request): boolean {
+    const age = this.#ports.wallMs() - sentAtMs
+    if (this.#latest?.id !== id) return age >= 0 && age < RETRY_WINDOW_MS
+    return Math.max(age, this.#ports.monotonicMs() - this.#latest.atMs) < RETRY_WINDOW_MS
   }
 
-  /** All or nothing was merged: one key that nobody has changed since tells of all. */
-  async #isSurelyUndone(all: readonly Held[], call: CallOptions): Promise<boolean> {
-    for (const held of all) {
-      const { base, links } = held.state
-      if (base.text === links[0]!.text || !base.version) continue
-      const now = await this.read(held, call)
-      if (typeof now !== 'string' && now.version === base.version) return true
+  /** A request is atomic, so one edited key with an unchanged version proves that none was merged. */
+  async #isSurelyLost(all: readonly CopyEntry[], call: CallOptions): Promise<boolean> {
+    for (const entry of all) {
+      const { base, links } = entry.state
+      if (!base.version || entry.type.equals(base.value, links[0]!.value)) continue
+      const found = await this.#reader.read(entry, call)
+      if (typeof found !== 'string' && !found.isRestored && found.base.version === base.version) return true
     }
     return false
   }
 }
 
-function editOf({ held: { kind, state }, isExact }: Outgoing, withValue: boolean): MergeEdit {
-  const { base, links } = state
-  const { text } = links[0]!
-  const delta = deltaOf(base.text, text)
-  // A missing key needs no value: it is the type's empty one.
-  const isKnown = base.version === 0 || (base.version !== undefined && !withValue)
-  return {
+function editOf({ entry: { kind, type, state }, byValue }: Outgoing): MergeEdit {
+  const { base, links, recovered } = state
+  const link = links[0]!
+  // The value of a missing key is the type's empty value, which the store knows.
+  const version = byValue && base.version !== 0 ? undefined : base.version
+  const stamp = version === undefined ? undefined : base.revision?.stamp
+  const isExact = link.isRead === true || recovered !== undefined || base.storedAs !== undefined
+  const edit = {
     ...kind,
-    lca: isKnown ? { version: base.version! } : { value: base.text },
-    incoming: delta === undefined ? { value: text } : { delta },
+    lca: version === undefined ? { value: storedText(type, base.value) } : { version },
+    lineage: { stamp },
     ...(isExact && { ifVersion: base.version }),
   }
+  if (base.storedAs !== undefined) return { ...edit, migrates: true, incoming: { value: storedText(type, link.value) } }
+  // Only a store that issues stamps accepts patches.
+  if (stamp !== undefined) {
+    const patch = diff(type, base.value, link.value)
+    if (patch.length < link.size || link.size < SHORT_CHARS) return { ...edit, incoming: { patch } }
+  }
+  const value = storedText(type, link.value)
+  const delta = version === 0 ? undefined : deltaOf(storedText(type, base.value), value, MAX_LITERAL_CHARS)
+  return { ...edit, incoming: delta === undefined ? { value } : { delta } }
 }
 
-/** The store's client has the value at hand then, to which the answer is the difference. */
-function withText(edit: MergeEdit, held: Held | undefined): MergeEdit {
+/** Whether the copy still has the type with which the edit was made. */
+function hasTypeOf({ type, typeVersion }: MergeEdit, { kind }: CopyEntry): boolean {
+  return type === kind.type && typeVersion === kind.typeVersion
+}
+
+/** Gives the store's client the incoming value, to which it applies the delta in the answer. */
+function withValue(edit: MergeEdit, entry: CopyEntry | undefined): MergeEdit {
   const { delta } = edit.incoming
-  if (delta === undefined || held === undefined) return edit
-  return { ...edit, incoming: { delta, value: held.state.links[0]!.text } }
-}
-
-/** What the store has now that it has merged the copy's first link. */
-function mergedOf({ type, state }: Held, { version, value }: { version: number; value?: string }): Base<unknown> {
-  if (value !== undefined) return { ...readText(type, value), version }
-  const { value: sent, text } = state.links[0]!
-  return { value: sent, text, version }
+  if (delta === undefined || entry === undefined || !hasTypeOf(edit, entry)) return edit
+  return { ...edit, incoming: { delta, value: storedText(entry.type, entry.state.links[0]!.value) } }
 }

@@ -1,159 +1,223 @@
-// The order in which copies reach the store: edits before a transaction, then that transaction, then
-// the edits behind it.
-import { MergeError } from '../errors.js'
+// The order in which a sync sends: the edits before a transaction, then the transaction, then the edits
+// after it. An edit whose base the store cannot use is rebased and sent again.
 import type { MergeAnswer } from '../operation.js'
-import type { Book, Held, PendingTxn } from './book.js'
+import { mergeYielding } from '../structure/reconcile.js'
 import { CopiesError } from './copies-error.js'
-import { type Base, joinedHead, plainHead, rebased } from './copy-state.js'
+import { baseOf, type CopyEntry } from './copy-entry.js'
+import { joinedHead, plainHead, rebased, unreported } from './copy-state.js'
+import { MAX_ATTEMPTS, MAX_EDITS_PER_REQUEST } from './limits.js'
 import type { CallOptions } from './merge-store.js'
-import { conflictOf, outcomeOf } from './outcome-of.js'
-import type { SyncOutcome } from './outcomes.js'
+import { HELD, MERGED, type SyncOutcome } from './outcomes.js'
+import type { Puller } from './puller.js'
 import type { Sender } from './sender.js'
+import type { PendingTxn, WorkspaceState } from './workspace-state.js'
 
-/** Outcomes by key. */
-type Outcomes = ReadonlyMap<string, SyncOutcome>
-/** What is done about a transaction that the store does not take. */
-export type OnFailed = (txn: PendingTxn, all: readonly Held[], why: Outcomes, call: CallOptions) => Promise<void>
+export type Outcomes = ReadonlyMap<CopyEntry, SyncOutcome>
+/** Rolls back a transaction that the store has rejected. Returns the outcomes that prevent this, if any. */
+export type RollBack = (
+  txn: PendingTxn,
+  all: readonly CopyEntry[],
+  why: Outcomes,
+  call: CallOptions,
+) => Promise<Outcomes | undefined>
+
+/** The view of a larger value is built when the outcome's `merged` is first read, because that takes linear time. */
+const EAGER_VIEW_CHARS = 32 * 1_024
+/** After this many answers that the store lacks the ancestor, its value is sent. */
+const ATTEMPTS_BY_VERSION = 2
 
 export class Syncing {
-  readonly #book: Book
+  readonly #state: WorkspaceState
   readonly #sender: Sender
-  readonly #onFailed: OnFailed
+  readonly #puller: Puller
+  readonly #rollBack: RollBack
 
-  constructor(book: Book, sender: Sender, onFailed: OnFailed) {
-    this.#book = book
+  constructor(state: WorkspaceState, sender: Sender, puller: Puller, rollBack: RollBack) {
+    this.#state = state
     this.#sender = sender
-    this.#onFailed = onFailed
+    this.#puller = puller
+    this.#rollBack = rollBack
   }
 
-  /** Brings the edits of these copies to the store, the last ones of all of them at one index. */
-  async sync(given: readonly Held[], call: CallOptions): Promise<readonly SyncOutcome[]> {
+  /** Sends the edits of these copies. The last edits of all of them are merged at one index. */
+  async sync(given: readonly CopyEntry[], call: CallOptions): Promise<Outcomes> {
     await this.#sender.finish(call)
     const all = [...new Set(given)]
     const outcomes = (await this.#sendTxns(all, call)) ?? (await this.#sendEdits(all, call, true))
-    return given.map(({ kind }) => outcomes.get(kind.key) ?? { held: true })
+    return new Map(all.map((entry) => [entry, outcomes.get(entry) ?? HELD]))
   }
 
-  /** Takes what the store has, and puts the edits of the copy on top of it. */
-  async pull(held: Held, call: CallOptions): Promise<SyncOutcome> {
+  async pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome> {
     await this.#sender.finish(call)
-    if (held.state.sent !== undefined) return { unknown: true }
-    const now = await this.#sender.read(held, call)
-    if (typeof now === 'string') return { typeMismatch: now }
-    const { base, links } = held.state
-    if (now.version === base.version) return { merged: held.type.view(now.value) }
-    if (now.version === 0 && links.length > 0) {
-      held.theirs = now
-      return { deleted: true }
-    }
-    try {
-      this.#book.set(held, rebased(held.type, held.state, 0, now))
-      held.theirs = undefined
-    } catch (error) {
-      if (!(error instanceof MergeError)) throw error
-      return conflictOf(held, now)
-    }
-    return now.version === 0 ? { deleted: true } : { merged: held.type.view(now.value) }
+    if (entry.state.sent !== undefined) return { unknown: true }
+    return completed(entry, await this.#puller.pull(entry, call))
   }
 
-  /** What was sent and is `unknown` was merged, or was not: the user says so. */
-  async settle({ kind, state: { sent } }: Held, belief: 'merged' | 'lost', call: CallOptions): Promise<void> {
-    // Without a request nobody will hear of it: the shelf's own file may have been moved away.
-    const isUnderWay = this.#book.request?.edits.some(({ key }) => key === kind.key) === true
-    if (sent === undefined || isUnderWay)
-      throw new CopiesError('INVALID_ARGUMENT', 'settle: nothing of this copy is unknown')
-    const all = await this.#book.partsOf(sent.keys)
-    if (belief === 'merged') await this.#sender.believeMerged(all, sent.txn, call)
-    else this.#sender.believeUndone(all)
+  /** Completes the outcomes of a sync for the application. Dropped edits count as reported from here on. */
+  report(outcomes: Outcomes): Outcomes {
+    return new Map(
+      [...outcomes].map(([entry, outcome]) => {
+        const result = completed(entry, outcome)
+        if (result.superseded !== undefined) {
+          const links = entry.state.links.map((link) => ({ ...link, superseded: undefined }))
+          this.#state.set(entry, { ...entry.state, links, superseded: undefined })
+        }
+        return [entry, result]
+      }),
+    )
   }
 
-  /** All transactions up to the last that these copies have a part in. Answers what stops them. */
-  async #sendTxns(all: readonly Held[], call: CallOptions): Promise<Outcomes | undefined> {
-    const isWanted = ({ keys }: PendingTxn): boolean => all.some(({ kind }) => keys.includes(kind.key))
-    // One that fails may leave another behind all others, which makes up for it.
-    while (this.#book.txns.some(isWanted)) {
-      const txn = this.#book.txns[0]!
-      const parts = await this.#book.partsOf(txn.keys, txn.id)
-      const before = parts.filter(({ state }) => plainHead(state) !== undefined)
-      const outcomes = await this.#sendEdits(before, call, false)
-      if ([...outcomes.values()].some((outcome) => outcome.merged === undefined)) return outcomes
+  /** Continues after the outcome `unknown`, by the application's word on whether the request was merged. */
+  async settle({ kind, state: { sent } }: CopyEntry, belief: 'merged' | 'lost', call: CallOptions): Promise<void> {
+    // A copy can be marked as sent without a request, if the workspace's own record was removed.
+    const isInFlight = this.#state.request?.edits.some(({ key }) => key === kind.key) === true
+    if (sent === undefined || isInFlight)
+      throw new CopiesError('INVALID_ARGUMENT', `settle: no sync of ${kind.key} has had the outcome unknown`)
+    const all = await this.#state.partsOf(sent.keys)
+    if (belief === 'merged') await this.#sender.assumeMerged(all, sent.txn, call)
+    else this.#sender.assumeLost(all)
+  }
+
+  /** Sends all transactions up to the last one that involves these copies. Returns the outcomes that stop them. */
+  async #sendTxns(all: readonly CopyEntry[], call: CallOptions): Promise<Outcomes | undefined> {
+    const wanted = new Set(all.map(({ kind }) => kind.key))
+    // A failed transaction can add a compensating one at the end.
+    while (this.#state.txns.some(({ keys }) => keys.some((key) => wanted.has(key)))) {
+      const txn = this.#state.txns[0]!
+      const parts = await this.#state.partsOf(txn.keys, txn.id)
+      const before = await this.#sendEdits(
+        parts.filter(({ state }) => plainHead(state) !== undefined),
+        call,
+        false,
+      )
+      if (!isAllMerged(before)) return before
       if (parts.some(({ state }) => state.sent !== undefined)) return unknownOf(parts)
-      // A part was in a copy that is lost: the transaction is not sent without it.
+      // A transaction is not sent if one of its copies was damaged and removed.
       const isWhole = parts.length === txn.keys.length
-      const why = isWhole ? await this.#sendTxn(txn, parts, call) : new Map<string, SyncOutcome>()
-      if (why === 'unknown') return unknownOf(parts)
-      if (why !== undefined) await this.#onFailed(txn, parts, why, call)
+      const why = isWhole ? await this.#deliver(parts, txn.id, call) : new Map<CopyEntry, SyncOutcome>()
+      if (isWhole && isAllMerged(why)) continue
+      if ([...why.values()].some(({ unknown, restored }) => unknown ?? restored)) return why
+      const blocked = await this.#rollBack(txn, parts, why, call)
+      if (blocked !== undefined) return blocked
     }
     return undefined
   }
 
-  /** undefined: it is done. */
-  async #sendTxn(
-    txn: PendingTxn,
-    parts: readonly Held[],
-    call: CallOptions,
-  ): Promise<Outcomes | 'unknown' | undefined> {
-    const isStale = ({ state: { base, links } }: Held): boolean =>
-      links[0]!.isRead === true && (links[0]!.isStale === true || base.version === undefined)
-    const stale = parts.filter(isStale)
-    if (stale.length > 0) return new Map(stale.map(({ kind }) => [kind.key, { changed: true }]))
-    const outgoing = parts.map((held) => ({ held, isExact: held.state.links[0]!.isRead === true }))
-    const answers = await this.#sender.send(outgoing, txn.id, call)
-    if (answers === 'unknown' || answers.every((answer) => 'ok' in answer))
-      return answers === 'unknown' ? answers : undefined
-    return this.#outcomesOf(parts, answers, call)
-  }
-
-  /**
-   * The edits before the next transaction, of all these copies at one index. `withPulls`: copies
-   * without any hear what the store has.
-   */
-  async #sendEdits(all: readonly Held[], call: CallOptions, withPulls: boolean): Promise<Outcomes> {
+  /** Sends the edits before the next transaction, at one index. With `withPulls`, copies without edits are pulled. */
+  async #sendEdits(all: readonly CopyEntry[], call: CallOptions, withPulls: boolean): Promise<Outcomes> {
     if (all.some(({ state }) => state.sent !== undefined)) return unknownOf(all)
-    const outcomes = new Map<string, SyncOutcome>()
-    const isOpen = ({ kind }: Held): boolean => !outcomes.has(kind.key)
-    for (;;) {
-      for (const held of all) if (!hasEdits(held)) this.#dropIdle(held)
-      // While one is pulled the others may be edited, and edits taken back.
-      const idle = withPulls ? all.find((held) => isOpen(held) && !hasEdits(held)) : undefined
-      if (idle === undefined) break
-      outcomes.set(idle.kind.key, await this.pull(idle, call))
+    const pulled = new Map<CopyEntry, SyncOutcome>()
+    // While one copy is pulled, the application can edit the others and undo their edits.
+    for (let isDone = !withPulls; !isDone;) {
+      isDone = true
+      for (const entry of all) {
+        if (pulled.has(entry) || this.#hasEdits(entry)) continue
+        pulled.set(entry, await this.#puller.pull(entry, call))
+        isDone = false
+      }
     }
-    const edited = all.filter((held) => isOpen(held) && hasEdits(held))
-    if (edited.length === 0) return outcomes
-    for (const held of edited) held.state = joinedHead(held.state)
-    const answers = await this.#sender.send(
-      edited.map((held) => ({ held, isExact: false })),
-      undefined,
-      call,
-    )
-    if (answers === 'unknown') return unknownOf(all)
-    return new Map([...outcomes, ...(await this.#outcomesOf(edited, answers, call))])
+    const edited = all.filter((entry) => !pulled.has(entry))
+    return new Map([...pulled, ...(await this.#deliver(edited, undefined, call))])
   }
 
-  /** Edits that came to nothing need not be sent. */
-  #dropIdle(held: Held): void {
-    const joined = joinedHead(held.state)
-    if (plainHead(joined) !== undefined) this.#book.set(held, rebased(held.type, joined, 1, joined.base))
+  /** Whether the copy has anything to send before its next transaction. Edits without a net effect are dropped. */
+  #hasEdits(entry: CopyEntry): boolean {
+    const { type, state } = entry
+    const head = plainHead(state)
+    if (head === undefined) return false
+    if (!type.equals(head.value, state.base.value)) return true
+    this.#state.set(entry, rebased(type, joinedHead(state), 1, state.base))
+    return false
   }
 
-  async #outcomesOf(all: readonly Held[], answers: readonly MergeAnswer[], call: CallOptions): Promise<Outcomes> {
-    const outcomes = new Map<string, SyncOutcome>()
-    for (const [i, held] of all.entries()) {
-      const read = (): Promise<Base<unknown> | string> => this.#sender.read(held, call)
-      outcomes.set(held.kind.key, await outcomeOf(held, answers[i]!, read))
+  /** Merges the first links of these copies atomically: the links of `txn`, or else their plain edits. */
+  async #deliver(all: readonly CopyEntry[], txn: string | undefined, call: CallOptions): Promise<Outcomes> {
+    const failing = (failed: Iterable<readonly [CopyEntry, SyncOutcome]>): Outcomes =>
+      new Map([...all.map((entry) => [entry, HELD] as const), ...failed])
+    const byValue = new Set<CopyEntry>()
+    let outdated = all.filter(({ state: { base } }) => base.version === undefined || base.isUnverified === true)
+    for (let attempt = 1; ; attempt++) {
+      const blocked = await this.#refresh(outdated, byValue, call)
+      if (blocked.length > 0) return failing(blocked)
+      // The application can have resolved a copy meanwhile, which puts an edit before the transaction.
+      if (txn !== undefined && all.some(({ state }) => state.links[0]?.txn !== txn)) return new Map()
+      const stale = all.filter((entry) => txn !== undefined && isStale(entry))
+      if (stale.length > 0) return failing(stale.map((entry) => [entry, { changed: true }]))
+      const sending = txn === undefined ? all.filter((entry) => this.#hasEdits(entry)) : all
+      if (sending.length > MAX_EDITS_PER_REQUEST) return failing(sending.map((entry) => [entry, { tooLarge: true }]))
+      for (const entry of sending) entry.state = joinedHead(entry.state)
+      const outgoing = sending.map((entry) => ({ entry, byValue: byValue.has(entry) }))
+      const answers = sending.length === 0 ? [] : await this.#sender.send(outgoing, txn, call)
+      if (answers === 'unknown') return unknownOf(all)
+      if (answers.every((answer) => 'ok' in answer)) return new Map(all.map((entry) => [entry, MERGED]))
+      outdated = sending.filter((entry, i) => isOutdated(entry, answers[i]!, attempt))
+      if (outdated.length === 0) {
+        const explained = sending.map(
+          async (entry, i) => [entry, await this.#puller.explain(entry, answers[i]!, call)] as const,
+        )
+        return failing(await Promise.all(explained))
+      }
+      if (attempt >= ATTEMPTS_BY_VERSION)
+        for (const [i, entry] of sending.entries()) if ('needLca' in answers[i]!) byValue.add(entry)
     }
-    return outcomes
+  }
+
+  /** Pulls copies before they are sent. Returns the outcomes of those that cannot be sent. */
+  async #refresh(
+    all: readonly CopyEntry[],
+    byValue: Set<CopyEntry>,
+    call: CallOptions,
+  ): Promise<readonly (readonly [CopyEntry, SyncOutcome])[]> {
+    const blocked: [CopyEntry, SyncOutcome][] = []
+    for (const entry of all) {
+      const outcome = await this.#puller.pull(entry, call)
+      if (outcome.conflict !== undefined && isFirstLinkClean(entry)) byValue.add(entry)
+      else if (outcome !== MERGED) blocked.push([entry, outcome])
+    }
+    return blocked
   }
 }
 
-/** Whether there is anything to be sent before the next transaction. */
-function hasEdits({ state }: Held): boolean {
-  const head = plainHead(state)
-  return head !== undefined && head.text !== state.base.text
+/** Whether a pull can remove the reason for this answer. */
+function isOutdated({ state }: CopyEntry, answer: MergeAnswer, attempt: number): boolean {
+  if (attempt >= MAX_ATTEMPTS) return false
+  if ('typeMismatch' in answer) return attempt <= ATTEMPTS_BY_VERSION
+  return 'needLca' in answer || ('changed' in answer && state.links[0]?.isRead !== true)
 }
 
-function unknownOf(all: readonly Held[]): Outcomes {
-  const isUnknown = ({ state }: Held): boolean => state.sent !== undefined
-  return new Map(all.filter(isUnknown).map(({ kind }) => [kind.key, { unknown: true }]))
+/** After a pull with a conflict, whether only links that this request does not include have it. */
+function isFirstLinkClean(entry: CopyEntry): boolean {
+  const { type, state, theirs } = entry
+  const first = joinedHead(state).links[0]
+  if (theirs === undefined || first === undefined || theirs.base.storedAs !== undefined) return false
+  return mergeYielding(type, state.base.value, baseOf(entry, theirs).value, first.value).contradictions.length === 0
+}
+
+/** Whether the value that the copy's first transaction has read is no longer the store's. */
+function isStale({ state: { base, links } }: CopyEntry): boolean {
+  return links[0]!.isRead === true && (links[0]!.isStale === true || base.version === undefined)
+}
+
+function isAllMerged(outcomes: Outcomes): boolean {
+  return [...outcomes.values()].every((outcome) => outcome === MERGED)
+}
+
+function unknownOf(all: readonly CopyEntry[]): Outcomes {
+  return new Map(all.map((entry) => [entry, entry.state.sent === undefined ? HELD : { unknown: true }]))
+}
+
+/** Replaces the placeholder MERGED with the view of the copy's base and its dropped edits. */
+function completed({ type, state }: CopyEntry, outcome: SyncOutcome): SyncOutcome {
+  if (outcome !== MERGED) return outcome
+  const { value, size } = state.base
+  const superseded = unreported(state)
+  const rest = superseded === undefined ? {} : { superseded }
+  if (size <= EAGER_VIEW_CHARS) return { merged: type.view(value), ...rest }
+  let view: unknown
+  return {
+    get merged() {
+      return (view ??= type.view(value))
+    },
+    ...rest,
+  }
 }

@@ -1,176 +1,194 @@
-// Transactions that are made offline: what they read and wrote is one step of all their copies. The
-// store takes it whole if nobody has changed what was read; else it is taken back whole, and the
-// app's `onConflict` makes up for it in another transaction.
+// Offline transactions. The reads and edits of a transaction form one link in each of its copies. The
+// store accepts it atomically if nothing that it has read has changed. Otherwise it is rolled back, and
+// the application's `onConflict` compensates for it in another transaction.
 import type { Json } from '../elements/element.js'
-import { edit, type MergeType, type Stamps } from '../merge-type.js'
-import type { Book, Held, PendingTxn } from './book.js'
-import { appended, type CopyState, latestOf, type Link, missing, settled, written } from './copy-state.js'
+import { edit, type MergeType } from '../merge-type.js'
 import { CopiesError } from './copies-error.js'
-import { type Copy, heldOf } from './copy.js'
-import { MOST_RUNS, MOST_WAITING } from './limits.js'
+import { baseOf, type CopyEntry, type Remote, schemaOf } from './copy-entry.js'
+import { appended, type CopyState, derived, latestOf, missing, settled } from './copy-state.js'
+import { type Copy, entryOf } from './copy.js'
+import { MAX_PENDING_TXNS, MAX_TXN_RUNS } from './limits.js'
 import type { CallOptions } from './merge-store.js'
-import type { SyncOutcome } from './outcomes.js'
+import { HELD, type SyncOutcome } from './outcomes.js'
 import type { CopyPorts } from './ports.js'
-import type { Sender } from './sender.js'
+import type { Puller } from './puller.js'
+import type { Reader } from './reader.js'
+import type { Outcomes } from './syncing.js'
+import type { PendingTxn, WorkspaceState } from './workspace-state.js'
 
-/** What the function of a transaction works with. */
+/** The handle through which the function of a transaction reads and edits copies. */
 export interface Txn {
-  /** What the copy holds. The transaction is valid only if the store still has it then. */
+  /** Returns the copy's view. The store accepts the transaction only if the key is unchanged by then. */
   read<View, Draft>(copy: Copy<View, Draft>): View
-  /**
-   * Changes the copy. What nobody has read is merged like any edit, whatever others have made of it.
-   */
+  /** Changes the copy. Unless the transaction has read the copy, the change merges like any other edit. */
   edit<View, Draft>(copy: Copy<View, Draft>, change: (draft: Draft) => void): void
 }
 
-/** One key of a transaction that the store has not taken. */
+/** One key of a transaction that the store has rejected. */
 export interface FailedPart {
   readonly key: string
-  /** Why the store has not taken it; `held`: for another key. */
+  /** The reason for the rejection. It is `held` if another key caused it. */
   readonly outcome: SyncOutcome
-  /** What the transaction had made of it. */
+  /** The view of the value that the transaction had produced. */
   readonly wanted: unknown
-  /** What the store has. */
+  /** The view of the store's value. */
   readonly now: unknown
 }
 
-/** A transaction that the store has not taken. Nothing of it is left in the copies. */
+/** A transaction that the store has rejected. It has been rolled back in all of its copies. */
 export interface FailedTxn {
-  /** What its maker noted down. */
+  /** The `note` that was passed to `txn`. */
   readonly note: Json
   readonly parts: readonly FailedPart[]
 }
 
 /**
- * Makes up for a failed transaction, by another one. It may run again, and it may open copies, but
- * not sync them.
+ * Compensates for a failed transaction in another transaction. It can run more than once. It can open
+ * copies, but must not sync them.
  */
 export type OnConflict = (failed: FailedTxn, t: Txn) => Promise<void> | void
 
-/** What a transaction has touched. */
+/** A copy that a transaction has read or edited. */
 interface Touched {
-  /** The copy's state then; another one by now means that the function has to run again. */
-  readonly seen: CopyState<unknown>
-  /** What the transaction's step is put on. */
-  readonly under: CopyState<unknown>
+  /** The copy's state at the first access. If it has changed since, the function runs again. */
+  readonly seen: CopyState
+  readonly type: MergeType
+  /** The state to which the transaction's link is added. */
+  readonly under: CopyState
   value: unknown
   isRead: boolean
 }
 
-/** What the copies are without a transaction that is taken back. */
-type Without = ReadonlyMap<Held, (state: CopyState<unknown>) => CopyState<unknown>>
+/** The store's values for the copies of a transaction that is being rolled back. */
+type RolledBack = ReadonlyMap<CopyEntry, Remote>
 
 export class Transactions {
-  readonly #book: Book
-  readonly #sender: Sender
+  readonly #state: WorkspaceState
+  readonly #reader: Reader
+  readonly #puller: Puller
   readonly #ports: CopyPorts
-  readonly #stamps: Stamps
   readonly #onConflict: OnConflict | undefined
 
-  constructor(book: Book, sender: Sender, ports: CopyPorts, stamps: Stamps, onConflict: OnConflict | undefined) {
-    this.#book = book
-    this.#sender = sender
+  constructor(
+    state: WorkspaceState,
+    reader: Reader,
+    puller: Puller,
+    ports: CopyPorts,
+    onConflict: OnConflict | undefined,
+  ) {
+    this.#state = state
+    this.#reader = reader
+    this.#puller = puller
     this.#ports = ports
-    this.#stamps = stamps
     this.#onConflict = onConflict
   }
 
-  /** Runs it on the copies as they are, and notes it down when it is done. */
+  /** Runs a transaction on the present state of the copies, and saves it. */
   async run<T>(work: (t: Txn) => Promise<T> | T, note: Json): Promise<T> {
-    // A function does not outlive the process, a transaction does.
+    // Fail now rather than at the first conflict, which can be in a later process.
     this.#handler()
-    if (this.#book.txns.length >= MOST_WAITING)
-      throw new CopiesError('TOO_LARGE', `${MOST_WAITING} transactions wait for the store: sync first`)
-    const done = await this.#run(work, note, new Map(), undefined)
-    await this.#book.saved()
-    return done
+    if (this.#state.txns.length >= MAX_PENDING_TXNS)
+      throw new CopiesError('TOO_LARGE', `${MAX_PENDING_TXNS} transactions are waiting for the store; sync first`)
+    const result = await this.#run(work, note, new Map(), undefined)
+    await this.#state.saved()
+    return result
   }
 
-  /** Takes a transaction back, and lets the app make up for it in the same step. */
-  async takeBack(
+  /**
+   * Rolls a transaction back and runs the compensation, in one atomic write. If the store has lost data of
+   * one of the copies, nothing is rolled back, and the outcomes that say so are returned.
+   */
+  async rollBack(
     txn: PendingTxn,
-    all: readonly Held[],
-    outcomes: ReadonlyMap<string, SyncOutcome>,
+    all: readonly CopyEntry[],
+    why: Outcomes,
     call: CallOptions,
-  ): Promise<void> {
-    const now = await Promise.all(all.map((held) => this.#sender.read(held, call)))
-    const bases = now.map((base, i) => (typeof base === 'string' ? missing(all[i]!.type) : base))
-    const parts = all.map(({ kind: { key }, type, state }, i) => ({
-      key,
-      outcome: outcomes.get(key) ?? ({ held: true } as const),
-      wanted: type.view(state.links[0]!.value),
-      now: type.view(bases[i]!.value),
+  ): Promise<Outcomes | undefined> {
+    const found = await Promise.all(all.map((entry) => this.#reader.read(entry, call)))
+    const remotes = new Map<CopyEntry, Remote>()
+    for (const [i, entry] of all.entries()) {
+      const each = found[i]!
+      const remote =
+        typeof each === 'string' ? { ...schemaOf(entry), base: missing(entry.type), isRestored: false } : each
+      const restored = this.#puller.checkRestored(entry, remote)
+      if (restored !== undefined) return new Map([[entry, restored]])
+      remotes.set(entry, remote)
+    }
+    const parts = all.map((entry) => ({
+      key: entry.kind.key,
+      outcome: why.get(entry) ?? HELD,
+      wanted: entry.type.view(entry.state.links[0]!.value),
+      now: entry.type.view(baseOf(entry, remotes.get(entry)!).value),
     }))
-    const without: Without = new Map(all.map((held, i) => [held, (state) => settled(held.type, state, 1, bases[i]!)]))
-    const makeUp = this.#handler()
-    await this.#run((t) => makeUp({ note: txn.note, parts }, t), txn.note, without, txn.id)
+    const compensate = this.#handler()
+    await this.#run((t) => compensate({ note: txn.note, parts }, t), txn.note, remotes, txn.id)
+    return undefined
   }
 
   #handler(): OnConflict {
     if (this.#onConflict !== undefined) return this.#onConflict
-    throw new CopiesError('INVALID_ARGUMENT', 'transactions need copies that were opened with onConflict')
+    throw new CopiesError('INVALID_ARGUMENT', 'transactions need a workspace that was opened with onConflict')
   }
 
   async #run<T>(
     work: (t: Txn) => Promise<T> | T,
     note: Json,
-    without: Without,
-    takenBack: string | undefined,
+    rolledBack: RolledBack,
+    replaced: string | undefined,
   ): Promise<T> {
-    for (let run = 0; run < MOST_RUNS; run++) {
-      const touched = new Map<Held, Touched>()
-      const touch = (held: Held): Touched => {
-        let part = touched.get(held)
-        if (part === undefined) {
-          const { state: seen } = held
-          const under = without.get(held)?.(seen) ?? seen
-          part = { seen, under, value: latestOf(under).value, isRead: false }
-          touched.set(held, part)
+    for (let run = 0; run < MAX_TXN_RUNS; run++) {
+      const touched = new Map<CopyEntry, Touched>()
+      const touch = (entry: CopyEntry): Touched => {
+        let part = touched.get(entry)
+        // Opening a copy inside the function can change its type, and the function then runs again.
+        if (part === undefined || part.type.name !== entry.type.name) {
+          const { state, type } = entry
+          const remote = rolledBack.get(entry)
+          const under = remote === undefined ? state : settled(type, state, 1, baseOf(entry, remote))
+          part = { seen: part?.seen ?? state, type, under, value: latestOf(under).value, isRead: false }
+          touched.set(entry, part)
         }
         return part
       }
-      for (const held of without.keys()) touch(held)
-      const done = await work({
+      for (const entry of rolledBack.keys()) touch(entry)
+      const result = await work({
         read: (copy) => {
-          const held = heldOf(copy, this.#book)
-          const part = touch(held)
+          const entry = entryOf(copy, this.#state)
+          const part = touch(entry)
           part.isRead = true
-          return held.type.view(part.value) as never
+          return entry.type.view(part.value) as never
         },
         edit: (copy, change) => {
-          const held = heldOf(copy, this.#book)
-          const part = touch(held)
-          part.value = edit(held.type as MergeType, part.value, this.#stamps, change as (draft: unknown) => void)
+          const entry = entryOf(copy, this.#state)
+          const part = touch(entry)
+          part.value = edit(entry.type, part.value, this.#state.stamps, change as (draft: unknown) => void)
         },
       })
-      if ([...touched].some(([held, { seen }]) => held.state !== seen)) continue
-      this.#note(touched, note, takenBack)
-      return done
+      if ([...touched].some(([entry, { seen }]) => entry.state !== seen)) continue
+      this.#commit(touched, note, replaced)
+      return result
     }
     throw new CopiesError(
       'INVALID_ARGUMENT',
-      `the copies of a transaction were changed ${MOST_RUNS} times while it ran`,
+      `the copies of a transaction were changed ${MAX_TXN_RUNS} times while it ran`,
     )
   }
 
-  /** All in one turn, so that it is stored whole. */
-  #note(touched: ReadonlyMap<Held, Touched>, note: Json, takenBack: string | undefined): void {
+  /** Changes all copies in one turn, so that they are saved atomically. A limit that is exceeded changes none. */
+  #commit(touched: ReadonlyMap<CopyEntry, Touched>, note: Json, replaced: string | undefined): void {
     const id = this.#ports.randomId()
-    const parts = [...touched].map(([held, { under, value, isRead }]) => {
-      const now = written(held.type, value)
-      const isEdited = now.text !== latestOf(under).text
-      const link: Link<unknown> | undefined = isEdited || isRead ? { ...now, txn: id, isRead } : undefined
-      return { held, under, link, isEdited }
-    })
-    // What only looked needs no step.
-    const isTxn = parts.some(({ isEdited }) => isEdited)
-    const keys: string[] = []
-    for (const { held, under, link } of parts) {
-      const isPart = isTxn && link !== undefined
-      if (isPart) keys.push(held.kind.key)
-      if (isPart || under !== held.state) this.#book.set(held, isPart ? appended(under, link) : under)
-    }
-    const others = this.#book.txns.filter((txn) => txn.id !== takenBack)
-    this.#book.change({ txns: isTxn ? [...others, { id, note, keys }] : others })
+    const parts = [...touched].map(([entry, { under, value, isRead }]) => ({
+      entry,
+      under,
+      link: { ...derived(entry.type, latestOf(under), value), txn: id, isRead },
+    }))
+    // A transaction that has only read needs no link.
+    const isWrite = parts.some(({ link }) => link.weight > 0)
+    const members = new Set(parts.filter(({ link }) => isWrite && (link.weight > 0 || link.isRead)))
+    const states = parts.map((part) => (members.has(part) ? appended(part.under, part.link) : part.under))
+    for (const [i, { entry }] of parts.entries()) if (states[i] !== entry.state) this.#state.set(entry, states[i]!)
+    const others = this.#state.txns.filter((txn) => txn.id !== replaced)
+    const keys = [...members].map(({ entry }) => entry.kind.key)
+    this.#state.change({ txns: isWrite ? [...others, { id, note, keys }] : others })
   }
 }

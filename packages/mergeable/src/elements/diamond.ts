@@ -1,10 +1,10 @@
-// The merge of a relation (Kaki et al., OOPSLA'19): what all three have, and what either side has
-// added to the ancestor.
+// The merge of a relation (Kaki et al., OOPSLA'19): the elements that all three versions have,
+// and those that either side has added to the ancestor.
 //   A ⋄ B ⋄ C = (A ∩ B ∩ C) ∪ (B − A) ∪ (C − A)
 import type { Element } from './element.js'
 import { compare } from './order.js'
 
-/** Merges three sorted lists of unique elements in one pass; the result is one, too. */
+/** Merges three sorted arrays of unique elements in one pass. The result is sorted and unique too. */
 export function diamond(
   lca: readonly Element[],
   current: readonly Element[],

@@ -1,30 +1,31 @@
-// What sets, lists and registers hold: JSON values, and integers of any size. Equal elements have
-// one form and one text.
+// The elements of sets, lists and registers: JSON values, and integers of any size. Equal elements have
+// the same canonical form and the same text.
 import { invalid, within } from '../errors.js'
+import { MESSAGES } from '../messages.js'
 
 /** A JSON value, or a bigint. Integers beyond 2^53 − 1 must be bigints. */
 export type Element =
   null | boolean | number | bigint | string | readonly Element[] | { readonly [key: string]: Element }
 
 /**
- * A JSON value. A bigint is written as `{ "$bigint": "123" }`, and a key that begins with `$` gets
- * another `$` before it.
+ * A JSON value. A bigint is written as `{ "$bigint": "123" }`, and a key that begins with `$` is escaped
+ * with a second `$`.
  */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
 /**
- * The one form of an element: −0 is 0, and bigints that a number can hold are numbers. Throws a
- * MergeError for what is none.
+ * Returns the canonical form of an element: −0 becomes 0, and a bigint that is a safe integer becomes a
+ * number. Throws a MergeError for a value that is not an element.
  */
 export function elementOf(value: unknown): Element {
   switch (typeof value) {
     case 'string':
-      if (!isWellFormed(value)) throw invalid('a text with half of a surrogate pair has no bytes')
+      if (!isWellFormed(value)) throw invalid(MESSAGES.loneSurrogate())
       return value
     case 'boolean':
       return value
     case 'number':
-      if (!Number.isFinite(value)) throw invalid(`${value} is no number that can be stored`)
+      if (!Number.isFinite(value)) throw invalid(MESSAGES.notFinite(value))
       if (Number.isInteger(value) && !Number.isSafeInteger(value)) throw invalid(`${value} must be a bigint`)
       return value === 0 ? 0 : value
     case 'bigint':
@@ -47,18 +48,15 @@ function compoundOf(value: object): Element {
 }
 
 /**
- * A lone half of a surrogate pair is no character: two different texts would become the same bytes.
+ * Whether a string has no lone surrogate. UTF-8 cannot encode one, so two different strings would be
+ * stored as the same bytes.
  */
 export function isWellFormed(text: string): boolean {
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i)
-    if (unit < 0xd800 || unit > 0xdfff) continue
-    const next = text.charCodeAt(i + 1)
-    if (unit > 0xdbff || !(next >= 0xdc00 && next <= 0xdfff)) return false
-    i++
-  }
-  return true
+  return !LONE_SURROGATE.test(text)
 }
+
+// With the `u` flag a complete pair is one code point, which is outside this range.
+const LONE_SURROGATE = /[\ud800-\udfff]/u
 
 export function jsonOf(element: Element): Json {
   if (typeof element === 'bigint') return { $bigint: String(element) }
@@ -68,7 +66,7 @@ export function jsonOf(element: Element): Json {
   return Object.fromEntries(Object.entries(element).map(([key, each]) => [escaped(key), jsonOf(each)]))
 }
 
-/** The element that `jsonOf` has written. */
+/** Reads the JSON that `jsonOf` has written. */
 export function elementFrom(json: unknown): Element {
   if (typeof json !== 'object' || json === null) return elementOf(json)
   if (Array.isArray(json)) return json.map((each, i) => within(i, () => elementFrom(each)))

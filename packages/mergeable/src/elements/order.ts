@@ -1,8 +1,8 @@
-// The order of elements, which decides wherever nothing else does: null < booleans < numbers <
-// texts by their UTF-8 bytes < lists < objects.
+// The total order of elements, which breaks all ties: null < booleans < numbers < strings by their UTF-8
+// bytes < arrays < objects.
 import { type Element, isList, type Json, jsonOf } from './element.js'
 
-/** Below 0, 0 or above 0, as for `sort`. */
+/** Returns a negative number, 0 or a positive number, as `sort` expects. */
 export function compare(a: Element, b: Element): number {
   if (a === b) return 0
   const rank = rankOf(a)
@@ -22,7 +22,7 @@ export function compare(a: Element, b: Element): number {
   }
 }
 
-/** Whether they are one element. Only lists and objects have equals that are not identical. */
+/** Whether two elements are equal. Only arrays and objects can be equal without being identical. */
 export function isSame(a: Element, b: Element): boolean {
   return a === b || (typeof a === 'object' && typeof b === 'object' && compare(a, b) === 0)
 }
@@ -61,8 +61,8 @@ function entriesOf(element: Element): readonly Element[] {
 }
 
 /**
- * By UTF-8 bytes, which is by code points: only there a pair of surrogates is above every other
- * character.
+ * Compares by UTF-8 bytes, which is the order of code points. It differs from the order of UTF-16 code
+ * units in that a surrogate pair sorts after every other character.
  */
 export function compareTexts(a: string, b: string): number {
   const shorter = Math.min(a.length, b.length)
@@ -78,22 +78,26 @@ function isSurrogate(unit: number): boolean {
   return unit >= 0xd800 && unit <= 0xdfff
 }
 
-/** Sorted, each element once. */
+/** Returns the elements in order, without duplicates. */
 export function sortedUnique(elements: Iterable<Element>): readonly Element[] {
   const sorted = [...elements].sort(compare)
   return sorted.filter((element, i) => i === 0 || compare(sorted[i - 1]!, element) !== 0)
 }
 
-/** What a Map finds an element by. */
+/** Returns a primitive that identifies an element in a Map or a Set. */
 export function keyOf(element: Element): unknown {
   if (typeof element === 'string') return `"${element}`
   return typeof element === 'object' && element !== null ? textOf(jsonOf(element)) : element
 }
 
-/** The canonical text of JSON: equal values have equal texts, and so equal bytes. */
+/** Returns canonical JSON text, with sorted keys and no white space. Equal values have equal texts. */
 export function textOf(json: Json): string {
   if (typeof json !== 'object' || json === null) return JSON.stringify(json)
-  if (Array.isArray(json)) return `[${json.map(textOf).join(',')}]`
+  if (Array.isArray(json)) return json.every(isScalar) ? JSON.stringify(json) : `[${json.map(textOf).join(',')}]`
   const entries = Object.entries(json).sort(([a], [b]) => compareTexts(a, b))
   return `{${entries.map(([key, each]) => `${JSON.stringify(key)}:${textOf(each as Json)}`).join(',')}}`
+}
+
+function isScalar(json: Json): boolean {
+  return typeof json === 'string' || typeof json === 'number'
 }

@@ -1,9 +1,10 @@
-// Texts in the browser's own database. One tab at a time has them, by a lock of the page's origin.
+// Stores records in IndexedDB. A Web Lock of the page's origin ensures that one tab at a time has them
+// open.
 import { CopiesError } from '../client/copies-error.js'
 import type { CopyStorage } from '../client/ports.js'
 
-// The few words of the platform that are used here; this package is compiled without those of pages.
-interface Asked<T> {
+// The parts of the browser APIs that are used here. This package is compiled without the DOM types.
+interface DbRequest<T> {
   readonly result: T
   readonly error: unknown
   onsuccess: (() => void) | null
@@ -19,14 +20,15 @@ interface Transaction {
   oncomplete: (() => void) | null
   onabort: (() => void) | null
   objectStore(name: string): {
-    get(key: string): Asked<string | undefined>
+    get(key: string): DbRequest<string | undefined>
+    getAllKeys(): DbRequest<string[]>
     put(value: string, key: string): void
     delete(key: string): void
   }
 }
 interface Platform {
   readonly indexedDB?: {
-    open(name: string, version: number): Asked<Database> & { onupgradeneeded: (() => void) | null }
+    open(name: string, version: number): DbRequest<Database> & { onupgradeneeded: (() => void) | null }
   }
   readonly navigator?: {
     readonly locks?: {
@@ -37,18 +39,26 @@ interface Platform {
 
 const TABLE = 'records'
 
-/** Throws IN_USE if another tab has the copies of this name. */
+/** Throws IN_USE if another tab has the workspace with this name open. */
 export async function browserStorage(name: string): Promise<CopyStorage> {
   const { indexedDB, navigator } = globalThis as Platform
   if (indexedDB === undefined || navigator?.locks === undefined)
-    throw new CopiesError('STORAGE', 'this page has no storage of its own: it must come by https, or from localhost')
+    throw new CopiesError(
+      'STORAGE',
+      'IndexedDB and Web Locks are not available; serve the page over HTTPS or from localhost',
+    )
   const release = await takeLock(navigator.locks, `coppice-copies/${name}`)
   try {
-    const asked = indexedDB.open(`coppice-copies/${name}`, 1)
-    asked.onupgradeneeded = () => asked.result.createObjectStore(TABLE)
-    const database = await answerOf(asked)
+    const request = indexedDB.open(`coppice-copies/${name}`, 1)
+    request.onupgradeneeded = () => request.result.createObjectStore(TABLE)
+    const database = await resultOf(request)
+    const table = () => database.transaction(TABLE, 'readonly').objectStore(TABLE)
     return {
-      read: (key) => answerOf(database.transaction(TABLE, 'readonly').objectStore(TABLE).get(key)),
+      read: (key) => resultOf(table().get(key)),
+      async *scan(prefix) {
+        for (const key of await resultOf(table().getAllKeys()))
+          if (key.startsWith(prefix)) yield (await resultOf(table().get(key)))!
+      },
       write: (records) => write(database, records),
       async close() {
         database.close()
@@ -61,12 +71,12 @@ export async function browserStorage(name: string): Promise<CopyStorage> {
   }
 }
 
-/** The browser gives the lock back when the tab ends, however it does. */
+/** The browser releases the lock when the tab closes or crashes. */
 function takeLock(locks: NonNullable<NonNullable<Platform['navigator']>['locks']>, name: string): Promise<() => void> {
   return new Promise((resolve, reject) => {
     const hold = (lock: object | null): unknown => {
       if (lock !== null) return new Promise<void>((release) => resolve(release))
-      return reject(new CopiesError('IN_USE', 'another tab has these copies: use that one, or close it'))
+      return reject(new CopiesError('IN_USE', 'another tab has this workspace open; use that tab, or close it'))
     }
     locks.request(name, { ifAvailable: true }, hold).catch(reject)
   })
@@ -76,7 +86,7 @@ function write(database: Database, records: ReadonlyMap<string, string | undefin
   return new Promise((resolve, reject) => {
     const transaction = database.transaction(TABLE, 'readwrite', { durability: 'strict' })
     transaction.oncomplete = () => resolve()
-    transaction.onabort = () => reject(refused(transaction.error))
+    transaction.onabort = () => reject(storageError(transaction.error))
     const table = transaction.objectStore(TABLE)
     for (const [key, text] of records) {
       if (text === undefined) table.delete(key)
@@ -85,13 +95,13 @@ function write(database: Database, records: ReadonlyMap<string, string | undefin
   })
 }
 
-function answerOf<T>(asked: Asked<T>): Promise<T> {
+function resultOf<T>(request: DbRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    asked.onsuccess = () => resolve(asked.result)
-    asked.onerror = () => reject(refused(asked.error))
+    request.onsuccess = () => resolve(request.result)
+    request.onerror = () => reject(storageError(request.error))
   })
 }
 
-function refused(error: unknown): CopiesError {
-  return new CopiesError('STORAGE', `the browser's storage refuses: ${String(error)}`, error)
+function storageError(error: unknown): CopiesError {
+  return new CopiesError('STORAGE', `the browser's storage has failed: ${String(error)}`, error)
 }

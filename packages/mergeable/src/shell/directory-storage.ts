@@ -1,7 +1,8 @@
-// Texts in files of a directory. Each is replaced whole; several at once go through a journal, so
-// that after a crash all of them are there or none. A file that is not what was written is refused.
+// Stores records as files in a directory. Each file is replaced atomically and has a checksum. A write
+// of several records goes through a journal, so that after a crash either all of them exist or none
+// does.
 import { createHash } from 'node:crypto'
-import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises'
+import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { lockDataDir } from '@coppice/runtime/lock'
 import { CopiesError } from '../client/copies-error.js'
@@ -10,22 +11,22 @@ import type { CopyStorage } from '../client/ports.js'
 type Records = ReadonlyMap<string, string | undefined>
 
 const JOURNAL = 'journal'
-/** Before the name and the hash of what follows, in the first line of a file. */
+/** The first line of a file has this marker, the hash of the record's name and the hash of its content. */
 const FORMAT = 'coppice-copies-1'
 
 /**
- * Makes the directory if needed, and takes it for this process. Throws IN_USE with the process that
- * has it.
+ * Creates the directory if needed, and locks it. Throws IN_USE, naming the process, if another one has
+ * the lock.
  */
 export async function directoryStorage(dir: string): Promise<CopyStorage> {
-  const lock = await lockDataDir(dir, 'an app with its copies').catch((error: unknown) => {
+  const lock = await lockDataDir(dir, 'an application with a workspace').catch((error: unknown) => {
     const { code, message } = error as { code?: string; message: string }
     throw new CopiesError(code === 'DIRECTORY_IN_USE' ? 'IN_USE' : 'STORAGE', message, error)
   })
   try {
     const journal = await readRecord(dir, JOURNAL)
     if (journal !== undefined) {
-      // The process died while it wrote these.
+      // The last process crashed while it wrote these records.
       const records = JSON.parse(journal) as [string, string | null][]
       await apply(dir, new Map(records.map(([name, text]) => [name, text ?? undefined])))
     }
@@ -38,11 +39,23 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
   return {
     read: (name) => readRecord(dir, name),
     async write(records) {
-      // Somebody else may have what is there now.
+      // Another process can have the directory now.
       if (lost !== undefined) throw new CopiesError('STORAGE', lost)
       await writeAll(dir, records)
     },
+    scan: (prefix) => scan(dir, prefix),
     close: () => Promise.resolve(lock.release()),
+  }
+}
+
+/** Skips a damaged file, whose record cannot be named. It is reported when its copy is opened. */
+async function* scan(dir: string, prefix: string): AsyncIterable<string> {
+  for (const file of await readdir(dir)) {
+    if (!file.startsWith(readable(prefix)) || !file.endsWith('.json')) continue
+    const content = await readFile(join(dir, file), 'utf8')
+    const end = content.indexOf('\n')
+    const text = content.slice(end + 1)
+    if (content.slice(0, end).endsWith(` ${hashOf(text)}`)) yield text
   }
 }
 
@@ -77,11 +90,11 @@ async function readRecord(dir: string, name: string): Promise<string | undefined
   if (content.slice(0, end) === headOf(name, text)) return text
   throw new CopiesError(
     'DAMAGED',
-    `${path} is damaged: it is not what was written. Nothing of it was sent. Put it back from a backup, or move it away and lose the edits that no sync has merged`,
+    `${path} is damaged: its checksum does not match. Nothing from it was sent. Restore it from a backup, or remove it and lose its unsent edits`,
   )
 }
 
-/** Durable once the directory was flushed. */
+/** The replacement is durable once the directory has been flushed. */
 async function replace(dir: string, name: string, text: string): Promise<void> {
   const path = pathOf(dir, name)
   const file = await open(`${path}.new`, 'w')
@@ -95,7 +108,7 @@ async function replace(dir: string, name: string, text: string): Promise<void> {
 }
 
 async function flushDirectory(dir: string): Promise<void> {
-  // Windows opens no directories, and needs no flush of them.
+  // Windows cannot open a directory, and does not need to flush one.
   if (process.platform === 'win32') return
   let directory: FileHandle | undefined
   try {
@@ -110,9 +123,13 @@ function headOf(name: string, text: string): string {
   return `${FORMAT} ${hashOf(name)} ${hashOf(text)}`
 }
 
-/** A name that a person recognises, and that no other record has on any file system. */
+/** Returns a file name that a person can recognise, and that is unique on every file system. */
 function pathOf(dir: string, name: string): string {
-  return join(dir, `${name.replace(/[^A-Za-z0-9.-]+/g, '_').slice(0, 60)}-${hashOf(name).slice(0, 16)}.json`)
+  return join(dir, `${readable(name)}-${hashOf(name).slice(0, 16)}.json`)
+}
+
+function readable(name: string): string {
+  return name.replace(/[^A-Za-z0-9.-]+/g, '_').slice(0, 60)
 }
 
 function hashOf(text: string): string {

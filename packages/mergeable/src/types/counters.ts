@@ -1,21 +1,22 @@
-// Counters: both sides' changes are added up.
+// Counters. A merge adds up the changes of both sides.
 import { invalid, MergeError } from '../errors.js'
 import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
+import { MESSAGES } from '../messages.js'
 
-/** Changes a number by adding to it. */
+/** Edits a counter. */
 export interface CounterDraft {
   readonly value: number
-  /** Adds `by` (1), which may be negative. */
+  /** Adds `by`, which can be negative. Default 1. */
   add(by?: number): void
 }
 
-/** Increments and decrements apart, so that it is known how many of each there were. */
+/** The totals of all increments and of all decrements. */
 export interface CountsOfBoth {
   readonly inc: number
   readonly dec: number
 }
 
-/** A whole number that anybody adds to. */
+/** An integer that every copy can add to. */
 export function counter(): MergeType<number, number, CounterDraft> {
   return mergeType({
     name: 'counter',
@@ -24,7 +25,7 @@ export function counter(): MergeType<number, number, CounterDraft> {
     equals: (a, b) => a === b,
     view: (value) => value,
     toJson: (value) => value,
-    fromJson: wholeNumber,
+    fromJson: integerOf,
     edit(value) {
       let now = value
       return {
@@ -33,7 +34,7 @@ export function counter(): MergeType<number, number, CounterDraft> {
             return now
           },
           add(by = 1) {
-            now = sum(0, now, wholeNumber(by))
+            now = sum(0, now, integerOf(by))
           },
         },
         result: () => now,
@@ -42,7 +43,7 @@ export function counter(): MergeType<number, number, CounterDraft> {
   })
 }
 
-/** A counter that keeps what was added and what was taken apart. */
+/** A counter that keeps separate totals of its increments and decrements. */
 export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
   const merge = (l: CountsOfBoth, c: CountsOfBoth, i: CountsOfBoth): CountsOfBoth => ({
     inc: sum(l.inc, c.inc, i.inc),
@@ -57,9 +58,9 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
     toJson: ({ inc, dec }) => ({ inc, dec }),
     fromJson(json) {
       const fields = fieldsOf(json, 'a pncounter')
-      const inc = wholeNumber(fields.get('inc'))
-      const dec = wholeNumber(fields.get('dec'))
-      if (fields.size !== 2 || inc < 0 || dec < 0) throw invalid('a pncounter has inc and dec, none below 0')
+      const inc = integerOf(fields.get('inc'))
+      const dec = integerOf(fields.get('dec'))
+      if (fields.size !== 2 || inc < 0 || dec < 0) throw invalid(MESSAGES.badPnCounter())
       return { inc, dec }
     },
     edit(value) {
@@ -70,7 +71,7 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
             return now.inc - now.dec
           },
           add(by = 1) {
-            const n = wholeNumber(by)
+            const n = integerOf(by)
             now = merge({ inc: 0, dec: 0 }, now, n < 0 ? { inc: 0, dec: -n } : { inc: n, dec: 0 })
           },
         },
@@ -80,21 +81,19 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
   })
 }
 
-/**
- * current + incoming − lca. Only the result must be a safe integer, not what is on the way to it.
- */
+/** Returns current + incoming − lca. The result must be a safe integer, but intermediate results need not be. */
 function sum(lca: number, current: number, incoming: number): number {
   const quick = current + (incoming - lca)
   if (Number.isSafeInteger(incoming - lca) && Number.isSafeInteger(quick)) return quick + 0
   const exact = BigInt(current) + BigInt(incoming) - BigInt(lca)
   if (exact > Number.MAX_SAFE_INTEGER || exact < Number.MIN_SAFE_INTEGER) {
-    throw new MergeError('OVERFLOW', `${exact} is more than a counter can hold`)
+    throw new MergeError('OVERFLOW', MESSAGES.overflow(exact))
   }
   return Number(exact)
 }
 
-function wholeNumber(json: unknown): number {
-  if (typeof json !== 'number' || !Number.isInteger(json)) throw invalid(`${String(json)} is no whole number`)
-  if (!Number.isSafeInteger(json)) throw new MergeError('OVERFLOW', `${json} is more than a counter can hold`)
+function integerOf(json: unknown): number {
+  if (typeof json !== 'number' || !Number.isInteger(json)) throw invalid(MESSAGES.notInteger(json))
+  if (!Number.isSafeInteger(json)) throw new MergeError('OVERFLOW', MESSAGES.overflow(json))
   return json === 0 ? 0 : json
 }

@@ -1,84 +1,92 @@
-// A directed graph: vertices and edges merge by ⋄, and no edge outlives one of its ends.
+// A directed graph. Vertices and edges merge as sets, and an edge is dropped if one of its ends is.
 import { diamond } from '../elements/diamond.js'
-import { type Element, elementFrom, jsonOf } from '../elements/element.js'
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'
 import { invalid, within } from '../errors.js'
-import { fieldsOf, listOfJson, mergeType, type MergeType } from '../merge-type.js'
-import { given, OpenRelation, type Relation, sameElements } from './relation.js'
-import { partsOf } from './sets.js'
+import { fieldsOf, arrayOf, mergeType, type MergeType } from '../merge-type.js'
+import { MESSAGES } from '../messages.js'
+import { difference, intersection, RelationEditor, type Relation, sameElements } from './relation.js'
+import { pairOf } from './sets.js'
 
 /** Vertices and edges, each sorted. */
 export interface GraphValue {
   readonly vertices: Relation
-  /** Pairs [from, to]. */
+  /** Pairs of the form [from, to]. */
   readonly edges: Relation
 }
 
-/** Changes a graph. */
+/** Edits a graph. */
 export interface GraphDraft extends GraphValue {
   addVertex(vertex: Element): void
   /** Removes the vertex and its edges. */
   deleteVertex(vertex: Element): void
-  /** Adds an edge, and its ends where they are missing. */
+  /** Adds an edge, and its ends if they are missing. */
   addEdge(from: Element, to: Element): void
   deleteEdge(from: Element, to: Element): void
 }
 
-/** A directed graph; a vertex takes its edges with it. */
+/** A directed graph. Deleting a vertex deletes its edges, including those that were added concurrently. */
 export function graph(): MergeType<GraphValue, GraphValue, GraphDraft> {
-  return mergeType<GraphValue, GraphValue, GraphDraft>({
-    name: 'graph',
-    empty: { vertices: [], edges: [] },
-    merge(lca, current, incoming) {
-      const vertices = diamond(lca.vertices, current.vertices, incoming.vertices)
-      const there = new Set(vertices.map(keyOf))
-      const edges = diamond(lca.edges, current.edges, incoming.edges)
-      return { vertices, edges: edges.filter((edge) => partsOf(edge).every((end) => there.has(keyOf(end)))) }
+  return mergeType<GraphValue, GraphValue, GraphDraft>(
+    {
+      name: 'graph',
+      empty: { vertices: [], edges: [] },
+      merge(lca, current, incoming) {
+        const vertices = diamond(lca.vertices, current.vertices, incoming.vertices)
+        const present = new Set(vertices.map(keyOf))
+        const edges = diamond(lca.edges, current.edges, incoming.edges)
+        return { vertices, edges: edges.filter((edge) => pairOf(edge).every((end) => present.has(keyOf(end)))) }
+      },
+      equals: (a, b) => sameElements(a.vertices, b.vertices) && sameElements(a.edges, b.edges),
+      view: (value) => value,
+      toJson: ({ vertices, edges }) => ({ vertices: vertices.map(jsonOf), edges: edges.map(jsonOf) }),
+      fromJson(json) {
+        const fields = fieldsOf(json, 'a graph')
+        const [vertices, edges] = ['vertices', 'edges'].map((name) =>
+          within(name, () =>
+            sortedUnique(arrayOf(fields.get(name), name).map((each, i) => within(i, () => elementFrom(each)))),
+          ),
+        ) as [Relation, Relation]
+        const present = new Set(vertices.map(keyOf))
+        for (const edge of edges) {
+          if (!pairOf(edge).every((end) => present.has(keyOf(end)))) throw invalid(MESSAGES.danglingEdge())
+        }
+        return { vertices, edges }
+      },
+      edit(value) {
+        const vertices = new RelationEditor(value.vertices, () => undefined)
+        const edges = new RelationEditor(value.edges, () => undefined)
+        const is = (a: Element) => (b: Element) => compare(a, b) === 0
+        return {
+          draft: {
+            get vertices() {
+              return vertices.now
+            },
+            get edges() {
+              return edges.now
+            },
+            addVertex: (vertex) => vertices.add(elementOf(vertex)),
+            deleteVertex(vertex) {
+              const gone = elementOf(vertex)
+              vertices.removeWhere(is(gone))
+              edges.removeWhere((edge) => pairOf(edge).some(is(gone)))
+            },
+            addEdge(from, to) {
+              const ends = [elementOf(from), elementOf(to)]
+              for (const end of ends) vertices.add(end)
+              edges.add(ends)
+            },
+            deleteEdge: (from, to) => edges.removeWhere(is([elementOf(from), elementOf(to)])),
+          },
+          result: () => ({ vertices: vertices.now, edges: edges.now }),
+        }
+      },
     },
-    equals: (a, b) => sameElements(a.vertices, b.vertices) && sameElements(a.edges, b.edges),
-    view: (value) => value,
-    toJson: ({ vertices, edges }) => ({ vertices: vertices.map(jsonOf), edges: edges.map(jsonOf) }),
-    fromJson(json) {
-      const fields = fieldsOf(json, 'a graph')
-      const [vertices, edges] = ['vertices', 'edges'].map((name) =>
-        within(name, () =>
-          sortedUnique(listOfJson(fields.get(name), name).map((each, i) => within(i, () => elementFrom(each)))),
-        ),
-      ) as [Relation, Relation]
-      const there = new Set(vertices.map(keyOf))
-      for (const edge of edges) {
-        if (!partsOf(edge).every((end) => there.has(keyOf(end))))
-          throw invalid('an edge ends at a vertex that is not there')
-      }
-      return { vertices, edges }
+    {
+      intersect: (a, b) => ({ vertices: intersection(a.vertices, b.vertices), edges: intersection(a.edges, b.edges) }),
+      losses(base, mine, merged, report) {
+        for (const edge of difference(difference(mine.edges, base.edges), merged.edges)) report('deleted', edge)
+      },
     },
-    edit(value) {
-      const vertices = new OpenRelation(value.vertices, () => undefined)
-      const edges = new OpenRelation(value.edges, () => undefined)
-      const is = (a: Element) => (b: Element) => compare(a, b) === 0
-      return {
-        draft: {
-          get vertices() {
-            return vertices.now
-          },
-          get edges() {
-            return edges.now
-          },
-          addVertex: (vertex) => vertices.add(given(vertex)),
-          deleteVertex(vertex) {
-            const gone = given(vertex)
-            vertices.removeWhere(is(gone))
-            edges.removeWhere((edge) => partsOf(edge).some(is(gone)))
-          },
-          addEdge(from, to) {
-            const ends = [given(from), given(to)]
-            for (const end of ends) vertices.add(end)
-            edges.add(ends)
-          },
-          deleteEdge: (from, to) => edges.removeWhere(is([given(from), given(to)])),
-        },
-        result: () => ({ vertices: vertices.now, edges: edges.now }),
-      }
-    },
-  })
+  )
 }

@@ -1,15 +1,13 @@
-// A heap with the least element at its root. Whoever was above somebody in the merged order still
-// is.
+// A min-heap. A merge keeps every pair of ancestor and descendant that the merged relation has.
 import { diamond } from '../elements/diamond.js'
-import { type Element } from '../elements/element.js'
+import { type Element, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'
 import { invalid } from '../errors.js'
 import { mergeType, type MergeType } from '../merge-type.js'
 import { type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.js'
-import { given } from './relation.js'
 import type { PriorityDraft } from './sets.js'
 
-/** A heap: the least element first. Prefer `pq`, unless the shape of the heap itself matters. */
+/** A min-heap. Prefer `pq` unless the shape of the heap matters. */
 export function heap(): MergeType<Binary, readonly Element[], PriorityDraft> {
   return mergeType<Binary, readonly Element[], PriorityDraft>({
     name: 'heap',
@@ -44,7 +42,7 @@ export function heap(): MergeType<Binary, readonly Element[], PriorityDraft> {
             return sortedUnique(inOrder(now))
           },
           push(element) {
-            const added = given(element)
+            const added = elementOf(element)
             now = build(sortedUnique([...inOrder(now), added]), heapPairs(now))
           },
           pop() {
@@ -65,16 +63,16 @@ function heapPairs(tree: Binary): readonly (readonly [Element, Element])[] {
 }
 
 /**
- * The one heap with these members that has all these pairs of ancestor and descendant: the least is
- * the root; of the rest, what hangs together with the least of them goes left, everything else
+ * Builds the canonical heap with these members and these pairs of ancestor and descendant. The smallest
+ * member is the root. The members that are connected to the next smallest one go left, and all others go
  * right.
  */
 function build(members: readonly Element[], pairs: readonly (readonly [Element, Element])[], depth = 1): Binary {
   const [root, ...rest] = members
   if (root === undefined) return null
   checkBuild(depth, members.length + pairs.length)
-  const there = new Set(rest.map(keyOf))
-  const inside = pairs.filter(([above, below]) => there.has(keyOf(above)) && there.has(keyOf(below)))
+  const present = new Set(rest.map(keyOf))
+  const inside = pairs.filter(([above, below]) => present.has(keyOf(above)) && present.has(keyOf(below)))
   const leaderOf = new Map<unknown, unknown>(rest.map((element) => [keyOf(element), keyOf(element)]))
   const leader = (key: unknown): unknown => {
     let at = key

@@ -1,26 +1,22 @@
-// A list whose elements are mergeable themselves: ids have the order of a list, and values with one
-// id merge.
-import type { Element } from '../elements/element.js'
-import { compare, keyOf } from '../elements/order.js'
+// A list of mergeable values. Each element has an id; the ids merge as a list, and the values with
+// the same id merge by their type.
 import { invalid, within } from '../errors.js'
-import { type Editing, fieldsOf, listOfJson, mergeType, type MergeType, type Stamps } from '../merge-type.js'
-import { mergeSequences, placesOf } from './sequence.js'
+import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
+import type { Container, Step } from '../structure/traits.js'
+import { mergeSequences, positionsOf } from './sequence.js'
 
-/** An element with the name that it keeps wherever it moves. */
+/** An element with the id that it keeps when it moves. */
 export interface Identified<V> {
   readonly id: string
   readonly value: V
 }
 
-/** Changes a list of mergeable elements. */
+/** Edits a list of mergeable values. */
 export interface ListOfDraft<Draft> {
   readonly ids: readonly string[]
-  /**
-   * Makes a new element before the one that stands at `at` (by default behind all), changes it, and
-   * answers its id.
-   */
+  /** Creates an element at position `at` (by default at the end), applies `change` to it, and returns its id. */
   insert(change: (draft: Draft) => void, at?: number): string
-  /** The element with this id, to be changed. */
+  /** Returns the draft of the element with this id. */
   at(id: string): Draft
   delete(id: string): void
   move(id: string, at: number): void
@@ -32,97 +28,145 @@ type Items<V> = readonly Identified<V>[]
 export function listOf<V, View, Draft>(
   type: MergeType<V, View, Draft>,
 ): MergeType<Items<V>, readonly View[], ListOfDraft<Draft>> {
-  const valuesOf = (items: Items<V>): Map<unknown, V> => new Map(items.map(({ id, value }) => [keyOf(id), value]))
-  return mergeType<Items<V>, readonly View[], ListOfDraft<Draft>>({
-    name: `listOf<${type.name}>`,
-    empty: [],
-    merge(lca, current, incoming) {
-      const ids = mergeSequences(idsOf(lca), idsOf(current), idsOf(incoming))
-      const [l, c, i] = [valuesOf(lca), valuesOf(current), valuesOf(incoming)] as const
-      return ids.map((id) => {
-        const [from, mine, theirs] = [l, c, i].map((values) => values.get(keyOf(id)) ?? type.empty)
-        return { id: id as string, value: within(id as string, () => type.merge(from!, mine!, theirs!)) }
-      })
+  return mergeType<Items<V>, readonly View[], ListOfDraft<Draft>>(
+    {
+      name: `listOf<${type.name}>`,
+      empty: [],
+      merge(lca, current, incoming) {
+        const ids = mergeSequences(idsOf(lca), idsOf(current), idsOf(incoming)) as readonly string[]
+        const three = [lca, current, incoming].map(valuesOf)
+        return ids.map((id) => {
+          const [l, c, i] = three.map((values) => values.get(id) ?? type.empty)
+          return { id, value: within(id, () => type.merge(l!, c!, i!)) }
+        })
+      },
+      equals: (a, b) =>
+        a === b ||
+        (a.length === b.length && a.every(({ id, value }, i) => id === b[i]!.id && type.equals(value, b[i]!.value))),
+      view: (items) => items.map(({ value }) => type.view(value)),
+      toJson: (items, form) => items.map(({ id, value }) => ({ id, value: type.toJson(value, form) })),
+      fromJson(json) {
+        const items = arrayOf(json, 'a listOf').map((each, i) =>
+          within(i, () => {
+            const fields = fieldsOf(each, 'an element')
+            const id = fields.get('id')
+            if (fields.size !== 2 || typeof id !== 'string' || !fields.has('value'))
+              throw invalid('an element has an id and a value')
+            return { id, value: within('value', () => type.fromJson(fields.get('value'))) }
+          }),
+        )
+        positionsOf(idsOf(items))
+        return items
+      },
+      edit: (items, stamps) => new ListOfEditor(type, items, stamps),
     },
-    equals: (a, b) =>
-      a === b ||
-      (a.length === b.length && a.every(({ id, value }, i) => id === b[i]!.id && type.equals(value, b[i]!.value))),
-    view: (items) => items.map(({ value }) => type.view(value)),
-    toJson: (items, form) => items.map(({ id, value }) => ({ id, value: type.toJson(value, form) })),
-    fromJson(json) {
-      const items = listOfJson(json, 'a listOf').map((each, i) =>
-        within(i, () => {
-          const fields = fieldsOf(each, 'an element')
-          const id = fields.get('id')
-          if (fields.size !== 2 || typeof id !== 'string' || !fields.has('value'))
-            throw invalid('an element has an id and a value')
-          return { id, value: within('value', () => type.fromJson(fields.get('value'))) }
-        }),
-      )
-      placesOf(idsOf(items))
-      return items
-    },
-    edit: (items, stamps) => new OpenItems(type, items, stamps),
-  })
+    { container: containerOf(type), order: idsOf },
+  )
 }
 
-function idsOf(items: Items<unknown>): readonly Element[] {
+function idsOf(items: Items<unknown>): readonly string[] {
   return items.map(({ id }) => id)
 }
 
-class OpenItems<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
+const indexes = new WeakMap<Items<unknown>, ReadonlyMap<Step, unknown>>()
+
+/** The values by id. The index is cached, because lists are immutable. */
+function valuesOf<V>(items: Items<V>): ReadonlyMap<Step, V> {
+  let index = indexes.get(items)
+  if (index === undefined) indexes.set(items, (index = new Map(items.map(({ id, value }) => [id, value]))))
+  return index as ReadonlyMap<Step, V>
+}
+
+function containerOf<V>(type: MergeType<V>): Container<Items<V>> {
+  return {
+    kind: 'listOf',
+    types: [type],
+    typeAt: () => type,
+    get: (items, id) => valuesOf(items).get(id),
+    steps: idsOf,
+    compare(a, b, visit) {
+      if (a === b) return
+      const [inA, inB] = [valuesOf(a), valuesOf(b)]
+      for (const { id, value } of a) if (value !== inB.get(id)) visit(id, value, inB.get(id))
+      for (const { id, value } of b) if (!inA.has(id)) visit(id, undefined, value)
+    },
+    with: (items, changes) =>
+      [...new Map([...valuesOf(items), ...changes])]
+        .filter(([, value]) => value !== undefined)
+        .map(([id, value]) => ({ id: id as string, value: value as V })),
+  }
+}
+
+class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
   readonly draft: ListOfDraft<Draft>
   readonly #type: MergeType<V, unknown, Draft>
   readonly #stamps: Stamps
-  readonly #open = new Map<string, Editing<V, Draft>>()
-  #ids: readonly string[]
+  readonly #editings = new Map<string, Editing<V, Draft>>()
+  /** The elements in their present order, with the values that they had before this edit. */
+  #items: Items<V>
+  #ids: readonly string[] | undefined
 
   constructor(type: MergeType<V, unknown, Draft>, items: Items<V>, stamps: Stamps) {
     this.#type = type
     this.#stamps = stamps
-    this.#ids = items.map(({ id }) => id)
-    for (const { id, value } of items) this.#open.set(id, type.edit(value, stamps))
-    const ids = (): readonly string[] => this.#ids
+    this.#items = items
+    const ids = (): readonly string[] => (this.#ids ??= idsOf(this.#items))
     this.draft = {
       get ids() {
         return ids()
       },
-      insert: (change, at = this.#ids.length) => this.#insert(change, at),
-      at: (id) => this.#at(id).draft,
-      delete: (id) => void this.#take(id),
+      insert: (change, at = this.#items.length) => this.#insert(change, at),
+      at: (id) => this.#editingOf(id).draft,
+      delete: (id) => this.#set(this.#items.filter((item) => item.id !== id)),
       move: (id, at) => {
-        this.#at(id)
-        this.#take(id)
-        this.#put(id, at)
+        const moved = this.#find(id)
+        this.#place(
+          this.#items.filter((item) => item !== moved),
+          moved,
+          at,
+        )
       },
     }
   }
 
   result(): Items<V> {
-    return this.#ids.map((id) => ({ id, value: this.#open.get(id)!.result() }))
+    if (this.#editings.size === 0) return this.#items
+    return this.#items.map((item) => {
+      const editing = this.#editings.get(item.id)
+      return editing === undefined ? item : { id: item.id, value: editing.result() }
+    })
   }
 
   #insert(change: (draft: Draft) => void, at: number): string {
     const id = this.#stamps.fresh()
     const editing = this.#type.edit(this.#type.empty, this.#stamps)
     change(editing.draft)
-    this.#put(id, at)
-    this.#open.set(id, editing)
+    this.#place(this.#items, { id, value: this.#type.empty }, at)
+    this.#editings.set(id, editing)
     return id
   }
 
-  #at(id: string): Editing<V, Draft> {
-    const editing = this.#ids.includes(id) ? this.#open.get(id) : undefined
-    if (editing === undefined) throw invalid(`there is no element ${id}`)
+  #editingOf(id: string): Editing<V, Draft> {
+    const { value } = this.#find(id)
+    let editing = this.#editings.get(id)
+    if (editing === undefined) this.#editings.set(id, (editing = this.#type.edit(value, this.#stamps)))
     return editing
   }
 
-  #take(id: string): void {
-    this.#ids = this.#ids.filter((each) => compare(each, id) !== 0)
+  #find(id: string): Identified<V> {
+    const found = this.#items.find((item) => item.id === id)
+    if (found === undefined) throw invalid(`the list has no element with the id ${id}`)
+    return found
   }
 
-  #put(id: string, at: number): void {
-    if (!Number.isInteger(at) || at < 0 || at > this.#ids.length) throw invalid(`there is no place ${at}`)
-    this.#ids = [...this.#ids.slice(0, at), id, ...this.#ids.slice(at)]
+  #place(items: Items<V>, item: Identified<V>, at: number): void {
+    if (!Number.isInteger(at) || at < 0 || at > items.length)
+      throw invalid(`position ${at} is not between 0 and ${items.length}`)
+    this.#set(items.toSpliced(at, 0, item))
+  }
+
+  #set(items: Items<V>): void {
+    this.#items = items
+    this.#ids = undefined
   }
 }

@@ -1,73 +1,73 @@
-// Lists, queues and stacks of unique elements. They merge alike and differ in how they are changed.
-import { type Element, elementFrom, jsonOf } from '../elements/element.js'
+// Lists, queues and stacks of unique elements. They have the same merge and different drafts.
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
 import { isSame } from '../elements/order.js'
 import { invalid, within } from '../errors.js'
-import { listOfJson, mergeType, type MergeType } from '../merge-type.js'
-import { OpenElements } from './open-elements.js'
-import { given, sameElements } from './relation.js'
-import { mergeSequences, placesOf } from './sequence.js'
+import { arrayOf, mergeType, type MergeType } from '../merge-type.js'
+import { ElementBuffer } from './element-buffer.js'
+import { intersection, sameElements } from './relation.js'
+import { mergeSequences, positionsOf } from './sequence.js'
 
 type Sequence = readonly Element[]
 
-/** Changes a list. */
+/** Edits a list. */
 export interface ListDraft {
   readonly values: Sequence
-  /** Puts an element before the one that stands at `at`; by default behind all. */
+  /** Inserts an element at position `at`, by default at the end. */
   insert(element: Element, at?: number): void
   delete(element: Element): void
-  /** Takes an element from its place to another. */
+  /** Removes an element and inserts it at position `at`. */
   move(element: Element, at: number): void
 }
 
-/** Changes a queue or a stack. */
+/** Edits a queue or a stack. */
 export interface QueueDraft {
   readonly values: Sequence
   push(element: Element): void
-  /** Takes the first element out. Two copies may take the same one before they sync. */
+  /** Removes and returns the first element. Two copies can pop the same element before they sync. */
   pop(): Element | undefined
 }
 
 /** A list of unique elements. */
 export function list(): MergeType<Sequence, Sequence, ListDraft> {
-  return sequence('list', (open) => ({
+  return sequence('list', (editor) => ({
     get values() {
-      return open.now
+      return editor.now
     },
-    insert: (element, at = open.length) => open.insert(given(element), at),
-    delete: (element) => open.delete(given(element)),
+    insert: (element, at = editor.length) => editor.insert(elementOf(element), at),
+    delete: (element) => editor.delete(elementOf(element)),
     move(element, at) {
-      const moved = given(element)
-      if (!open.delete(moved)) throw invalid('what is not there cannot be moved')
-      open.insert(moved, at)
+      const moved = elementOf(element)
+      if (!editor.delete(moved)) throw invalid('the element to move is not in the list')
+      editor.insert(moved, at)
     },
   }))
 }
 
-/** First in, first out. */
+/** A first-in, first-out queue of unique elements. */
 export function queue(): MergeType<Sequence, Sequence, QueueDraft> {
-  return sequence('queue', (open) => ends(open, () => open.length))
+  return sequence('queue', (editor) => ends(editor, () => editor.length))
 }
 
-/** Last in, first out; the top is the first element. */
+/** A last-in, first-out stack of unique elements. The top is the first element. */
 export function stack(): MergeType<Sequence, Sequence, QueueDraft> {
-  return sequence('stack', (open) => ends(open, () => 0))
+  return sequence('stack', (editor) => ends(editor, () => 0))
 }
 
-function ends(open: OpenSequence, pushAt: () => number): QueueDraft {
+function ends(editor: SequenceEditor, pushAt: () => number): QueueDraft {
   return {
     get values() {
-      return open.now
+      return editor.now
     },
-    push: (element) => open.insert(given(element), pushAt()),
-    pop: () => open.takeFirst(),
+    push: (element) => editor.insert(elementOf(element), pushAt()),
+    pop: () => editor.takeFirst(),
   }
 }
 
-class OpenSequence {
-  readonly #elements: OpenElements
+class SequenceEditor {
+  readonly #elements: ElementBuffer
 
   constructor(value: Sequence) {
-    this.#elements = new OpenElements(value)
+    this.#elements = new ElementBuffer(value)
   }
 
   get length(): number {
@@ -79,11 +79,12 @@ class OpenSequence {
   }
 
   insert(element: Element, at: number): void {
-    if (!Number.isInteger(at) || at < 0 || at > this.length) throw invalid(`there is no place ${at}`)
+    if (!Number.isInteger(at) || at < 0 || at > this.length)
+      throw invalid(`position ${at} is not between 0 and ${this.length}`)
     this.#elements.insert(element, at)
   }
 
-  /** Whether it was there. */
+  /** Returns whether the element was present. */
   delete(element: Element): boolean {
     const at = this.#elements.indexWhere((each) => isSame(each, element))
     if (at >= 0) this.#elements.take(at)
@@ -95,28 +96,31 @@ class OpenSequence {
   }
 }
 
-function sequence<Draft>(name: string, draft: (open: OpenSequence) => Draft): MergeType<Sequence, Sequence, Draft> {
-  return mergeType<Sequence, Sequence, Draft>({
-    name,
-    empty: [],
-    merge: mergeSequences,
-    equals: sameElements,
-    view: (value) => value,
-    toJson: (value) => value.map(jsonOf),
-    fromJson(json) {
-      const value = listOfJson(json, `a ${name}`).map((each, i) => within(i, () => elementFrom(each)))
-      placesOf(value)
-      return value
+function sequence<Draft>(name: string, draft: (editor: SequenceEditor) => Draft): MergeType<Sequence, Sequence, Draft> {
+  return mergeType<Sequence, Sequence, Draft>(
+    {
+      name,
+      empty: [],
+      merge: mergeSequences,
+      equals: sameElements,
+      view: (value) => value,
+      toJson: (value) => value.map(jsonOf),
+      fromJson(json) {
+        const value = arrayOf(json, `a ${name}`).map((each, i) => within(i, () => elementFrom(each)))
+        positionsOf(value)
+        return value
+      },
+      edit(value) {
+        const editor = new SequenceEditor(value)
+        return {
+          draft: draft(editor),
+          result() {
+            positionsOf(editor.now)
+            return editor.now
+          },
+        }
+      },
     },
-    edit(value) {
-      const open = new OpenSequence(value)
-      return {
-        draft: draft(open),
-        result() {
-          placesOf(open.now)
-          return open.now
-        },
-      }
-    },
-  })
+    { order: (value) => value, intersect: intersection },
+  )
 }

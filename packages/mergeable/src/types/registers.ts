@@ -1,84 +1,101 @@
-// Registers: one value that is replaced as a whole.
-import { type Element, elementFrom, jsonOf } from '../elements/element.js'
-import { compare, sortedUnique } from '../elements/order.js'
+// Registers, which hold one value that each write replaces as a whole.
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
+import { compare, isSame, sortedUnique } from '../elements/order.js'
 import { invalid } from '../errors.js'
 import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
-import { given, type Relation, relationType } from './relation.js'
-import { partsOf } from './sets.js'
+import { MESSAGES } from '../messages.js'
+import { type Relation, relationType } from './relation.js'
+import { pairOf } from './sets.js'
 
 /** Replaces the value of a register. */
 export interface RegisterDraft {
   set(value: Element): void
 }
 
-/** A value with the number of the write and who made it; null: never written. */
+/** A value with the logical timestamp of its write and the name of its writer. Null if it was never written. */
 export type Stamped = null | { readonly value: Element; readonly ts: number; readonly by: string }
 
-/** Keeps every value that was written at the same time; the next write replaces all of them. */
+/** A multi-value register. It keeps all concurrently written values, and the next write replaces them all. */
 export function mvreg(): MergeType<Relation, readonly Element[], RegisterDraft> {
   return relationType({
     name: 'mvreg',
     check: (pair) => {
-      if (typeof partsOf(pair)[0] !== 'string') throw invalid('an entry of an mvreg is [token, value]')
+      if (typeof pairOf(pair)[0] !== 'string') throw invalid('an entry of an mvreg is [token, value]')
     },
-    view: (value) => sortedUnique(value.map((pair) => partsOf(pair)[1])),
-    draft: (open, stamps) => ({
+    view: (value) => sortedUnique(value.map((pair) => pairOf(pair)[1])),
+    draft: (editor, stamps) => ({
       set: (value) => {
-        const next = given(value)
-        open.removeWhere(() => true)
-        open.add([stamps.fresh(), next])
+        const next = elementOf(value)
+        editor.removeWhere(() => true)
+        editor.add([stamps.fresh(), next])
       },
     }),
   })
 }
 
 /**
- * The latest write wins. Writes are numbered, each one above the greatest number seen: no clock is
- * asked, so a machine whose clock is a year ahead does not win for a year.
+ * A last-writer-wins register. Each write has a logical timestamp one above the last that its copy has
+ * seen, so a wrong clock cannot affect the result. The first write of a copy that has never synced
+ * counts as the newest.
  */
 export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft> {
-  return mergeType<Stamped, Element | undefined, RegisterDraft>({
-    name: 'lww',
-    empty: null,
-    merge: (_, current, incoming) => (order(current, incoming) < 0 ? incoming : current),
-    equals: (a, b) => order(a, b) === 0,
-    view: (stamped) => stamped?.value,
-    toJson(stamped, form) {
-      if (stamped === null) return null
-      const { ts, by } = stamped
-      const value = jsonOf(stamped.value)
-      return form === 'short' ? [value, ts, by] : { value, ts, by }
-    },
-    fromJson(json) {
-      if (json === null) return null
-      const fields = Array.isArray(json) ? new Map(json.map((each, i) => [SHORT[i]!, each])) : fieldsOf(json, 'an lww')
-      const ts = fields.get('ts')
-      const by = fields.get('by')
-      if (fields.size !== 3 || !fields.has('value') || !Number.isSafeInteger(ts) || typeof by !== 'string') {
-        throw invalid('an lww has a value, a whole number ts and a text by')
-      }
-      return { value: elementFrom(fields.get('value')), ts: ts as number, by }
-    },
-    edit(stamped, { by }) {
-      let now = stamped
-      // All changes of one edit are one write.
-      const ts = (stamped?.ts ?? 0) + 1
-      return {
-        draft: {
-          set(value) {
-            now = { value: given(value), ts, by }
+  return mergeType<Stamped, Element | undefined, RegisterDraft>(
+    {
+      name: 'lww',
+      empty: null,
+      merge: (_, current, incoming) => (order(current, incoming) < 0 ? incoming : current),
+      equals: (a, b) => a === b || order(a, b) === 0,
+      view: (stamped) => stamped?.value,
+      toJson(stamped, form) {
+        if (stamped === null) return null
+        const { ts, by } = stamped
+        const value = jsonOf(stamped.value)
+        return form === 'short' ? [value, ts, by] : { value, ts, by }
+      },
+      fromJson(json) {
+        if (json === null) return null
+        const parts: readonly unknown[] = Array.isArray(json) ? json : shortFormOf(json)
+        const [value, ts, by] = parts
+        if (parts.length !== 3 || value === undefined || !Number.isSafeInteger(ts) || typeof by !== 'string') {
+          throw invalid(MESSAGES.badRegister())
+        }
+        return { value: elementFrom(value), ts: ts as number, by }
+      },
+      edit(stamped, { by }) {
+        let now = stamped
+        // All changes in one edit count as one write.
+        const ts = (stamped?.ts ?? 0) + 1
+        return {
+          draft: {
+            set(value) {
+              now = { value: elementOf(value), ts, by }
+            },
           },
-        },
-        result: () => now,
-      }
+          result: () => now,
+        }
+      },
     },
-  })
+    {
+      // With the empty ancestor, the register's own rule decides between the two.
+      intersect: (a, b) => (order(a, b) === 0 ? a : null),
+      promote: (theirs, mine) =>
+        mine === null || order(mine, theirs) > 0
+          ? mine
+          : { ...mine, ts: Math.min(theirs!.ts + 1, Number.MAX_SAFE_INTEGER) },
+      losses(_, mine, merged, report) {
+        if (mine !== null && (merged === null || !isSame(mine.value, merged.value))) report('overwritten', mine.value)
+      },
+    },
+  )
 }
 
-/** The short form has no names. */
-const SHORT = ['value', 'ts', 'by', 'more']
+/** Returns an empty array, which is invalid, for an object with the wrong number of fields. */
+function shortFormOf(json: unknown): readonly unknown[] {
+  const fields = fieldsOf(json, 'an lww')
+  return fields.size === 3 ? [fields.get('value'), fields.get('ts'), fields.get('by')] : []
+}
 
-/** By number, then by writer; the value decides where two writers have one short name. */
+/** Compares by timestamp, then by writer, then by value, because two writers can have the same short name. */
 function order(a: Stamped, b: Stamped): number {
   if (a === null || b === null) return Number(a !== null) - Number(b !== null)
   return a.ts - b.ts || compare(a.by, b.by) || compare(a.value, b.value)

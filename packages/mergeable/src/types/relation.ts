@@ -1,29 +1,31 @@
-// Types whose whole state is one relation: a sorted list of elements, merged by ⋄.
+// Types whose whole state is one relation: a sorted array of elements that merges as a set.
 import { diamond } from '../elements/diamond.js'
-import { type Element, elementFrom, elementOf, jsonOf } from '../elements/element.js'
-import { compare, isSame, sortedUnique } from '../elements/order.js'
+import { type Element, elementFrom, jsonOf } from '../elements/element.js'
+import { compare, isSame, keyOf, sortedUnique } from '../elements/order.js'
 import { within } from '../errors.js'
-import { listOfJson, mergeType, type MergeType, type Stamps } from '../merge-type.js'
-import { OpenElements } from './open-elements.js'
+import { arrayOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
+import type { Traits } from '../structure/traits.js'
+import { ElementBuffer } from './element-buffer.js'
 
-/** A sorted list in which each element stands once. */
+/** A sorted array without duplicates. */
 export type Relation = readonly Element[]
 
 interface RelationOptions<View, Draft> {
   readonly name: string
   readonly view: (value: Relation) => View
-  /** Throws for an element that does not belong into such a relation. */
+  /** Throws for an element that is not valid in this relation. */
   readonly check?: (element: Element) => void
-  readonly draft: (relation: OpenRelation, stamps: Stamps) => Draft
+  readonly losses?: Traits<Relation>['losses']
+  readonly draft: (relation: RelationEditor, stamps: Stamps) => Draft
 }
 
-/** A relation that is being changed. */
-export class OpenRelation {
-  readonly #elements: OpenElements
+/** A relation that is being edited. */
+export class RelationEditor {
+  readonly #elements: ElementBuffer
   readonly #check: (element: Element) => void
 
   constructor(value: Relation, check: (element: Element) => void) {
-    this.#elements = new OpenElements(value)
+    this.#elements = new ElementBuffer(value)
     this.#check = check
   }
 
@@ -47,7 +49,7 @@ export class OpenRelation {
     if (found) this.#elements.take(at)
   }
 
-  /** Takes the least one out. */
+  /** Removes and returns the smallest element. */
   takeFirst(): Element | undefined {
     return this.#elements.take(0)
   }
@@ -72,35 +74,49 @@ export function relationType<View, Draft>({
   name,
   view,
   check = () => undefined,
+  losses = () => undefined,
   draft,
 }: RelationOptions<View, Draft>): MergeType<Relation, View, Draft> {
-  return mergeType({
-    name,
-    empty: [],
-    merge: diamond,
-    equals: sameElements,
-    view,
-    toJson: (value) => value.map(jsonOf),
-    fromJson: (json) =>
-      sortedUnique(
-        listOfJson(json, `a ${name}`).map((each, i) =>
-          within(i, () => {
-            const element = elementFrom(each)
-            check(element)
-            return element
-          }),
+  return mergeType(
+    {
+      name,
+      empty: [],
+      merge: diamond,
+      equals: sameElements,
+      view,
+      toJson: (value) => value.map(jsonOf),
+      fromJson: (json) =>
+        sortedUnique(
+          arrayOf(json, `a ${name}`).map((each, i) =>
+            within(i, () => {
+              const element = elementFrom(each)
+              check(element)
+              return element
+            }),
+          ),
         ),
-      ),
-    edit(value, stamps) {
-      const open = new OpenRelation(value, check)
-      return { draft: draft(open, stamps), result: () => open.now }
+      edit(value, stamps) {
+        const editor = new RelationEditor(value, check)
+        return { draft: draft(editor, stamps), result: () => editor.now }
+      },
     },
-  })
+    { intersect: intersection, losses },
+  )
+}
+
+/** Returns the elements of `a` that `b` has too, in their order. */
+export function intersection(a: readonly Element[], b: readonly Element[]): readonly Element[] {
+  const inB = new Set(b.map(keyOf))
+  return a.filter((element) => inB.has(keyOf(element)))
+}
+
+/** Returns the elements of `a` that `b` does not have, in their order. */
+export function difference(a: readonly Element[], b: readonly Element[]): readonly Element[] {
+  if (a.length === 0) return a
+  const inB = new Set(b.map(keyOf))
+  return a.filter((element) => !inB.has(keyOf(element)))
 }
 
 export function sameElements(a: Relation, b: Relation): boolean {
   return a === b || (a.length === b.length && a.every((element, i) => isSame(element, b[i]!)))
 }
-
-/** What a user gives, as an element. */
-export const given: (value: unknown) => Element = elementOf

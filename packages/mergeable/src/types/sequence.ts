@@ -1,107 +1,184 @@
-// The merge of two orders of unique elements. Members merge by ⋄, and so do the pairs (x before y);
-// the result is the order that always takes the smallest element which nothing else must precede,
-// and in a circle the smallest that is left.
-import { type Element } from '../elements/element.js'
-import { compare, keyOf } from '../elements/order.js'
+// Merges two orders of unique elements. The members merge as a set, and so do the pairs "x before y".
+// The result repeatedly takes the smallest element that no remaining element must precede. When the
+// merged pairs form a cycle, some pairs must be given up, but never one on which both sides agree.
 import { spend } from '../effort.js'
+import type { Element } from '../elements/element.js'
+import { longestIncreasing } from '../elements/increasing.js'
+import { compare, keyOf } from '../elements/order.js'
 import { MergeError } from '../errors.js'
+import { isLegacy } from '../legacy-rules.js'
+import { MESSAGES } from '../messages.js'
 
-/**
- * Elements that two sides may have put into contradicting orders: what compares all pairs takes the
- * square of this.
- */
-const MOST_REORDERED = 5_000
+type Sequence = readonly Element[]
+type Positions = ReadonlyMap<unknown, number>
+type Three = readonly [lca: Positions, current: Positions, incoming: Positions]
 
-/** Throws DUPLICATE_ELEMENT when an element stands twice. */
-export function placesOf(sequence: readonly Element[]): Map<unknown, number> {
-  const places = new Map<unknown, number>()
-  for (const [i, element] of sequence.entries()) places.set(keyOf(element), i)
-  if (places.size !== sequence.length) throw new MergeError('DUPLICATE_ELEMENT', 'an element stands there twice')
-  return places
+/** The most elements that can be merged when both sides have reordered them, which takes quadratic time. */
+const MAX_REORDERED = 5_000
+
+/** Returns the position of each element by its `keyOf`. Throws DUPLICATE_ELEMENT for a repeated element. */
+export function positionsOf(sequence: Sequence): Positions {
+  const positions = new Map<unknown, number>()
+  for (const [i, element] of sequence.entries()) positions.set(keyOf(element), i)
+  if (positions.size !== sequence.length) throw new MergeError('DUPLICATE_ELEMENT', MESSAGES.duplicate())
+  return positions
 }
 
-export function mergeSequences(
-  lca: readonly Element[],
-  current: readonly Element[],
-  incoming: readonly Element[],
-): readonly Element[] {
-  const [inLca, inCurrent, inIncoming] = [placesOf(lca), placesOf(current), placesOf(incoming)]
-  const stays = (other: Map<unknown, number>) => (element: Element) => {
+export function mergeSequences(lca: Sequence, current: Sequence, incoming: Sequence): Sequence {
+  const three: Three = [positionsOf(lca), positionsOf(current), positionsOf(incoming)]
+  const [inLca, inCurrent, inIncoming] = three
+  const survives = (other: Positions) => (element: Element) => {
     const key = keyOf(element)
     return other.has(key) || !inLca.has(key)
   }
-  const mine = current.filter(stays(inIncoming))
-  const theirs = incoming.filter(stays(inCurrent))
-  return interleave(mine, theirs, inCurrent, inIncoming) ?? byPairs(mine, theirs, [inLca, inCurrent, inIncoming])
+  const left = current.filter(survives(inIncoming))
+  const right = incoming.filter(survives(inCurrent))
+  const merged = interleave(left, right, inCurrent, inIncoming)
+  if (merged !== undefined) return merged
+  if (isLegacy()) return sortByPairs([...left, ...right.filter((element) => !inCurrent.has(keyOf(element)))], three)
+  const shared = orderShared(
+    left.filter((element) => inIncoming.has(keyOf(element))),
+    right.filter((element) => inCurrent.has(keyOf(element))),
+    three,
+  )
+  return placeInsertions(shared, left, right)
 }
 
 /**
- * One pass, where both sides have what they share in one order: then only elements that one side
- * alone has are free to go before one another. Undefined: they have not.
+ * Merges in one pass if both sides have their shared elements in the same order, so that only
+ * insertions need a decision. Returns undefined otherwise.
  */
-function interleave(
-  mine: readonly Element[],
-  theirs: readonly Element[],
-  inCurrent: ReadonlyMap<unknown, number>,
-  inIncoming: ReadonlyMap<unknown, number>,
-): readonly Element[] | undefined {
+function interleave(left: Sequence, right: Sequence, inLeft: Positions, inRight: Positions): Sequence | undefined {
   const merged: Element[] = []
-  let m = 0
-  let t = 0
-  while (m < mine.length || t < theirs.length) {
-    const x = mine[m]
-    const y = theirs[t]
-    const xIsShared = x === undefined || inIncoming.has(keyOf(x))
-    const yIsShared = y === undefined || inCurrent.has(keyOf(y))
+  let l = 0
+  let r = 0
+  while (l < left.length || r < right.length) {
+    const x = left[l]
+    const y = right[r]
+    const xIsShared = x === undefined || inRight.has(keyOf(x))
+    const yIsShared = y === undefined || inLeft.has(keyOf(y))
     if (xIsShared && yIsShared) {
       if (x === undefined || y === undefined || compare(x, y) !== 0) return undefined
       merged.push(x)
-      m++
-      t++
+      l++
+      r++
     } else if (yIsShared || (!xIsShared && compare(x, y) < 0)) {
       merged.push(x!)
-      m++
+      l++
     } else {
       merged.push(y)
-      t++
+      r++
     }
   }
   return merged
 }
 
-/** The definition itself, for what was put into another order by one side or both. */
-function byPairs(
-  mine: readonly Element[],
-  theirs: readonly Element[],
-  [inLca, inCurrent, inIncoming]: readonly [Map<unknown, number>, Map<unknown, number>, Map<unknown, number>],
-): readonly Element[] {
-  const elements = [...mine, ...theirs.filter((element) => !inCurrent.has(keyOf(element)))].sort(compare)
-  const n = elements.length
-  if (n > MOST_REORDERED) {
+/** Orders the elements that both sides have. If only one side has moved any, its order is the result. */
+function orderShared(left: Sequence, right: Sequence, three: Three): Sequence {
+  const isUnmoved = (side: Sequence): boolean => {
+    const positions = side.map((element) => three[0].get(keyOf(element)) ?? Number.NaN)
+    return positions.every((position, i) => position > (positions[i - 1] ?? -1))
+  }
+  return isUnmoved(left) ? right : isUnmoved(right) ? left : sortByPairs(left, three)
+}
+
+/** Sorts topologically by the merged pairs. */
+function sortByPairs(unsorted: Sequence, three: Three): Sequence {
+  const n = unsorted.length
+  if (n > MAX_REORDERED)
     throw new MergeError(
       'TOO_LARGE',
-      `${n} elements were put into another order at two places; ${MOST_REORDERED} can be merged`,
+      `both sides have reordered a list of ${n} elements; the limit is ${MAX_REORDERED}`,
     )
-  }
   spend(8 * n * n)
-  const [l, c, i] = [inLca, inCurrent, inIncoming].map((places) =>
-    Float64Array.from(elements, (element) => places.get(keyOf(element)) ?? Number.NaN),
+  const elements = unsorted.toSorted(compare)
+  const [l, c, i] = three.map((positions) =>
+    Float64Array.from(elements, (element) => positions.get(keyOf(element)) ?? Number.NaN),
   ) as [Float64Array, Float64Array, Float64Array]
-  // Comparisons with NaN are false: who lacks one of the two says nothing of their order.
-  const precedes = (x: number, y: number): boolean =>
-    l[x]! < l[y]! ? c[x]! < c[y]! && i[x]! < i[y]! : c[x]! < c[y]! || i[x]! < i[y]!
+  // A comparison with NaN is false, so a side that lacks either element says nothing about their order.
+  const isAgreed = (x: number, y: number): boolean => c[x]! < c[y]! && i[x]! < i[y]!
+  const precedes = (x: number, y: number): boolean => (l[x]! < l[y]! ? isAgreed(x, y) : c[x]! < c[y]! || i[x]! < i[y]!)
+  // For each element, the number of remaining predecessors, and of those on which both sides agree.
   const before = new Uint32Array(n)
-  for (let x = 0; x < n; x++) for (let y = 0; y < n; y++) if (precedes(x, y)) before[y]!++
-  const left = Uint32Array.from(elements.keys())
+  const agreed = new Uint32Array(n)
+  const count = (x: number, y: number, by: number): void => {
+    if (!precedes(x, y)) return
+    before[y]! += by
+    if (isAgreed(x, y)) agreed[y]! += by
+  }
+  for (let x = 0; x < n; x++) for (let y = 0; y < n; y++) count(x, y, 1)
+  // In a cycle, vkv/4 to vkv/6 take the smallest element, even if that reverses an agreed pair.
+  const cost = isLegacy()
+    ? (x: number): number => Math.min(before[x]!, 1)
+    : (x: number): number => (agreed[x] === 0 ? before[x]! : Infinity)
+  const remaining = Uint32Array.from(elements.keys())
   const merged: Element[] = []
-  for (let count = n; count > 0; count--) {
+  for (let size = n; size > 0; size--) {
     let at = 0
-    while (at < count && before[left[at]!] !== 0) at++
-    if (at === count) at = 0
-    const next = left[at]!
-    left.copyWithin(at, at + 1, count)
+    let lowest = Infinity
+    for (let k = 0; k < size && lowest > 0; k++) {
+      const each = cost(remaining[k]!)
+      if (each >= lowest) continue
+      lowest = each
+      at = k
+    }
+    const next = remaining[at]!
+    remaining.copyWithin(at, at + 1, size)
     merged.push(elements[next]!)
-    for (let k = 0; k < count - 1; k++) if (precedes(next, left[k]!)) before[left[k]!]!--
+    for (let k = 0; k < size - 1; k++) count(next, remaining[k]!, -1)
   }
   return merged
+}
+
+/** An element that only one side has, and its constraints in terms of the merged order of shared elements. */
+interface Insertion {
+  readonly element: Element
+  /** The number of shared elements that must be placed before all of its predecessors are. */
+  readonly after: number
+  /** The same, counting only the predecessors that the other side has not moved. */
+  readonly afterUnmoved: number
+  /** The position of the first shared element that follows it on its side. */
+  readonly before: number
+}
+
+/**
+ * Puts the insertions of both sides among the shared elements. If the other side has moved a neighbour
+ * of an insertion, so that its constraints form a cycle, it stays with the neighbours that did not move.
+ */
+function placeInsertions(shared: Sequence, left: Sequence, right: Sequence): Sequence {
+  const positions = positionsOf(shared)
+  // Each queue is reversed, so that its next insertion is at the end.
+  const queues = [left, right].map((side) => insertionsOf(side, positions).reverse())
+  const merged: Element[] = []
+  for (let placed = 0; ;) {
+    const waiting = queues.filter((queue) => queue.length > 0)
+    if (waiting.length === 0) return merged.concat(shared.slice(placed))
+    const isSharedFree = placed < shared.length && waiting.every((queue) => queue.at(-1)!.before > placed)
+    let free = waiting.filter((queue) => queue.at(-1)!.after <= placed)
+    if (free.length === 0 && !isSharedFree) free = waiting.filter((queue) => queue.at(-1)!.afterUnmoved <= placed)
+    const [next] = free.sort((a, b) => compare(a.at(-1)!.element, b.at(-1)!.element))
+    if (next === undefined || (isSharedFree && compare(shared[placed]!, next.at(-1)!.element) < 0))
+      merged.push(shared[placed++]!)
+    else merged.push(next.pop()!.element)
+  }
+}
+
+function insertionsOf(side: Sequence, positions: Positions): Insertion[] {
+  const ranks = side.map((element) => positions.get(keyOf(element)))
+  const sharedRanks = ranks.filter((rank) => rank !== undefined)
+  const unmoved = new Set(longestIncreasing(sharedRanks, (rank) => rank))
+  const firstAfter: number[] = []
+  for (let i = side.length - 1, first = Infinity; i >= 0; i--)
+    firstAfter[i] = first = Math.min(first, ranks[i] ?? first)
+  const insertions: Insertion[] = []
+  let after = 0
+  let afterUnmoved = 0
+  for (const [i, rank] of ranks.entries()) {
+    if (rank === undefined) insertions.push({ element: side[i]!, after, afterUnmoved, before: firstAfter[i]! })
+    else {
+      after = Math.max(after, rank + 1)
+      if (unmoved.has(rank)) afterUnmoved = rank + 1
+    }
+  }
+  return insertions
 }

@@ -1,12 +1,13 @@
-// Sets, flags, priority queues and logs: relations that differ in what an element is and in what a
-// reader sees.
-import { type Element, isList } from '../elements/element.js'
+// Sets, flags, priority queues and logs. Each is one relation; they differ in their elements, views and
+// drafts.
+import { type Element, isList, elementOf } from '../elements/element.js'
 import { isSame, sortedUnique } from '../elements/order.js'
 import { invalid } from '../errors.js'
 import type { MergeType } from '../merge-type.js'
-import { given, type Relation, relationType } from './relation.js'
+import { MESSAGES } from '../messages.js'
+import { difference, intersection, type Relation, relationType } from './relation.js'
 
-/** Changes a set. */
+/** Edits a set. */
 export interface SetDraft {
   readonly values: readonly Element[]
   has(element: Element): boolean
@@ -14,131 +15,136 @@ export interface SetDraft {
   delete(element: Element): void
 }
 
-/** Changes a flag. */
+/** Edits a flag. */
 export interface FlagDraft {
   readonly value: boolean
   enable(): void
   disable(): void
 }
 
-/** Changes a priority queue. */
+/** Edits a priority queue. */
 export interface PriorityDraft {
-  /** The least first. */
+  /** The elements, smallest first. */
   readonly values: readonly Element[]
   push(element: Element): void
-  /** Takes the least element out. Two copies may take the same one before they sync. */
+  /** Removes and returns the smallest element. Two copies can pop the same element before they sync. */
   pop(): Element | undefined
 }
 
-/** Adds to a log. */
+/** Appends to a log. */
 export interface LogDraft {
   /**
-   * Adds a message behind all others; `at` (one more than the greatest time so far) must be unlike
-   * that of other messages.
+   * Appends a message with the time `at`, by default one more than the greatest time so far. Equal
+   * messages need different times.
    */
   append(message: Element, at?: number): void
 }
 
 /**
- * A set. Of an element that one side has removed and the other has added again, nothing is known:
- * it is gone. See `orset`.
+ * A set. Adding an element that is already present changes nothing, so a concurrent removal of it wins.
+ * See `orset` for the opposite rule.
  */
 export function set(): MergeType<Relation, readonly Element[], SetDraft> {
   return relationType({
     name: 'set',
     view: (value) => value,
-    draft: (open) => ({
+    draft: (editor) => ({
       get values() {
-        return open.now
+        return editor.now
       },
-      has: (element) => open.has(given(element)),
-      add: (element) => open.add(given(element)),
-      delete: (element) => open.delete(given(element)),
+      has: (element) => editor.has(elementOf(element)),
+      add: (element) => editor.add(elementOf(element)),
+      delete: (element) => editor.delete(elementOf(element)),
     }),
   })
 }
 
-/**
- * A set in which an addition outlives a concurrent removal: each addition has a token of its own.
- */
+/** An observed-remove set. Each addition has its own token, so it survives a concurrent removal. */
 export function orset(): MergeType<Relation, readonly Element[], SetDraft> {
-  const view = (value: Relation): readonly Element[] => sortedUnique(value.map((pair) => partsOf(pair)[0]!))
+  const view = (value: Relation): readonly Element[] => sortedUnique(value.map((pair) => pairOf(pair)[0]!))
   return relationType({
     name: 'orset',
-    check: (pair) => void partsOf(pair),
+    check: (pair) => void pairOf(pair),
     view,
-    draft: (open, stamps) => {
+    losses(base, mine, merged, report) {
+      const removed = difference(view(base), view(mine))
+      for (const element of intersection(removed, view(merged))) report('overwritten', { removed: element })
+    },
+    draft: (editor, stamps) => {
       const remove = (element: Element): void => {
-        open.removeWhere((pair) => isSame(partsOf(pair)[0]!, element))
+        editor.removeWhere((pair) => isSame(pairOf(pair)[0]!, element))
       }
       return {
         get values() {
-          return view(open.now)
+          return view(editor.now)
         },
         has: (element) => {
-          const wanted = given(element)
-          return open.now.some((pair) => isSame(partsOf(pair)[0]!, wanted))
+          const wanted = elementOf(element)
+          return editor.now.some((pair) => isSame(pairOf(pair)[0]!, wanted))
         },
         add: (element) => {
-          const added = given(element)
+          const added = elementOf(element)
           remove(added)
-          open.add([added, stamps.fresh()])
+          editor.add([added, stamps.fresh()])
         },
-        delete: (element) => remove(given(element)),
+        delete: (element) => remove(elementOf(element)),
       }
     },
   })
 }
 
-/** A flag that is on when one side has enabled it and another disabled it at the same time. */
+/** An enable-wins flag: it is on after a concurrent enable and disable. */
 export function ewflag(): MergeType<Relation, boolean, FlagDraft> {
   return flag('ewflag', true)
 }
 
-/** A flag that is off then. */
+/** A disable-wins flag: it is off after a concurrent enable and disable. */
 export function dwflag(): MergeType<Relation, boolean, FlagDraft> {
   return flag('dwflag', false)
 }
 
-/** Tokens stand for the winning side: while one is left the flag has that value. */
+/** Each write of the winning state adds a token, and the flag has that state while any token remains. */
 function flag(name: string, winner: boolean): MergeType<Relation, boolean, FlagDraft> {
   const view = (value: Relation): boolean => value.length > 0 === winner
   return relationType({
     name,
     check: (token) => {
-      if (typeof token !== 'string') throw invalid('the tokens of a flag are texts')
+      if (typeof token !== 'string') throw invalid(MESSAGES.badFlagToken())
     },
     view,
-    draft: (open, stamps) => {
-      const say = (value: boolean): void => {
-        open.removeWhere(() => true)
-        if (value === winner) open.add(stamps.fresh())
+    losses(_, mine, merged, report) {
+      if (view(mine) !== view(merged)) report('overwritten', view(mine))
+    },
+    draft: (editor, stamps) => {
+      const write = (value: boolean): void => {
+        editor.removeWhere(() => true)
+        if (value === winner) editor.add(stamps.fresh())
       }
       return {
         get value() {
-          return view(open.now)
+          return view(editor.now)
         },
-        enable: () => say(true),
-        disable: () => say(false),
+        enable: () => write(true),
+        disable: () => write(false),
       }
     },
   })
 }
 
 /**
- * Elements by their order, the least first. Give them as `[priority, id]` where two may have one
- * priority.
+ * A priority queue, smallest element first. Use elements of the form `[priority, id]` if priorities can
+ * be equal.
  */
 export function pq(): MergeType<Relation, readonly Element[], PriorityDraft> {
   return relationType({
     name: 'pq',
     view: (value) => value,
-    draft: (open) => ({
+    draft: (editor) => ({
       get values() {
-        return open.now
+        return editor.now
       },
-      push: (element) => open.add(given(element)),
-      pop: () => open.takeFirst(),
+      push: (element) => editor.add(elementOf(element)),
+      pop: () => editor.takeFirst(),
     }),
   })
 }
@@ -148,22 +154,21 @@ export function log(): MergeType<Relation, readonly Element[], LogDraft> {
   return relationType({
     name: 'log',
     check: (entry) => {
-      if (typeof partsOf(entry)[0] !== 'number') throw invalid('an entry of a log is [time, message]')
+      if (typeof pairOf(entry)[0] !== 'number') throw invalid('an entry of a log is [time, message]')
     },
     view: (value) => value,
-    draft: (open) => ({
+    draft: (editor) => ({
       append: (message, at) => {
-        const latest = open.now.at(-1)
-        const next = latest === undefined ? 1 : Math.floor(partsOf(latest)[0] as number) + 1
-        open.add([given(at ?? next), given(message)])
+        const latest = editor.now.at(-1)
+        const next = latest === undefined ? 1 : Math.floor(pairOf(latest)[0] as number) + 1
+        editor.add([elementOf(at ?? next), elementOf(message)])
       },
     }),
   })
 }
 
-/** The two parts of a pair; throws for anything else. */
-export function partsOf(pair: Element): readonly [Element, Element] {
-  if (typeof pair !== 'object' || pair === null || !isList(pair) || pair.length !== 2)
-    throw invalid('each must be a pair')
+/** Returns the two parts of a pair, and throws for any other element. */
+export function pairOf(pair: Element): readonly [Element, Element] {
+  if (typeof pair !== 'object' || pair === null || !isList(pair) || pair.length !== 2) throw invalid(MESSAGES.notPair())
   return pair as unknown as readonly [Element, Element]
 }

@@ -1,20 +1,19 @@
-// A binary tree in which only the place counts, not the size of elements. Whoever was left or right
-// below somebody in the merged order still is.
+// A binary tree whose shape the application chooses. A merge keeps every pair of ancestor and descendant
+// that the merged relation has, on the same side.
 import { diamond } from '../elements/diamond.js'
-import { type Element } from '../elements/element.js'
+import { type Element, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'
 import { invalid, MergeError } from '../errors.js'
 import { mergeType, type MergeType } from '../merge-type.js'
 import { type Above, type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.js'
-import { given } from './relation.js'
 
-/** Changes a tree. */
+/** Edits a tree. */
 export interface TreeDraft {
-  /** Members in order: left, node, right. */
+  /** The members in order: left subtree, node, right subtree. */
   readonly values: readonly Element[]
-  /** Puts an element on a free place below another one, or at the root of an empty tree. */
+  /** Adds an element as a missing child of `under`, or as the root of an empty tree. */
   add(element: Element, under?: Element, side?: 'left' | 'right'): void
-  /** Takes an element and everything below it away. */
+  /** Removes an element and its descendants. */
   delete(element: Element): void
 }
 
@@ -41,17 +40,18 @@ export function tree(): MergeType<Binary, readonly Element[], TreeDraft> {
             return inOrder(now)
           },
           add(element, under, side = 'left') {
-            const added = given(element)
+            const added = elementOf(element)
             if (inOrder(now).some((each) => compare(each, added) === 0)) {
-              throw new MergeError('DUPLICATE_ELEMENT', 'the element is there already')
+              throw new MergeError('DUPLICATE_ELEMENT', 'the element is already in the tree')
             }
             const node = { l: null, x: added, r: null }
             if (under === undefined && now !== null)
               throw invalid('the tree has a root; name the element to add it under')
-            now = under === undefined ? node : replaced(now, given(under), (parent) => withChild(parent, side, node))
+            now =
+              under === undefined ? node : replaced(now, elementOf(under), (parent) => withChild(parent, side, node))
           },
           delete(element) {
-            now = replaced(now, given(element), () => null)
+            now = replaced(now, elementOf(element), () => null)
           },
         },
         result: () => now,
@@ -63,7 +63,7 @@ export function tree(): MergeType<Binary, readonly Element[], TreeDraft> {
 type Node = NonNullable<Binary>
 
 function withChild(parent: Node, side: 'left' | 'right', node: Node): Binary {
-  if ((side === 'left' ? parent.l : parent.r) !== null) throw invalid(`the ${side} place is taken`)
+  if ((side === 'left' ? parent.l : parent.r) !== null) throw invalid(`the element already has a ${side} child`)
   return side === 'left' ? { ...parent, l: node } : { ...parent, r: node }
 }
 
@@ -78,20 +78,20 @@ function replaced(tree: Binary, element: Element, change: (node: Node) => Binary
     return { l: walk(node.l), x: node.x, r: walk(node.r) }
   }
   const after = walk(tree)
-  if (!found) throw invalid('there is no such element')
+  if (!found) throw invalid('the element is not in the tree')
   return after
 }
 
 /**
- * The one tree with these members and at least these pairs. Where several elements could be the
- * root of one place, the largest is, and the others go to its left. Pairs that want an element on
- * both sides of another contradict each other.
+ * Builds the canonical tree with these members and at least these pairs. If several elements could be
+ * the root of a subtree, the largest is, and the others go to its left. Throws if the pairs put an
+ * element on both sides of another.
  */
 function build(members: readonly Element[], pairs: readonly Above[], depth = 1): Binary {
   if (members.length === 0) return null
   checkBuild(depth, members.length + pairs.length)
-  const there = new Set(members.map(keyOf))
-  const inside = pairs.filter(([above, , below]) => there.has(keyOf(above)) && there.has(keyOf(below)))
+  const present = new Set(members.map(keyOf))
+  const inside = pairs.filter(([above, , below]) => present.has(keyOf(above)) && present.has(keyOf(below)))
   const below = new Set(inside.map((pair) => keyOf(pair[2])))
   const root = members.findLast((element) => !below.has(keyOf(element)))
   if (root === undefined) throw contradiction()

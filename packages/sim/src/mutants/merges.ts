@@ -23,8 +23,8 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/core/merges/judge-edit.js',
-        find: 'lcaVersion === version',
-        replace: 'lcaVersion > 0',
+        find: 'edit.lcaVersion === version',
+        replace: 'edit.lcaVersion > 0',
       },
     ],
     story: STORY,
@@ -37,7 +37,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/core/merges/merge-table.js',
-        find: 'past.length - first < KEPT_VERSIONS',
+        find: 'past.length - first < maxVersions',
         replace: 'past.length - first < 1 + ((this.seen = (this.seen ?? 0) + 1) % 16)',
       },
     ],

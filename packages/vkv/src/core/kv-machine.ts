@@ -41,6 +41,7 @@ import { KeyStore } from './key-store.js'
 import { needsNoRoom } from './needs-no-room.js'
 import { Merges } from './merges/apply-merge.js'
 import type { MergeTable } from './merges/merge-table.js'
+import { readChanges } from './merges/read-changes.js'
 import { writeMergeable } from './merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './merges/registry.js'
 import type { Lifetimes } from './lifetimes/lifetimes.js'
@@ -64,6 +65,7 @@ import {
   QUERY_GET,
   QUERY_GET_MANY,
   QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
   QUERY_RANGE,
   queryProblem,
   TABLE_KEYS,
@@ -186,7 +188,7 @@ export class KvMachine implements StateMachine {
   needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
     if (this.#op.parse(buffer, start, end) !== undefined) return false
     const { kind, since } = this.#op
-    return !this.#registry.has(since) || (kind === OP_MERGE && this.#registry.hasNewer)
+    return !this.#registry.has(since) || (kind === OP_MERGE && this.#registry.needsNewer(this.#op.merge, buffer))
   }
 
   needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
@@ -383,6 +385,8 @@ export class KvMachine implements StateMachine {
         writeMergeable(keys, handle, kept, this.#bytes, out)
         return handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
       }
+      case QUERY_MERGEABLE_SINCE:
+        return readChanges(store, !this.#registry.isLegacy, this.#bytes, buffer, start, end, out)
       case QUERY_GET_MANY:
         return readMany(keys, store.locks.table, buffer, start, out)
       case QUERY_ENTRIES:

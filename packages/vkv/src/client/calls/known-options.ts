@@ -27,6 +27,7 @@ export const KNOWN = {
   span: new Set(SPAN),
   commit: new Set([...CALL, ...ONCE]),
   merge: new Set([...CALL, ...ONCE]),
+  getMergeable: new Set([...READ, 'since', 'whole']),
   watch: new Set([...CALL, 'from', 'exact']),
   lock: new Set([...LOCK, 'owner', 'token']),
   releaseLock: new Set([...CALL, 'token']),

@@ -1,7 +1,7 @@
 // The key-value store as its users see it, over any clerk. Plain writes are exactly-once through
 // every retry and failover; expected outcomes are values, failures are CoppiceErrors.
 import { CoppiceError, type Duration, type Index } from '@coppice/protocol'
-import type { MergeAnswer, MergeEdit, StoredValue } from '@coppice/mergeable/core'
+import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions, StoredValue } from '@coppice/mergeable/core'
 import type { ClerkLike, ReadOptions as ClerkReadOptions } from '@coppice/clerk/core'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { encodePut } from '../../core/wire/operations.js'
@@ -38,7 +38,8 @@ import {
   type WrittenEntry,
 } from './kv-types.js'
 import { increment, type Counted } from './increment.js'
-import { getMergeable, merge } from './merge.js'
+import { getChangesSince, getMergeable } from './get-mergeable.js'
+import { merge } from './merge.js'
 import type { KvPorts } from '../ports.js'
 import { askEntry } from './ask-ttls.js'
 import { entryOf, readMany, type Take } from './read-many.js'
@@ -402,9 +403,17 @@ export class Kv<K = string, V = string> {
    * A mergeable value as text, with its type and version; undefined: the key is missing. CONFLICT if
    * it has an ordinary value.
    */
-  async getMergeable(key: K | KeyLike, options?: ReadOptions): Promise<StoredValue | undefined> {
-    checkOptions(options, KNOWN.read, 'getMergeable')
-    return getMergeable(this.#writing, this.#view.key(key), readOptions(this.#budget(options), options))
+  getMergeable(key: K | KeyLike, options?: ReadOptions & { readonly since?: never }): Promise<StoredValue | undefined>
+  /**
+   * Returns only the changes after the revision `since`, if the store still has them, and reports a store
+   * that was restored to a state without that revision. Working copies pull with it.
+   */
+  getMergeable(key: K | KeyLike, options: ReadOptions & SinceOptions): Promise<ChangesSince>
+  async getMergeable(key: K | KeyLike, options?: ReadOptions & Partial<SinceOptions>): Promise<ChangesSince> {
+    checkOptions(options, KNOWN.getMergeable, 'getMergeable')
+    const [encoded, read] = [this.#view.key(key), readOptions(this.#budget(options), options)]
+    if (options?.since === undefined) return getMergeable(this.#writing, encoded, read)
+    return getChangesSince(this.#writing, encoded, { since: options.since, whole: options.whole }, read)
   }
 
   get #writing(): Writing {

@@ -1,16 +1,14 @@
-// Merges values that were edited elsewhere into the store (PROTOCOL 9): all edits at one index, or
-// none; and reads a mergeable value with its type.
-import { applyDelta, type MergeAnswer, type MergeEdit, type StoredValue } from '@coppice/mergeable/core'
-import { CoppiceError, EMPTY_BYTES, utf8Of, type TextPort } from '@coppice/protocol'
-import type { ReadOptions } from '@coppice/clerk/core'
-import { decodeMergeable } from '../../core/merges/read-mergeable.js'
+// Merges values that were edited elsewhere into the store (PROTOCOL 9): all edits at one index, or none.
+import { applyDelta, type MergeAnswer, type MergeEdit } from '@coppice/mergeable/core'
+import { EMPTY_BYTES, MAX_MERGE_BYTES, MAX_MERGED_BYTES, utf8Of, type TextPort } from '@coppice/protocol'
 import { encodeMerge, type MergeStep } from '../../core/wire/merge-operations.js'
 import { decodeMergeReply, type SentAnswer } from '../../core/wire/merge-reply.js'
-import { encodeGetMergeable } from '../../core/wire/queries.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid, kindOf } from '../values/codecs.js'
 import { fencedError } from './fenced.js'
+import { checkStamp, clusterOf, getMergeable } from './get-mergeable.js'
 import type { OnceOptions } from './kv-types.js'
+import { requestUpgrade } from './merge-upgrade.js'
 import { submitOperation } from './write-call.js'
 import type { Writing } from './submit-write.js'
 import { refusal, underKey } from './write-options.js'
@@ -26,54 +24,55 @@ export async function merge(
   budget: Budget,
 ): Promise<readonly MergeAnswer[]> {
   const { clerk, text, guards } = writing
-  const operation = underKey(
-    encodeMerge(
-      edits.map((edit) => stepOf(edit, text)),
-      guards,
-    ),
-    options,
-    text,
-  )
+  const steps = edits.map((edit) => stepOf(edit, text))
+  const encoded = encodeMerge(steps, guards)
+  const rejected = tooLarge(steps, encoded)
+  if (rejected !== undefined) return rejected
+  const operation = underKey(encoded, options, text)
+  const unstamped = steps.find(({ stamp }, i) => stamp === undefined && edits[i]!.lineage !== undefined)
+  if (unstamped !== undefined) await requestUpgrade(clerk, unstamped, budget)
   const reply = await submitOperation(clerk, operation, budget, 'merge', (bytes) => decodeMergeReply(bytes, text))
   if (reply.kind === 'answers')
-    return Promise.all(reply.answers.map((each, i) => whole(writing, each, edits[i]!, budget)))
+    return Promise.all(reply.answers.map((each, i) => completed(writing, each, edits[i]!, budget)))
   if (reply.kind === 'fenced') throw fencedError(text, 'merge', guards[reply.guard]!, reply.fence, budget.tried)
   throw refusal(reply, 'merge', budget.tried)
 }
 
-/** The value of a mergeable key; undefined: the key is missing. */
-export async function getMergeable(
-  { clerk, text }: Writing,
-  key: Uint8Array,
-  options: ReadOptions,
-): Promise<StoredValue | undefined> {
-  const found = decodeMergeable(await clerk.read(encodeGetMergeable(key), options), text)
-  if (found === undefined) return undefined
-  const { type, typeVersion, version, value } = found
-  if (type !== '') return { type, typeVersion, version, value: text.decode(value) }
-  throw new CoppiceError('getMergeable: the key has an ordinary value', { code: 'CONFLICT', outcome: 'not-applied' })
-}
-
 /**
- * The answer with the value, where only its difference from what came in was told, or nothing. What the store has by now has come of the
- * merged value, and serves as well; if the key was deleted since, the next merge will say so.
+ * Completes an answer that has only a delta, or no value at all. A value that is read now is derived
+ * from the merged one and serves as well. If the key was deleted since, the next merge reports that.
  */
-async function whole(
+async function completed(
   writing: Writing,
-  { long, delta, ...answer }: SentAnswer,
-  { key, incoming }: EncodedEdit,
+  { long, delta, ...sent }: SentAnswer,
+  { key, incoming, lineage }: EncodedEdit,
   budget: Budget,
 ): Promise<MergeAnswer> {
-  if (long !== true || !('ok' in answer)) return answer
+  if (!('ok' in sent)) return sent
+  const { stamp, ...plain } = sent
+  const answer = lineage === undefined ? plain : { ...plain, stamp, cluster: clusterOf(writing) }
+  if (long !== true) return answer
   if (delta !== undefined && incoming.value !== undefined)
     return { ...answer, value: applyDelta(incoming.value, delta) }
+  // A working copy reads the changes itself.
+  if (lineage !== undefined) return { ...answer, partial: true }
   const { signal, timeoutMs } = budget.next('merge')
   const stored = await getMergeable(writing, key, { signal, timeoutMs })
   return stored === undefined ? answer : { ok: true, version: stored.version, value: stored.value }
 }
 
+/** Answers a request that no store can accept because of its size. Returns undefined for any other. */
+function tooLarge(steps: readonly MergeStep[], operation: Uint8Array): readonly MergeAnswer[] | undefined {
+  const isAbove = ({ lca, incoming }: MergeStep): boolean =>
+    [...Object.values(incoming), 'value' in lca ? lca.value : EMPTY_BYTES].some(
+      ({ length }) => length > MAX_MERGED_BYTES,
+    )
+  if (steps.some(isAbove)) return steps.map((step) => (isAbove(step) ? { tooLarge: true } : { held: true }))
+  return operation.length > MAX_MERGE_BYTES ? steps.map(() => ({ tooLarge: true })) : undefined
+}
+
 function stepOf(edit: EncodedEdit, text: TextPort): MergeStep {
-  const { key, type, typeVersion = 1, accept, ifVersion, lca, incoming } = edit
+  const { key, type, typeVersion = 1, accept, ifVersion, lineage, migrates, lca, incoming } = edit
   if (!Number.isInteger(typeVersion) || typeVersion < 0 || typeVersion > 0xffff_ffff)
     throw invalid(`merge: typeVersion is ${String(typeVersion)}, not a whole number below 2^32`)
   for (const [what, version] of [
@@ -89,11 +88,15 @@ function stepOf(edit: EncodedEdit, text: TextPort): MergeStep {
     typeVersion,
     rule: accept === undefined ? EMPTY_BYTES : utf8Of(accept, 'accept', text),
     ifVersion,
+    stamp: checkStamp(lineage?.stamp, 'merge'),
+    migrates,
     lca: 'version' in lca ? lca : { value: textBytes(lca.value, 'lca', text) },
     incoming:
-      incoming.delta === undefined
-        ? { value: textBytes(incoming.value, 'incoming', text) }
-        : { delta: text.encode(JSON.stringify(incoming.delta)) },
+      incoming.patch !== undefined
+        ? { patch: textBytes(incoming.patch, 'the patch', text) }
+        : incoming.delta === undefined
+          ? { value: textBytes(incoming.value, 'incoming', text) }
+          : { delta: text.encode(JSON.stringify(incoming.delta)) },
   }
 }
 

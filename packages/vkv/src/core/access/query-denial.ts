@@ -13,6 +13,8 @@ import {
   QUERY_GET,
   QUERY_GET_MANY,
   QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
+  SINCE_HEAD_BYTES,
   QUERY_RANGE,
   TABLE_KEYS,
   TABLE_SESSIONS,
@@ -26,6 +28,8 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
     case QUERY_GET:
     case QUERY_MERGEABLE:
       return scopeDenial(allowed, 'get', 'read') ?? nameDenial(allowed, 'get', b, start + 3, end)
+    case QUERY_MERGEABLE_SINCE:
+      return scopeDenial(allowed, 'get', 'read') ?? nameDenial(allowed, 'get', b, start + SINCE_HEAD_BYTES, end)
     case QUERY_ENTRY:
       return scopeDenial(allowed, 'get', 'read') ?? nameDenial(allowed, 'get', b, start + 4, end)
     case QUERY_GET_MANY:

@@ -11,6 +11,8 @@ import {
   QUERY_GET,
   QUERY_GET_MANY,
   QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
+  SINCE_HEAD_BYTES,
   QUERY_RANGE,
   TABLE_KEYS,
 } from '../wire/queries.js'
@@ -32,6 +34,8 @@ export function showsEnded(store: Ending, b: Uint8Array, start: number, end: num
     case QUERY_GET:
     case QUERY_MERGEABLE:
       return store.lifetimes.isOver(b, start + 3, end, now)
+    case QUERY_MERGEABLE_SINCE:
+      return store.lifetimes.isOver(b, start + SINCE_HEAD_BYTES, end, now)
     case QUERY_ENTRY:
       return store.lifetimes.isOver(b, start + 4, end, now)
     case QUERY_GET_MANY:

@@ -1,6 +1,6 @@
-// One merge is applied (PROTOCOL 9): every edit is judged by the state before it, and all of them
-// are written in this entry, or none.
-import { type Delta, deltaOf, withEffort, type MergeAnswer } from '@coppice/mergeable/core'
+// Applies one merge operation (PROTOCOL 9). Every edit is evaluated against the state before the entry,
+// and either all of them are written or none is.
+import { spend, withEffort, withLegacyRules, type MergeAnswer } from '@coppice/mergeable/core'
 import type { BytesPort, Index, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
@@ -8,34 +8,31 @@ import { brokenGuard, writeBroken } from '../locks/lock-record.js'
 import type { ParsedEdit, ParsedMerge } from '../wire/merge-operations.js'
 import { type SentAnswer, writeAnswers } from '../wire/merge-reply.js'
 import { WRITE_BLOCKED, WRITE_FENCED } from '../wire/replies.js'
-import { EditJudge, type Merged, type Present } from './judge-edit.js'
+import { judgeEdit } from './judge-edit.js'
+import { judgeLegacy } from './judge-legacy.js'
+import { type Accepted, answering, type Case, type Context, type Verdict } from './judging.js'
+import { MIN_PAST_BYTES } from './merge-table.js'
 import type { MergeRegistry } from './registry.js'
 
-/**
- * What one operation may cost, in steps of comparing two numbers: some tenths of a second, while
- * everything else waits.
- */
+/** The budget of one operation, in the steps that `spend` counts. Other requests wait while it is used. */
 const MAX_STEPS = 100_000_000
-/** Older versions may take so many bytes however short the value is; in vkv/4 it was more. */
-const LEAST_PAST = 1_024
-const FIRST_LEAST_PAST = 4_096
+/** From vkv/7 on each character that is read costs a step too, and the largest value can be read several times. */
+const READING_STEPS = 100_000_000
+/** The value of MIN_PAST_BYTES in vkv/4. */
+const FIRST_MIN_PAST_BYTES = 4_096
 
 export class Merges {
   readonly #store: KeyStore
-  readonly #registry: MergeRegistry
-  readonly #judge: EditJudge
-  readonly #bytes: BytesPort
+  readonly #context: Context
 
   constructor(store: KeyStore, registry: MergeRegistry, bytes: BytesPort) {
     this.#store = store
-    this.#registry = registry
-    this.#judge = new EditJudge(registry, store.merges, bytes)
-    this.#bytes = bytes
+    this.#context = { registry, table: store.merges, bytes }
   }
 
   /**
-   * Answers whether the reply is to be remembered under an idempotency key. A refused merge is, too:
-   * its first sending may arrive when its edits have long been merged by another request.
+   * Returns whether the reply must be kept under the idempotency key. A rejection is kept too, because
+   * a delayed first attempt can arrive after another request has merged the same edits.
    */
   apply(
     { guards, guardsAt, edits }: ParsedMerge,
@@ -45,78 +42,93 @@ export class Merges {
     changes: ChangeSink,
   ): boolean {
     const store = this.#store
+    const { bytes } = this.#context
     const broken = brokenGuard(store.locks.table, b, guardsAt, guards)
     if (broken >= 0) {
       out.u8(WRITE_FENCED)
       writeBroken(store.locks.table, b, guardsAt, broken, out)
       return false
     }
-    const found = edits.map((edit) => this.#present(edit, b))
-    const judged = withEffort(MAX_STEPS, () => edits.map((edit, i) => this.#judge.judge(edit, found[i]!, index, b)))
-    if (!judged.every(isMerged)) {
+    const { cases, verdicts } = this.#judge(edits, index, b)
+    if (!verdicts.every(isAccepted)) {
       writeAnswers(
-        judged.map((each): MergeAnswer => (isMerged(each) ? { held: true } : each)),
-        this.#bytes,
+        verdicts.map((each): MergeAnswer => (isAccepted(each) ? { held: true } : each)),
+        bytes,
         out,
       )
       return true
     }
     const eachWritten = (visit: (start: number, end: number) => void): void =>
-      edits.forEach(({ keyStart, keyEnd }, i) => judged[i]!.isNew && visit(keyStart, keyEnd))
+      edits.forEach(({ keyStart, keyEnd }, i) => verdicts[i]!.write !== undefined && visit(keyStart, keyEnd))
     const waitMs = store.caches.idle ? -1 : store.caches.holdUp(index, store.elapsedMs, b, eachWritten, changes)
     if (waitMs >= 0) {
       out.u8(WRITE_BLOCKED)
       out.u32(Math.min(waitMs, 0xffff_ffff))
       return false
     }
-    const answers = edits.map((edit, i): SentAnswer => {
-      const merged = judged[i]!
-      if (merged.isNew) this.#write(edit, merged, found[i]!, index, b, changes)
-      const version = merged.isNew ? index : found[i]!.version
-      return { ok: true, version, ...this.#said(merged) }
+    const answers = verdicts.map(({ write, details }, i): SentAnswer => {
+      const at = cases[i]!
+      const stamp = write === undefined ? this.#stampOf(at) : this.#write(at, write, changes)
+      return { ok: true, version: write === undefined ? at.version : index, ...details, stamp }
     })
-    writeAnswers(answers, this.#bytes, out)
+    writeAnswers(answers, bytes, out)
     return true
   }
 
-  /** What the store has, for whoever knows what came in. */
-  #said({ text, incoming, isCanonical }: Merged): { value?: string; long?: true; delta?: Delta } {
-    if (text === incoming) return {}
-    const delta = this.#registry.isBrief && isCanonical ? deltaOf(incoming, text) : undefined
-    // `long`: clients that know no deltas read the value.
-    return delta === undefined ? { value: text } : { long: true, delta }
+  #judge(edits: readonly ParsedEdit[], index: Index, b: Uint8Array): { cases: Case[]; verdicts: Verdict[] } {
+    const cases = edits.map((edit) => this.#caseOf(edit, index, b))
+    const judgeAll = (judge: typeof judgeEdit, steps: number): Verdict[] =>
+      withEffort(steps, () => cases.map((at) => answering(() => judge(this.#context, at))))
+    const verdicts = this.#context.registry.isLegacy
+      ? withLegacyRules(() => judgeAll(judgeLegacy, MAX_STEPS))
+      : judgeAll(judgeEdit, MAX_STEPS + READING_STEPS)
+    return { cases, verdicts }
   }
 
-  #present({ keyStart, keyEnd }: ParsedEdit, b: Uint8Array): Present {
+  #caseOf(edit: ParsedEdit, index: Index, b: Uint8Array): Case {
     const { keys, merges } = this.#store
-    const handle = keys.find(b, keyStart, keyEnd)
-    const kept = merges.find(b, keyStart, keyEnd)
-    if (handle === 0) return { version: 0, text: '', kept }
-    const value = keys.valueOf(handle)
-    // An ordinary value is not looked at.
-    const text = kept === undefined ? '' : this.#bytes.utf8(value, 0, value.length)
-    return { version: keys.versionOf(handle), text, kept }
+    const { bytes, registry } = this.#context
+    const key = b.subarray(edit.keyStart, edit.keyEnd)
+    const handle = keys.find(key, 0, key.length)
+    const info = merges.find(key, 0, key.length)
+    let text = info === undefined ? '' : undefined
+    return {
+      edit,
+      key,
+      index,
+      info,
+      version: handle === 0 ? 0 : keys.versionOf(handle),
+      // Decoding is charged when it happens, so that a request for many long values ends within its budget.
+      get text() {
+        if (text !== undefined) return text
+        const value = keys.valueOf(keys.find(key, 0, key.length))
+        if (!registry.isLegacy) spend(value.length)
+        return (text = bytes.utf8(value, 0, value.length))
+      },
+      decode: (start, end) => bytes.utf8(b, start, end),
+    }
   }
 
-  #write(
-    { keyStart, keyEnd }: ParsedEdit,
-    { text, kept }: Merged,
-    before: Present,
-    index: Index,
-    b: Uint8Array,
-    changes: ChangeSink,
-  ): void {
-    const { merges } = this.#store
-    const value = new Uint8Array(this.#bytes.utf8Length(text))
-    this.#bytes.writeUtf8(value, text, 0)
-    this.#store.putMerged(index, b, keyStart, keyEnd, value, changes)
-    const { born, past } = before.kept ?? { born: index, past: [] }
-    const replaced = before.version === 0 ? undefined : before
-    const leastPast = this.#registry.isBrief ? LEAST_PAST : FIRST_LEAST_PAST
-    merges.written(index, { ...kept, born, past }, replaced, text, leastPast, b, keyStart, keyEnd)
+  #stampOf({ key, version }: Case): number | undefined {
+    if (this.#context.registry.isLegacy || version === 0) return undefined
+    return this.#store.merges.trailOf(key, version).at(-1)!.stamp
+  }
+
+  /** Returns the stamp of the new version. There is none before vkv/7. */
+  #write(at: Case, { text, step, ...rest }: NonNullable<Accepted['write']>, changes: ChangeSink): number | undefined {
+    const { registry, table, bytes } = this.#context
+    const { key, index, version } = at
+    const before = registry.isLegacy && version !== 0 ? { version, text: at.text } : undefined
+    const value = new Uint8Array(bytes.utf8Length(text))
+    bytes.writeUtf8(value, text, 0)
+    this.#store.putMerged(index, key, 0, key.length, value, changes)
+    const info = { ...rest, born: at.info?.born ?? index, past: at.info?.past ?? [] }
+    if (!registry.isLegacy) return table.written(index, key, info, version, step, value)
+    table.writtenLegacy(index, key, info, before, text, registry.isBrief ? MIN_PAST_BYTES : FIRST_MIN_PAST_BYTES)
+    return undefined
   }
 }
 
-function isMerged(each: Merged | MergeAnswer): each is Merged {
-  return 'isNew' in each
+function isAccepted(verdict: Verdict): verdict is Accepted {
+  return 'details' in verdict
 }

@@ -1,174 +1,170 @@
-// What becomes of one edit (PROTOCOL 9): the value of a key, what came in and what that was made
-// from, merged by the key's type. Changes nothing, and never throws on users' data: it runs at all
-// members, with entries that are durable there.
+// Evaluates one edit from vkv/7 on (PROTOCOL 9). Every form of edit is reduced to a patch against its
+// ancestor, in the union of the key's type and the client's, and only the patched members are merged.
 import {
   applyDelta,
-  MergeError,
+  convert,
+  deltaOf,
+  diff,
+  hasSameFields,
+  mergePatch,
   spend,
   storedText,
+  unionOf,
   type Json,
   type MergeAnswer,
-  type MergeProblem,
   type MergeType,
 } from '@coppice/mergeable/core'
-import { MAX_MERGED_BYTES, type BytesPort, type Index } from '@coppice/protocol'
-import type { ParsedEdit } from '../wire/merge-operations.js'
-import type { Kept, MergeTable } from './merge-table.js'
-import type { MergeRegistry } from './registry.js'
+import { MAX_MERGED_BYTES } from '@coppice/protocol'
+import { DETAIL_BYTES } from '../wire/merge-reply.js'
+import {
+  type Accepted,
+  type Case,
+  type Context,
+  parseJson,
+  refusalOf,
+  ruleOf,
+  type Verdict,
+  wasDeleted,
+} from './judging.js'
+import type { VersionStep } from './merge-table.js'
 
-/** What the store has under the edit's key. */
-export interface Present {
-  /** 0: the key is missing. */
-  readonly version: Index
-  readonly text: string
-  /** Undefined: it has an ordinary value, or none. */
-  readonly kept: Kept | undefined
+/** The longest name that the union of a key's types can have, in bytes. */
+const MAX_UNION_BYTES = 0xffff
+const LIMITS = { parse: jsonOf, maxChars: MAX_MERGED_BYTES }
+
+/** The type of the edit, the type that the key has, and the type that the key will have. */
+interface Types {
+  readonly client: MergeType
+  readonly stored: MergeType
+  readonly union: MergeType
 }
 
-/** What a key is to become; `before` undefined: it was missing. */
-export interface Merged {
-  readonly text: string
-  readonly incoming: string
-  /** `incoming` is what was sent, to the letter. */
-  readonly isCanonical: boolean
-  /** False: it stays as it is. */
-  readonly isNew: boolean
-  readonly kept: Omit<Kept, 'past' | 'born'>
+export function judgeEdit(context: Context, at: Case): Verdict {
+  const { registry } = context
+  const { edit, version, info, decode } = at
+  if (edit.ifVersion >= 0 && edit.ifVersion !== version) return { changed: version }
+  if (version !== 0 && info === undefined) return { typeMismatch: null }
+  const client = registry.typeOf(decode(edit.typeStart, edit.typeEnd))
+  const stored = info === undefined ? client : registry.typeOf(info.type)
+  const mismatch: MergeAnswer = { typeMismatch: { type: stored.name, typeVersion: info?.typeVersion ?? 0 } }
+  if (edit.migrates) {
+    if (info === undefined) return { deleted: true }
+    if (edit.typeVersion <= info.typeVersion) return mismatch
+    if (!hasStamp(context, at)) return { needLca: true }
+    const text = storedText(client, valueOf(client, decode(edit.incomingStart, edit.incomingEnd)))
+    const view = (each: string): unknown =>
+      client.view(each === text ? valueOf(client, each) : convert(stored, client, valueOf(stored, each)))
+    return accept(context, at, client, text, undefined, {}, view)
+  }
+  const union = hasSameFields(stored, client) ? stored : unionOf(stored, client)
+  if (union === undefined || (info !== undefined && info.typeVersion !== edit.typeVersion)) return mismatch
+  // A patch refers to the texts of the union, so its client must first learn the fields that it lacks.
+  if (edit.isPatch && !hasSameFields(union, client)) return mismatch
+  if (wasDeleted(at)) return { deleted: true }
+  const types = { client, stored, union: hasSameFields(union, stored) ? stored : union }
+  const ancestor = hasStamp(context, at) ? ancestorOf(context, at, types) : undefined
+  if (ancestor === undefined) return { needLca: true }
+  return edit.isPatch ? judgePatch(context, at, types, ancestor) : judgeValue(context, at, types, ancestor)
 }
 
-/** To read, to check and to write a character of a value, in steps of comparing two numbers. */
-const STEPS_OF_CHARACTER = 20
-/** Of a rule's words. */
-const MAX_REFUSAL_CHARS = 1_000
-/** Lists in lists and objects in objects: all platforms have stack for so many. */
-const DEEPEST = 400
+/** After a restore, the ancestor's version number can belong to a different value. */
+function hasStamp({ table }: Context, { edit: { stamp, lcaVersion }, key, version }: Case): boolean {
+  if (stamp < 0 || lcaVersion <= 0) return true
+  return table.trailOf(key, version).some((each) => each.version === lcaVersion && each.stamp === stamp)
+}
 
-export class EditJudge {
-  readonly #registry: MergeRegistry
-  readonly #table: MergeTable
-  readonly #bytes: BytesPort
+/** Returns the ancestor's text in the client's type, or undefined if it is no longer kept. */
+function ancestorOf({ table }: Context, at: Case, { client, stored }: Types): string | undefined {
+  const { edit, version, text } = at
+  if (edit.lcaVersion === 0) return storedText(client, client.empty)
+  if (edit.lcaVersion < 0) return storedText(client, valueOf(client, at.decode(edit.lcaStart, edit.lcaEnd)))
+  const found = edit.lcaVersion === version ? text : table.textAt(at.key, at.info!, edit.lcaVersion, text, at.index)
+  return found === undefined ? undefined : converted(stored, client, found)
+}
 
-  constructor(registry: MergeRegistry, table: MergeTable, bytes: BytesPort) {
-    this.#registry = registry
-    this.#table = table
-    this.#bytes = bytes
+function judgePatch(context: Context, at: Case, types: Types, ancestor: string): Verdict {
+  const current = currentOf(at, types)
+  const patch = jsonOf(at.decode(at.edit.incomingStart, at.edit.incomingEnd))
+  const isFirst = at.edit.lcaVersion === 0
+  const result = mergePatch({ type: types.union, ancestor, current, patch, isFirst, limits: LIMITS })
+  if (result === undefined)
+    return { write: undefined, details: ancestor === current ? {} : { patch: '{}', partial: true } }
+  const { correction, isComplete } = result
+  const details: Accepted['details'] = !isComplete
+    ? { patch: correction, partial: true }
+    : correction === '{}'
+      ? {}
+      : { patch: correction }
+  return accept(context, at, types.union, result.text, types.union === types.stored ? result : undefined, details)
+}
+
+/** Evaluates an edit that has the whole value, or its delta. The answer is in the client's type. */
+function judgeValue(context: Context, at: Case, types: Types, ancestor: string): Verdict {
+  const { client, union } = types
+  const { edit, version } = at
+  const given = at.decode(edit.incomingStart, edit.incomingEnd)
+  const sent = edit.isDelta ? applyDelta(ancestor, jsonOf(given), MAX_MERGED_BYTES) : given
+  const value = valueOf(client, sent)
+  const incoming = storedText(client, value)
+  const detailsOf = (result: string): Accepted['details'] => {
+    const text = converted(union, client, result)
+    const hidden = hasSameFields(union, client) ? {} : ({ partial: true } as const)
+    if (text === incoming) return hidden
+    const delta = incoming === sent ? deltaOf(incoming, text, DETAIL_BYTES) : undefined
+    if (delta !== undefined) return { ...hidden, long: true, delta }
+    return text.length > DETAIL_BYTES ? { long: true } : { ...hidden, value: text }
   }
-
-  /** An answer: why nothing is merged. */
-  judge(edit: ParsedEdit, present: Present, index: Index, b: Uint8Array): Merged | MergeAnswer {
-    try {
-      return this.#judge(edit, present, index, b)
-    } catch (error) {
-      // Of a type or a rule of somebody's own; what it says may differ from platform to platform.
-      if (!(error instanceof MergeError))
-        return { conflict: problem('INVALID_VALUE', 'the type or the rule has failed') }
-      if (error.code === 'TOO_LARGE') return { tooLarge: true }
-      const { code, message, path, conflict } = error
-      return { conflict: { ...problem(code, message), path, ...(conflict === undefined ? {} : { sides: conflict }) } }
-    }
+  if (version === 0) {
+    // An edit that only checks that the key is missing does not create it.
+    if (incoming === ancestor && edit.ifVersion === 0) return { write: undefined, details: {} }
+    return accept(context, at, client, incoming, undefined, {})
   }
+  const current = currentOf(at, types)
+  const lca = valueOf(union, ancestor)
+  const result = mergePatch({
+    type: union,
+    ancestor: hasSameFields(client, union) ? ancestor : storedText(union, lca),
+    current,
+    patch: JSON.parse(diff(union, lca, convert(client, union, value))) as Json,
+    isFirst: edit.lcaVersion === 0,
+    limits: LIMITS,
+  })
+  if (result === undefined) return { write: undefined, details: detailsOf(current) }
+  return accept(context, at, union, result.text, union === types.stored ? result : undefined, detailsOf(result.text))
+}
 
-  #judge(edit: ParsedEdit, { version, text, kept }: Present, index: Index, b: Uint8Array): Merged | MergeAnswer {
-    const { ifVersion, lcaVersion, typeVersion, keyStart, keyEnd } = edit
-    if (ifVersion >= 0 && ifVersion !== version) return { changed: version }
-    const type = this.#registry.typeOf(this.#text(b, edit.typeStart, edit.typeEnd))
-    if (version !== 0) {
-      if (kept === undefined) return { typeMismatch: null }
-      if (kept.type !== type.name || kept.typeVersion !== typeVersion)
-        return { typeMismatch: { type: kept.type, typeVersion: kept.typeVersion } }
-    }
-    // A deletion wins, also over what was made from a value before it. One that was never stored
-    // has nothing to win over.
-    const isGone = version === 0 ? lcaVersion !== 0 : lcaVersion > 0 && lcaVersion < kept!.born
-    if (isGone) return { deleted: true }
-    const ancestor =
-      lcaVersion === 0
-        ? storedText(type, type.empty)
-        : lcaVersion === version
-          ? text
-          : lcaVersion < 0
-            ? this.#canonical(type, this.#text(b, edit.lcaStart, edit.lcaEnd))
-            : this.#table.textAt(kept!, lcaVersion, text, index, b, keyStart, keyEnd)
-    if (ancestor === undefined) return { needLca: true }
-    const given = this.#text(b, edit.incomingStart, edit.incomingEnd)
-    const sent = edit.isDelta ? applyDelta(ancestor, jsonOf(given), MAX_MERGED_BYTES) : given
-    const incoming = this.#canonical(type, sent)
-    const rule = this.#text(b, edit.ruleStart, edit.ruleEnd) || (kept?.rule ?? '')
-    const merged = { incoming, isCanonical: incoming === sent, kept: { type: type.name, typeVersion, rule } }
-    // An edit that only asks for a version makes no key.
-    const isSame = incoming === ancestor && (version !== 0 || ifVersion === 0)
-    if (isSame) return { ...merged, text: version === 0 ? incoming : text, isNew: false }
-    const isAlone = version === 0 || ancestor === text
-    const next = isAlone ? incoming : this.#merged(type, ancestor, text, incoming)
-    if (this.#bytes.utf8Length(next) > MAX_MERGED_BYTES) return { tooLarge: true }
-    const refused = rule === '' ? undefined : this.#refusal(rule, type, next, version === 0 ? undefined : text, b, edit)
-    return refused === undefined ? { ...merged, text: next, isNew: true } : { refused }
-  }
+/** Checks the limits and the key's rule. */
+function accept(
+  context: Context,
+  at: Case,
+  type: MergeType,
+  text: string,
+  step: VersionStep | undefined,
+  details: Accepted['details'],
+  view = (each: string): unknown => type.view(valueOf(type, each)),
+): Verdict {
+  const { bytes } = context
+  if (bytes.utf8Length(text) > MAX_MERGED_BYTES || bytes.utf8Length(type.name) > MAX_UNION_BYTES)
+    return { tooLarge: true }
+  const refused = refusalOf(context, at, text, view)
+  if (refused !== undefined) return { refused }
+  return { write: { type: type.name, typeVersion: at.edit.typeVersion, rule: ruleOf(at), text, step }, details }
+}
 
-  #merged(type: MergeType, ancestor: string, present: string, incoming: string): string {
-    const [lca, current, theirs] = [ancestor, present, incoming].map((text) => valueOf(type, text))
-    return storedText(type, type.merge(lca, current, theirs))
-  }
+/** The key's text in the union type. */
+function currentOf({ version, text }: Case, { stored, union }: Types): string {
+  return version === 0 ? storedText(union, union.empty) : converted(stored, union, text)
+}
 
-  #refusal(
-    name: string,
-    type: MergeType,
-    next: string,
-    present: string | undefined,
-    b: Uint8Array,
-    { keyStart, keyEnd }: ParsedEdit,
-  ): string | undefined {
-    const seen = (text: string): unknown => type.view(valueOf(type, text))
-    const rule = this.#registry.ruleOf(name)
-    if (rule === undefined) return `the store has no rule ${name}`
-    const key = this.#text(b, keyStart, keyEnd)
-    const why: unknown = rule.judge({
-      key,
-      value: seen(next),
-      before: present === undefined ? undefined : seen(present),
-    })
-    return why === undefined ? undefined : String(why).slice(0, MAX_REFUSAL_CHARS)
-  }
-
-  /** The one text of a value. Throws for what is none of the type. */
-  #canonical(type: MergeType, text: string): string {
-    return storedText(type, valueOf(type, text))
-  }
-
-  #text(b: Uint8Array, start: number, end: number): string {
-    return this.#bytes.utf8(b, start, end)
-  }
+function converted(from: MergeType, to: MergeType, text: string): string {
+  return hasSameFields(from, to) ? text : storedText(to, convert(from, to, valueOf(from, text)))
 }
 
 function valueOf(type: MergeType, text: string): unknown {
-  spend(STEPS_OF_CHARACTER * text.length)
+  spend(text.length)
   return type.fromJson(jsonOf(text))
 }
 
 function jsonOf(text: string): Json {
-  if (isDeep(text)) throw new MergeError('TOO_LARGE', `a value may be ${DEEPEST} lists and objects deep`)
-  try {
-    return JSON.parse(text) as Json
-  } catch {
-    // What the platform says of it differs.
-    throw new MergeError('INVALID_VALUE', 'the value is no JSON')
-  }
-}
-
-function isDeep(text: string): boolean {
-  let depth = 0
-  for (let i = 0; i < text.length; i++) {
-    const sign = text.charCodeAt(i)
-    if (sign === QUOTE) for (i++; i < text.length && text.charCodeAt(i) !== QUOTE; i++) i += Number(text[i] === '\\')
-    else if (sign === 0x5b || sign === 0x7b) depth++
-    else if (sign === 0x5d || sign === 0x7d) depth--
-    if (depth > DEEPEST) return true
-  }
-  return false
-}
-
-const QUOTE = 0x22
-
-function problem(code: MergeProblem['code'], message: string): MergeProblem {
-  return { code, message, path: [] }
+  return parseJson(text, 'the value is not valid JSON')
 }

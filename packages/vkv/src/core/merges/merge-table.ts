@@ -1,38 +1,67 @@
-// What stands beside a mergeable key: its type, its rule, and older versions as ancestors of what
-// is still being edited elsewhere (PROTOCOL 9). Ordinary keys are not here, so a store without
-// mergeable ones pays one look at a count.
+// The metadata of mergeable keys (PROTOCOL 9): the type, the rule, and recent versions, which serve as
+// ancestors and as the changes that a pull reads. Ordinary keys have no entry here, so a store without
+// mergeable keys only checks a count.
 //
-//   types: key → u53 born · u32 typeVersion · u8 n · rule · u16 n · type · n × (u53 version · u53 successor)
-//   past:  u53 successor, big-endian · key → u8 whole · text, or how it differs from its successor's
+//   types:  key → u53 born · u32 typeVersion · u8 n · rule · u16 n · type · n × (u53 version · u53 id)
+//   past:   u53 id, big-endian · key → u8 0 · delta  |  u8 1 · text  |  u8 2 · delta · newline · patch
+//           u53 TRAIL, big-endian · key → n × (u53 version · u32 stamp)
 //
-// What is dropped depends on the log alone: on counts, indexes and lengths.
+// A delta turns the next version's text into this one's, and a patch does the opposite. Forms 0 and 1
+// are those of vkv/4 to vkv/6. Retention depends only on the log: on counts, indexes and lengths.
 import { KEPT_ENTRIES, KEPT_VERSIONS, readU32, readU53, Writer, type BytesPort, type Index } from '@coppice/protocol'
-import { applyDelta, deltaOf } from '@coppice/mergeable/core'
+import { applyDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
 import { ID_BYTES, readOrdered, writeOrdered } from '../table/agenda.js'
 import { Table } from '../table/table.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
 
-/** Older versions of a value may take this part of its length. */
-const PAST_PART = 1 / 8
-/** Old versions that one merge drops. */
-const DROPS = 1_000
+const FORM_DELTA = 0
+const FORM_TEXT = 1
+const FORM_BOTH = 2
+const NEWLINE = 0x0a
 
-interface Past {
+/** The older versions of a value can take this many bytes, however short the value is. */
+export const MIN_PAST_BYTES = 1_024
+/** The older versions of a value with this many bytes do not expire, because reading it whole is expensive. */
+const LONG_VALUE_BYTES = 16 * 1_024
+/** A long value keeps one version for every BYTES_PER_VERSION bytes, and at most MAX_VERSIONS. */
+const BYTES_PER_VERSION = 256
+const MAX_VERSIONS = 2_048
+/** The stamps of at least this many versions are kept. They do not expire. */
+const MIN_STAMPS = 256
+/** Added to the id of a version that does not expire, which sorts it after all that do. */
+const LASTING = 2 ** 52
+const TRAIL = Number.MAX_SAFE_INTEGER
+/** The most expired versions that one merge drops. */
+const MAX_DROPS = 1_000
+
+interface PastVersion {
   readonly version: Index
-  /** Version that took its place. */
-  readonly successor: Index
+  /** The index of the entry that replaced this version, plus LASTING if it does not expire. */
+  readonly id: number
 }
 
-/** What is known of a mergeable key. */
-export interface Kept {
-  /** Version that created the key. */
+/** A version with the checksum of the key's history up to it. */
+export interface Stamped {
+  readonly version: Index
+  readonly stamp: number
+}
+
+/** The metadata of one mergeable key. */
+export interface KeyInfo {
+  /** The version that created the key. */
   readonly born: Index
   readonly typeVersion: number
   readonly type: string
-  /** Empty: none. */
+  /** Empty if the key has no rule. */
   readonly rule: string
-  /** Oldest first. */
-  readonly past: readonly Past[]
+  /** Consecutive versions before the present one, oldest first. */
+  readonly past: readonly PastVersion[]
+}
+
+/** The difference between two consecutive versions, in both directions. */
+export interface VersionStep {
+  readonly forward: string
+  readonly reverse: Delta
 }
 
 export class MergeTable {
@@ -50,123 +79,171 @@ export class MergeTable {
     return this.types.count > 0 && this.types.find(b, start, end) !== 0
   }
 
-  /** Of a key that is here; the name is a view, until the next change. */
+  /** Returns the type of a mergeable key. The name is a view that is valid until the next change. */
   typeOf(b: Uint8Array, start: number, end: number): { readonly typeVersion: number; readonly type: Uint8Array } {
     const v = this.types.valueOf(this.types.find(b, start, end))
     const typeAt = 13 + v[12]! + 2
     return { typeVersion: readU32(v, 8), type: v.subarray(typeAt, typeAt + readU16(v, typeAt - 2)) }
   }
 
-  /** Undefined: the key has an ordinary value, or none. */
-  find(b: Uint8Array, start: number, end: number): Kept | undefined {
+  /** Returns undefined if the key is missing or has an ordinary value. */
+  find(b: Uint8Array, start: number, end: number): KeyInfo | undefined {
     const handle = this.types.count === 0 ? 0 : this.types.find(b, start, end)
     if (handle === 0) return undefined
     const v = this.types.valueOf(handle)
     const ruleEnd = 13 + v[12]!
     const typeEnd = ruleEnd + 2 + readU16(v, ruleEnd)
-    const past: Past[] = []
-    for (let at = typeEnd; at < v.length; at += 16)
-      past.push({ version: readU53(v, at), successor: readU53(v, at + 8) })
+    const past: PastVersion[] = []
+    for (let at = typeEnd; at < v.length; at += 16) past.push({ version: readU53(v, at), id: readU53(v, at + 8) })
     return {
       born: readU53(v, 0),
-      typeVersion: v[8]! + v[9]! * 0x100 + v[10]! * 0x1_0000 + v[11]! * 0x100_0000,
+      typeVersion: readU32(v, 8),
       rule: this.#bytes.utf8(v, 13, ruleEnd),
       type: this.#bytes.utf8(v, ruleEnd + 2, typeEnd),
       past,
     }
   }
 
-  /**
-   * The text that the key had at an older version, from its present one; undefined: it is forgotten.
-   */
-  textAt(
-    kept: Kept,
-    version: Index,
-    present: string,
-    index: Index,
-    b: Uint8Array,
-    start: number,
-    end: number,
-  ): string | undefined {
-    const from = kept.past.findIndex((each) => each.version === version)
-    if (from < 0 || index - kept.past[from]!.successor >= KEPT_ENTRIES) return undefined
-    let text = present
-    for (const { successor } of kept.past.slice(from).toReversed()) {
-      const handle = this.#findPast(successor, b, start, end)
-      const v = this.past.valueOf(handle)
-      const stored = this.#bytes.utf8(v, 1, v.length)
-      text = v[0] === 1 ? stored : applyDelta(text, JSON.parse(stored))
-    }
-    return text
+  /** Rebuilds the text of an older version from the present text. Returns undefined if it is not kept at `index`. */
+  textAt(key: Uint8Array, { past }: KeyInfo, version: Index, present: string, index: Index): string | undefined {
+    const from = past.findIndex((each) => each.version === version)
+    if (from < 0 || index - past[from]!.id >= KEPT_ENTRIES) return undefined
+    const deltas = past.slice(from).map(({ id }): Delta => {
+      const v = this.past.valueOf(this.#findPast(id, key))
+      const stored = this.#bytes.utf8(v, 1, v[0] === FORM_BOTH ? v.indexOf(NEWLINE) : v.length)
+      return v[0] === FORM_TEXT ? [stored] : (JSON.parse(stored) as Delta)
+    })
+    return applyDeltas(present, deltas.reverse())
+  }
+
+  /** Returns the patches from version `since` to the present one, or undefined if not all are kept. */
+  patchesSince(key: Uint8Array, { past }: KeyInfo, since: Index, present: Index): readonly Uint8Array[] | undefined {
+    if (since === present) return []
+    const from = past.findLastIndex((each) => each.version === since)
+    if (from < 0) return undefined
+    const records = past.slice(from).map(({ id }) => this.past.valueOf(this.#findPast(id, key)))
+    return records.every((v) => v[0] === FORM_BOTH) ? records.map((v) => v.subarray(v.indexOf(NEWLINE) + 1)) : undefined
+  }
+
+  /** Returns the newest versions of a key with their stamps, oldest first. A version from before vkv/7 has stamp 0. */
+  trailOf(key: Uint8Array, present: Index): readonly Stamped[] {
+    const handle = this.#findPast(TRAIL, key)
+    if (handle === 0) return [{ version: present, stamp: 0 }]
+    const v = this.past.valueOf(handle)
+    const trail: Stamped[] = []
+    for (let at = 0; at < v.length; at += 12) trail.push({ version: readU53(v, at), stamp: readU32(v, at + 8) })
+    return trail
   }
 
   /**
-   * The key was written at `index`. `before`: what it was before, of which `past` names the older
-   * versions; undefined: it was missing. These may take `leastPast` bytes however short the value is.
+   * Records that the key was written with `value` at `index`, and returns the stamp of the new version.
+   * `before` is the replaced version, or 0. Without a `step`, as after a change of the type, no older
+   * version is kept.
    */
   written(
     index: Index,
-    kept: Kept,
-    before: { readonly version: Index; readonly text: string } | undefined,
-    text: string,
-    leastPast: number,
-    b: Uint8Array,
-    start: number,
-    end: number,
-  ): void {
-    let past = kept.past
-    if (before !== undefined) {
-      this.#keep(index, text, before.text, b, start, end)
-      const most = Math.max(leastPast, text.length * PAST_PART)
-      past = this.#bounded([...past, { version: before.version, successor: index }], index, most, b, start, end)
+    key: Uint8Array,
+    info: KeyInfo,
+    before: Index,
+    step: VersionStep | undefined,
+    value: Uint8Array,
+  ): number {
+    const isLong = value.length >= LONG_VALUE_BYTES
+    const maxBytes = Math.max(MIN_PAST_BYTES, value.length / 4)
+    const record = step && `${JSON.stringify(step.reverse)}\n${step.forward}`
+    let { past } = info
+    let maxVersions = 0
+    if (record !== undefined && record.length < maxBytes) {
+      past = [
+        ...past,
+        this.#keep(index, key, { version: before, id: isLong ? index + LASTING : index }, FORM_BOTH, record),
+      ]
+      maxVersions = isLong ? Math.min(MAX_VERSIONS, value.length / BYTES_PER_VERSION) : KEPT_VERSIONS
     }
-    this.#save(index, { ...kept, past }, b, start, end)
-    this.#dropOld(index)
+    past = this.#bounded(index, key, past, maxVersions, maxBytes)
+    this.#save(index, key, { ...info, past })
+    this.#dropExpired(index)
+
+    const trail = before === 0 ? [] : this.trailOf(key, before).slice(-Math.max(MIN_STAMPS - 1, past.length))
+    const w = this.#record
+    w.reset()
+    w.u32(trail.at(-1)?.stamp ?? 0)
+    w.u53(index)
+    w.u32(this.#bytes.crc32(value, 0, value.length) >>> 0)
+    const stamp = this.#bytes.crc32(w.buffer, 0, w.length) >>> 0
+    w.reset()
+    for (const each of [...trail, { version: index, stamp }]) {
+      w.u53(each.version)
+      w.u32(each.stamp)
+    }
+    this.#putPast(index, TRAIL, key)
+    return stamp
   }
 
-  /** The key is gone, and all that was known of it. */
+  /** The same for vkv/4 to vkv/6. `before` is undefined if the key was missing. */
+  writtenLegacy(
+    index: Index,
+    key: Uint8Array,
+    info: KeyInfo,
+    before: { readonly version: Index; readonly text: string } | undefined,
+    text: string,
+    minPastBytes: number,
+  ): void {
+    let { past } = info
+    if (before !== undefined) {
+      const delta = deltaOf(text, before.text)
+      const [form, record] = delta === undefined ? [FORM_TEXT, before.text] : [FORM_DELTA, JSON.stringify(delta)]
+      past = [...past, this.#keep(index, key, { version: before.version, id: index }, form, record)]
+      past = this.#bounded(index, key, past, KEPT_VERSIONS, Math.max(minPastBytes, text.length / 8))
+    }
+    this.#save(index, key, { ...info, past })
+    this.#dropExpired(index)
+  }
+
+  /** Removes all metadata of a key that was deleted. */
   remove(index: Index, b: Uint8Array, start: number, end: number): void {
-    const kept = this.find(b, start, end)
-    if (kept === undefined) return
-    for (const { successor } of kept.past) this.#drop(index, successor, b, start, end)
+    const info = this.find(b, start, end)
+    if (info === undefined) return
+    const key = b.subarray(start, end)
+    for (const { id } of info.past) this.#drop(index, id, key)
+    this.#drop(index, TRAIL, key)
     this.types.remove(this.types.find(b, start, end), index)
   }
 
-  #keep(index: Index, next: string, text: string, b: Uint8Array, start: number, end: number): void {
-    const delta = deltaOf(next, text)
-    const stored = delta === undefined ? text : JSON.stringify(delta)
+  #keep(index: Index, key: Uint8Array, version: PastVersion, form: number, record: string): PastVersion {
     const w = this.#record
     w.reset()
-    w.u8(delta === undefined ? 1 : 0)
-    this.#writeText(w, stored)
-    const handle = this.#findPast(index, b, start, end)
-    this.past.put(handle, index, this.#name.buffer, 0, this.#name.length, w.buffer, 0, w.length)
+    w.u8(form)
+    this.#writeText(w, record)
+    this.#putPast(index, version.id, key)
+    return version
   }
 
-  /** Drops the oldest until the others are few and short enough. */
+  /** Drops the oldest versions until the others are within the limits. */
   #bounded(
-    past: readonly Past[],
     index: Index,
-    most: number,
-    b: Uint8Array,
-    start: number,
-    end: number,
-  ): readonly Past[] {
+    key: Uint8Array,
+    past: readonly PastVersion[],
+    maxVersions: number,
+    maxBytes: number,
+  ): readonly PastVersion[] {
     let bytes = 0
     let first = past.length
-    while (first > 0 && past.length - first < KEPT_VERSIONS) {
-      const { successor } = past[first - 1]!
-      bytes += this.past.valueLengthOf(this.#findPast(successor, b, start, end))
-      if (bytes > most || index - successor >= KEPT_ENTRIES) break
+    while (first > 0 && past.length - first < maxVersions) {
+      const { id } = past[first - 1]!
+      bytes += this.past.valueLengthOf(this.#findPast(id, key))
+      // A lasting version cannot be rebuilt once a later one has expired.
+      const outlastsNext = first < past.length && id > past[first]!.id
+      if (bytes > maxBytes || index - id >= KEPT_ENTRIES || outlastsNext) break
       first--
     }
-    for (const { successor } of past.slice(0, first)) this.#drop(index, successor, b, start, end)
+    for (const { id } of past.slice(0, first)) this.#drop(index, id, key)
     return past.slice(first)
   }
 
-  /** Of all keys, what nobody may ask for any more. */
-  #dropOld(index: Index): void {
-    for (let drops = 0; drops < DROPS; drops++) {
+  /** Drops the expired versions of all keys. */
+  #dropExpired(index: Index): void {
+    for (let drops = 0; drops < MAX_DROPS; drops++) {
       let first = 0
       this.past.scan(this.#name.buffer, 0, 0, false, (handle) => {
         first = handle
@@ -174,43 +251,50 @@ export class MergeTable {
       })
       if (first === 0) return
       const name = this.past.keyOf(first)
-      const successor = readOrdered(name, 0)
-      if (index - successor < KEPT_ENTRIES) return
-      this.#drop(index, successor, name, ID_BYTES, name.length)
-      const kept = this.find(name, ID_BYTES, name.length)!
-      const past = kept.past.filter((each) => each.successor !== successor)
-      this.#save(index, { ...kept, past }, name, ID_BYTES, name.length)
+      const id = readOrdered(name, 0)
+      if (index - id < KEPT_ENTRIES) return
+      const key = name.subarray(ID_BYTES)
+      this.#drop(index, id, key)
+      const info = this.find(key, 0, key.length)!
+      this.#save(index, key, { ...info, past: info.past.filter((each) => each.id !== id) })
     }
   }
 
-  #drop(index: Index, successor: Index, b: Uint8Array, start: number, end: number): void {
-    const handle = this.#findPast(successor, b, start, end)
+  #drop(index: Index, id: number, key: Uint8Array): void {
+    const handle = this.#findPast(id, key)
     if (handle !== 0) this.past.remove(handle, index)
   }
 
-  #findPast(successor: Index, b: Uint8Array, start: number, end: number): number {
+  /** Stores the content of `#record` under an id. */
+  #putPast(index: Index, id: number, key: Uint8Array): void {
+    const handle = this.#findPast(id, key)
+    const [name, record] = [this.#name, this.#record]
+    this.past.put(handle, index, name.buffer, 0, name.length, record.buffer, 0, record.length)
+  }
+
+  #findPast(id: number, key: Uint8Array): number {
     const w = this.#name
     w.reset()
     w.grow(ID_BYTES)
-    writeOrdered(w.buffer, 0, successor)
-    w.rawRange(b, start, end)
+    writeOrdered(w.buffer, 0, id)
+    w.raw(key)
     return this.past.find(w.buffer, 0, w.length)
   }
 
-  #save(index: Index, kept: Kept, b: Uint8Array, start: number, end: number): void {
+  #save(index: Index, key: Uint8Array, info: KeyInfo): void {
     const w = this.#record
     w.reset()
-    w.u53(kept.born)
-    w.u32(kept.typeVersion)
-    w.u8(this.#bytes.utf8Length(kept.rule))
-    this.#writeText(w, kept.rule)
-    writeU16(w, this.#bytes.utf8Length(kept.type))
-    this.#writeText(w, kept.type)
-    for (const { version, successor } of kept.past) {
+    w.u53(info.born)
+    w.u32(info.typeVersion)
+    w.u8(this.#bytes.utf8Length(info.rule))
+    this.#writeText(w, info.rule)
+    writeU16(w, this.#bytes.utf8Length(info.type))
+    this.#writeText(w, info.type)
+    for (const { version, id } of info.past) {
       w.u53(version)
-      w.u53(successor)
+      w.u53(id)
     }
-    this.types.put(this.types.find(b, start, end), index, b, start, end, w.buffer, 0, w.length)
+    this.types.put(this.types.find(key, 0, key.length), index, key, 0, key.length, w.buffer, 0, w.length)
   }
 
   #writeText(w: Writer, text: string): void {

@@ -5,8 +5,8 @@
 // addition, in its order, makes a further version of the machine, which the group changes to as to
 // any other.
 import { NOT_YET, type BytesPort } from '@coppice/protocol'
-import { parseType, type MergeRule, type MergeType } from '@coppice/mergeable/core'
-import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGES } from '../wire/since.js'
+import { parseType, withLegacyRules, type MergeRule, type MergeType } from '@coppice/mergeable/core'
+import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGE_PATCHES, SINCE_MERGES } from '../wire/since.js'
 import type { ParsedMerge } from '../wire/merge-operations.js'
 
 /** A type or a rule of one's own. Only add to the end of a list of them. */
@@ -48,6 +48,11 @@ export class MergeRegistry {
     return this.#version >= SINCE_DELETED_RANGES
   }
 
+  /** Whether merges follow the rules of vkv/4 to vkv/6. */
+  get isLegacy(): boolean {
+    return this.#version < SINCE_MERGE_PATCHES
+  }
+
   use(version: string): void {
     const later = this.versions.indexOf(version) - 1
     const perVersion = this.#own.length + 1
@@ -63,7 +68,10 @@ export class MergeRegistry {
 
   /** Why a merge may not enter the log: members must have its types and rules. */
   problemOf(merge: ParsedMerge, b: Uint8Array): string | undefined {
+    if (merge.since > SINCE_MERGES && !this.has(merge.since)) return this.problemSince(merge.since, 'merge')
     const problem = this.merges ? this.#unknownIn(merge, b) : 'the store has not merged before'
+    if (problem !== undefined && this.isLegacy && this.#isKnownLater(merge, b))
+      return this.problemSince(SINCE_MERGE_PATCHES, 'merge')
     if (problem === undefined || !this.hasNewer) return problem
     return waits('merge', problem)
   }
@@ -80,12 +88,23 @@ export class MergeRegistry {
       : waits(what, `the store goes by ${nameOf(this.#version)}, and this needs ${nameOf(since)}`)
   }
 
-  #unknownIn({ edits }: ParsedMerge, b: Uint8Array): string | undefined {
+  /** Whether a newer version could have the types and rules that this one lacks for the merge. */
+  needsNewer(merge: ParsedMerge, b: Uint8Array): boolean {
+    return this.hasNewer || (this.isLegacy && this.#unknownIn(merge, b) !== undefined && this.#isKnownLater(merge, b))
+  }
+
+  /** Whether the merge names a type that only vkv/7 has, and nothing else that is unknown. */
+  #isKnownLater(merge: ParsedMerge, b: Uint8Array): boolean {
+    const own = this.#inForce.filter(isType)
+    return this.merges && this.#unknownIn(merge, b, (name) => parseType(name, own)) === undefined
+  }
+
+  #unknownIn({ edits }: ParsedMerge, b: Uint8Array, typeOf = (name: string) => this.typeOf(name)): string | undefined {
     for (const { typeStart, typeEnd, ruleStart, ruleEnd } of edits) {
       const rule = this.#bytes.utf8(b, ruleStart, ruleEnd)
       if (rule !== '' && this.ruleOf(rule) === undefined) return `merge: the servers of this group have no rule ${rule}`
       try {
-        this.typeOf(this.#bytes.utf8(b, typeStart, typeEnd))
+        typeOf(this.#bytes.utf8(b, typeStart, typeEnd))
       } catch (error) {
         return `merge: ${(error as Error).message}`
       }
@@ -97,7 +116,8 @@ export class MergeRegistry {
   typeOf(name: string): MergeType {
     let type = this.#parsed.get(name)
     if (type === undefined) {
-      type = parseType(name, this.#inForce.filter(isType))
+      const parse = (): MergeType => parseType(name, this.#inForce.filter(isType))
+      type = this.isLegacy ? withLegacyRules(parse) : parse()
       if (this.#parsed.size >= MAX_PARSED) this.#parsed.clear()
       this.#parsed.set(name, type)
     }

@@ -1,12 +1,13 @@
-// Merges as bytes (PROTOCOL 9): values that were edited elsewhere, all merged in one entry or none.
-// The parser that validation and apply share.
+// The encoding of a merge (PROTOCOL 9), which applies all of its edits in one entry or none of them.
+// Validation and apply share this parser. All strings are UTF-8.
 //
 //   merge:  u8 kind · u8 n · n × guard · u16 n · n × edit
-//   edit:   u8 flags · u16 n · key · u32 typeVersion · u16 n · type · u8 n · rule · [u53 ifVersion] · (u53 version | u32 n · value) ·
-//           u32 n · (value | delta)                                                             texts, in UTF-8
+//   edit:   u8 flags · u16 n · key · u32 typeVersion · u16 n · type · u8 n · rule · [u53 ifVersion] · [u32 stamp] ·
+//           (u53 version | u32 n · value) · u32 n · (value | delta | patch)
 import { MAX_MERGE_BYTES, MAX_MERGED_BYTES, MAX_MERGES, readU32, Writer, type Index } from '@coppice/protocol'
 import { compareBytes } from '../table/compare-bytes.js'
 import { guardsEnd, keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from './operation-parts.js'
+import { SINCE_MERGE_PATCHES, SINCE_MERGES } from './since.js'
 import { wholeNumber } from './whole-number.js'
 
 export const OP_MERGE = 70
@@ -14,35 +15,48 @@ export const OP_MERGE = 70
 const FLAG_LCA_VALUE = 1
 const FLAG_DELTA = 2
 const FLAG_IF_VERSION = 4
-const KNOWN_FLAGS = FLAG_LCA_VALUE | FLAG_DELTA | FLAG_IF_VERSION
+// The following flags need vkv/7.
+const FLAG_PATCH = 8
+const FLAG_STAMP = 16
+const FLAG_MIGRATES = 32
+const KNOWN_FLAGS = FLAG_LCA_VALUE | FLAG_DELTA | FLAG_IF_VERSION | FLAG_PATCH | FLAG_STAMP | FLAG_MIGRATES
 
-/** Bytes of a type's name. */
+/** The limits of vkv/4 to vkv/6 for a value and for an operation, in bytes. */
+export const LEGACY_MAX_MERGED_BYTES = 1_024 * 1_024
+const LEGACY_MAX_MERGE_BYTES = 4 * LEGACY_MAX_MERGED_BYTES
+
+/** The longest name of a type, in bytes. */
 export const MAX_TYPE_BYTES = 1_024
 
-/** One edit, its texts as bytes. */
+/** One edit, with its strings encoded as UTF-8. */
 export interface MergeStep {
   readonly key: Uint8Array
   readonly type: Uint8Array
   readonly typeVersion: number
-  /** Empty: none is named. */
+  /** Empty if the edit names no rule. */
   readonly rule: Uint8Array
   readonly ifVersion?: Index | undefined
+  readonly stamp?: number | undefined
+  readonly migrates?: boolean | undefined
   readonly lca: { readonly version: Index } | { readonly value: Uint8Array }
-  readonly incoming: { readonly value: Uint8Array } | { readonly delta: Uint8Array }
+  readonly incoming: { readonly value: Uint8Array } | { readonly delta: Uint8Array } | { readonly patch: Uint8Array }
 }
 
-/** The operation that merges all of these. */
+/** Encodes the operation that merges all of these edits. */
 export function encodeMerge(steps: readonly MergeStep[], guards: readonly Guard[] = []): Uint8Array {
   const w = new Writer(256)
   w.u8(OP_MERGE)
   w.u8(guards.length)
   for (const guard of guards) writeGuard(w, guard)
   writeU16(w, steps.length)
-  for (const { key, type, typeVersion, rule, ifVersion, lca, incoming } of steps) {
+  for (const { key, type, typeVersion, rule, ifVersion, stamp, migrates, lca, incoming } of steps) {
     w.u8(
       ('value' in lca ? FLAG_LCA_VALUE : 0) |
         ('delta' in incoming ? FLAG_DELTA : 0) |
-        (ifVersion === undefined ? 0 : FLAG_IF_VERSION),
+        ('patch' in incoming ? FLAG_PATCH : 0) |
+        (ifVersion === undefined ? 0 : FLAG_IF_VERSION) |
+        (stamp === undefined ? 0 : FLAG_STAMP) |
+        (migrates === true ? FLAG_MIGRATES : 0),
     )
     writeKey(w, key)
     w.u32(typeVersion)
@@ -50,14 +64,15 @@ export function encodeMerge(steps: readonly MergeStep[], guards: readonly Guard[
     w.u8(rule.length)
     w.raw(rule)
     if (ifVersion !== undefined) w.u53(ifVersion)
+    if (stamp !== undefined) w.u32(stamp)
     if ('value' in lca) w.bytes(lca.value)
     else w.u53(lca.version)
-    w.bytes('value' in incoming ? incoming.value : incoming.delta)
+    w.bytes('value' in incoming ? incoming.value : 'delta' in incoming ? incoming.delta : incoming.patch)
   }
   return w.view()
 }
 
-/** One edit taken apart: places in its buffer. */
+/** A parsed edit, as positions in its buffer. */
 export interface ParsedEdit {
   keyStart: number
   keyEnd: number
@@ -66,13 +81,17 @@ export interface ParsedEdit {
   typeEnd: number
   ruleStart: number
   ruleEnd: number
-  /** -1: no such condition. */
+  /** -1 if the edit has no such condition. */
   ifVersion: Index
-  /** -1: the ancestor is given by its value. */
+  /** -1 if the ancestor is given by its value. */
   lcaVersion: Index
   lcaStart: number
   lcaEnd: number
+  /** The stamp that the ancestor's version must have, or -1 if the edit has no such condition. */
+  stamp: number
   isDelta: boolean
+  isPatch: boolean
+  migrates: boolean
   incomingStart: number
   incomingEnd: number
 }
@@ -81,8 +100,10 @@ export class ParsedMerge {
   guards = 0
   guardsAt = 0
   edits: ParsedEdit[] = []
+  /** The oldest version of the state machine that can apply the operation. */
+  since: number = SINCE_MERGES
 
-  /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
+  /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (end - start > MAX_MERGE_BYTES) return `merge of ${end - start} bytes is above the limit of ${MAX_MERGE_BYTES}`
     if (start + 2 > end) return 'merge is cut off'
@@ -104,7 +125,8 @@ export class ParsedMerge {
     }
     if (at !== end) return `merge: ${end - at} bytes too many`
     this.edits = edits
-    return isTwice(b, edits) ? 'merge: a key stands there twice' : undefined
+    this.since = end - start > LEGACY_MAX_MERGE_BYTES || !edits.every(isLegacyEdit) ? SINCE_MERGE_PATCHES : SINCE_MERGES
+    return hasDuplicateKey(b, edits) ? 'merge: a key occurs twice' : undefined
   }
 }
 
@@ -126,9 +148,18 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
   let ifVersion = -1
   if ((flags & FLAG_IF_VERSION) !== 0) {
     ifVersion = wholeNumber(b, at, end)
-    if (ifVersion < 0) return 'ifVersion is no version'
+    if (ifVersion < 0) return 'ifVersion is not a valid version'
     at += 8
   }
+  let stamp = -1
+  if ((flags & FLAG_STAMP) !== 0) {
+    if (at + 4 > end) return 'stamp is cut off'
+    stamp = readU32(b, at)
+    at += 4
+  }
+  const form = flags & (FLAG_DELTA | FLAG_PATCH | FLAG_MIGRATES)
+  if ((form & (form - 1)) !== 0) return 'an edit can be only one of a delta, a patch and a migration'
+  if (form === FLAG_MIGRATES && ifVersion < 0) return 'a migration needs ifVersion'
   const edit = {
     keyStart: start + 3,
     keyEnd: afterKey,
@@ -141,11 +172,14 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
     lcaVersion: -1,
     lcaStart: at,
     lcaEnd: at,
-    isDelta: (flags & FLAG_DELTA) !== 0,
+    stamp,
+    isDelta: form === FLAG_DELTA,
+    isPatch: form === FLAG_PATCH,
+    migrates: form === FLAG_MIGRATES,
   }
   if ((flags & FLAG_LCA_VALUE) === 0) {
     edit.lcaVersion = wholeNumber(b, at, end)
-    if (edit.lcaVersion < 0) return "the ancestor's version is none"
+    if (edit.lcaVersion < 0) return "the ancestor's version is not valid"
     at += 8
   } else {
     const after = textEnd(b, at, end, 'the ancestor')
@@ -153,8 +187,13 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
     edit.lcaStart = at + 4
     edit.lcaEnd = at = after
   }
-  const after = textEnd(b, at, end, 'what comes in')
+  const after = textEnd(b, at, end, 'the incoming value')
   return typeof after === 'string' ? after : { ...edit, incomingStart: at + 4, incomingEnd: after }
+}
+
+function isLegacyEdit(edit: ParsedEdit): boolean {
+  const longest = Math.max(edit.lcaEnd - edit.lcaStart, edit.incomingEnd - edit.incomingStart)
+  return !edit.isPatch && !edit.migrates && edit.stamp < 0 && longest <= LEGACY_MAX_MERGED_BYTES
 }
 
 function textEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
@@ -164,7 +203,7 @@ function textEnd(b: Uint8Array, at: number, end: number, what: string): number |
   return at + 4 + length > end ? `${what} is cut off` : at + 4 + length
 }
 
-function isTwice(b: Uint8Array, edits: readonly ParsedEdit[]): boolean {
+function hasDuplicateKey(b: Uint8Array, edits: readonly ParsedEdit[]): boolean {
   const sorted = edits.toSorted((x, y) => compareBytes(b, x.keyStart, x.keyEnd, b, y.keyStart, y.keyEnd))
   return sorted.some((edit, i) => {
     const before = sorted[i - 1]

@@ -1,5 +1,5 @@
-// The reply of a merge: what became of each edit, as JSON. It is kept for its repetitions, so what
-// makes it too long is left out: whoever asked reads the value.
+// The reply to a merge: one answer for each edit, as JSON. It is stored under the idempotency key, so
+// values that would make it too long are left out, and the client reads them instead.
 //
 //   u8 0 · answers as JSON  |  refusals of any write (replies.ts)
 import { MAX_STORED_REPLY_BYTES, type BytesPort, type TextPort, type Writer } from '@coppice/protocol'
@@ -7,13 +7,13 @@ import type { Delta, MergeAnswer } from '@coppice/mergeable/core'
 import { decodeWriteReply, WRITE_OK, type WriteReply } from './replies.js'
 
 /**
- * An answer as it is sent. `long`: its value was left out; `delta` says how it differs from what
- * came in.
+ * An answer as it is sent. `long` means that its value or patch was left out. `delta` then turns the
+ * incoming value into the merged one, if there was space for it.
  */
 export type SentAnswer = MergeAnswer & { readonly long?: true; readonly delta?: Delta }
 
-/** So much of a reply is for values and sides of conflicts, the rest for bare answers. */
-const DETAIL_BYTES = MAX_STORED_REPLY_BYTES / 2
+/** Values and the sides of conflicts can take this much of a reply. The rest is reserved for brief answers. */
+export const DETAIL_BYTES = MAX_STORED_REPLY_BYTES / 2
 const BRIEF_CHARS = 100
 
 export function writeAnswers(answers: readonly SentAnswer[], bytes: BytesPort, out: Writer): void {
@@ -32,16 +32,16 @@ export function writeAnswers(answers: readonly SentAnswer[], bytes: BytesPort, o
 }
 
 function brief(answer: MergeAnswer): SentAnswer {
-  if ('ok' in answer) return { ok: true, version: answer.version, long: true }
+  if ('ok' in answer) return { ok: true, version: answer.version, long: true, stamp: answer.stamp }
   if ('refused' in answer) return { refused: answer.refused.slice(0, BRIEF_CHARS) }
-  // Others of the same request were told why.
+  // Earlier answers of this reply already show why the request failed.
   if ('typeMismatch' in answer) return { held: true }
   if (!('conflict' in answer)) return answer
   const { code, message } = answer.conflict
   return { conflict: { code, message: message.slice(0, BRIEF_CHARS), path: [] } }
 }
 
-/** Throws DecodeError, or what JSON says. */
+/** Throws a DecodeError or a SyntaxError for a malformed reply. */
 export function decodeMergeReply(
   reply: Uint8Array,
   text: TextPort,

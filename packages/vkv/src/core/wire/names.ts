@@ -22,6 +22,7 @@ import {
   QUERY_GET,
   QUERY_GET_MANY,
   QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
   QUERY_RANGE,
 } from './queries.js'
 import { OP_REVOKE_LEASES } from './revoke-leases.js'
@@ -67,6 +68,7 @@ const queries: OperationNames = {
   [QUERY_GET_MANY]: 'getMany',
   [QUERY_ENTRIES]: 'getMany',
   [QUERY_MERGEABLE]: 'getMergeable',
+  [QUERY_MERGEABLE_SINCE]: 'getMergeableSince',
   [QUERY_RANGE]: 'range',
   [QUERY_COUNT]: 'count',
   [QUERY_GET_AT]: 'getAt',

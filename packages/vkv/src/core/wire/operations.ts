@@ -19,7 +19,7 @@ import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation
 import { isSessionOperation, OP_END_SESSION, parseSessionOperation } from './session-operations.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
-import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS, SINCE_MERGES } from './since.js'
+import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS } from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
 import { wholeNumber } from './whole-number.js'
@@ -223,9 +223,11 @@ export class ParsedOperation {
         this.since = this.txn.since
         return problem
       }
-      case OP_MERGE:
-        this.since = SINCE_MERGES
-        return this.merge.parse(b, start, end)
+      case OP_MERGE: {
+        const problem = this.merge.parse(b, start, end)
+        this.since = this.merge.since
+        return problem
+      }
       case OP_INCREMENT:
         this.since = SINCE_INCREMENTS
         return parseIncrement(this, b, start, end)

@@ -8,6 +8,7 @@
 import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, Writer } from '@coppice/protocol'
 import { compareBytes } from '../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from './operation-parts.js'
+import { wholeNumber } from './whole-number.js'
 
 export const QUERY_GET = 1
 /** First byte of the query for several keys. */
@@ -16,6 +17,10 @@ export const QUERY_RANGE = 3
 export const QUERY_COUNT = 4
 /** A get that also says of which mergeable type the value is. */
 export const QUERY_MERGEABLE = 5
+/** The changes of a mergeable value since a version (merges/read-changes.ts). */
+export const QUERY_MERGEABLE_SINCE = 40
+/** The bytes of that query before its key, including the length of the key. */
+export const SINCE_HEAD_BYTES = 16
 /** A get that also says when the key ends. Its number stands behind those of past-queries.ts. */
 export const QUERY_ENTRY = 11
 /** A getMany that does. */
@@ -207,6 +212,12 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     case QUERY_MERGEABLE: {
       const at = keyEnd(b, start + 1, end, 'get: key')
       return typeof at === 'string' ? at : trailing('get', at, end)
+    }
+    case QUERY_MERGEABLE_SINCE: {
+      if (start + SINCE_HEAD_BYTES > end || b[start + 1]! > 3 || wholeNumber(b, start + 2, end) < 0)
+        return 'getMergeable is cut off, or has unknown flags or an invalid version'
+      const at = keyEnd(b, start + SINCE_HEAD_BYTES - 2, end, 'getMergeable: key')
+      return typeof at === 'string' ? at : trailing('getMergeable', at, end)
     }
     case QUERY_ENTRY: {
       if (start + 2 > end || b[start + 1]! > 1) return 'entry is truncated, or has unknown flags'

@@ -1,7 +1,7 @@
-// Clocks, timers and random names: the same in Node and in browsers.
+// The clocks, timers and random ids of a workspace. Node and browsers have the same APIs for them.
 import type { CopyPorts } from '../client/ports.js'
 
-export const surroundings: Omit<CopyPorts, 'storage'> = {
+export const platform: Omit<CopyPorts, 'storage'> = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   randomId: () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => (byte % 36).toString(36)).join(''),

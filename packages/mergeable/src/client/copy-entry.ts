@@ -1,0 +1,138 @@
+// The mutable record of one working copy in memory, and the conversion of its state when its type gains
+// fields or is migrated to a new type version.
+import { edit, type MergeType, type Stamps } from '../merge-type.js'
+import type { StoredType } from '../operation.js'
+import { parseType } from '../parse.js'
+import { convert } from '../structure/evolve.js'
+import { type Contradiction, realigned } from '../structure/reconcile.js'
+import { traitsOf } from '../structure/traits.js'
+import {
+  type Base,
+  type CopyState,
+  derived,
+  detached,
+  essentialLinks,
+  missing,
+  sharing,
+  sized,
+  type Sized,
+} from './copy-state.js'
+
+/**
+ * Fills in a value of a new type version from the view of an older one. `draft` starts with every part
+ * that has the same path and type in both. The function must be deterministic, because several devices
+ * run it, and each runs it on more than one value.
+ */
+export type Migrate<Draft = unknown> = (old: never, draft: Draft, from: StoredType) => void
+
+/** Identifies a copy. It is saved with the copy, so that its edits can be sent without opening it. */
+export interface CopyKind extends StoredType {
+  readonly key: string
+  readonly accept?: string | undefined
+}
+
+/** A type in the version that a value was written with. */
+export interface Schema {
+  readonly type: MergeType
+  readonly typeVersion: number
+}
+
+/** The store's value, in the type that the copy had when it was read. */
+export interface Remote extends Schema {
+  readonly base: Base
+  /** Whether the store was restored to a state without the copy's base. */
+  readonly isRestored: boolean
+}
+
+export interface CopyEntry {
+  kind: CopyKind
+  /** Has all fields that the copy has seen, and shows those that the application has opened it with. */
+  type: MergeType
+  /** Immutable, and replaced on every change. */
+  state: CopyState
+  /** Whether the application has opened the copy. */
+  isOpen: boolean
+  migrate?: Migrate | undefined
+  /** The store's value when a sync or a pull last failed to merge, and the conflicts that it reported. */
+  theirs?: (Remote & { readonly reported: readonly Contradiction[] }) | undefined
+}
+
+export function schemaOf({ type, kind }: CopyEntry): Schema {
+  return { type, typeVersion: kind.typeVersion }
+}
+
+/** Parses a stored type. It can refer to the custom types in `own`, and to those that `known` contains. */
+export function storedTypeOf(name: string, known: MergeType | undefined, own: readonly MergeType[]): MergeType {
+  const leavesOf = (type: MergeType): readonly MergeType[] =>
+    traitsOf(type).container?.types.flatMap(leavesOf) ?? [type]
+  if (known === undefined) return parseType(name, own)
+  return known.name === name ? known : parseType(name, [...own, ...leavesOf(known)])
+}
+
+/** Converts a value to another schema, by the application's migration if the type versions differ. */
+export function carried(from: Schema, to: Schema, migrate: Migrate | undefined, value: unknown): unknown {
+  const converted = convert(from.type, to.type, value)
+  if (from.typeVersion === to.typeVersion) return converted
+  // Deterministic stamps give every device the same result for the same value.
+  let tokens = 0
+  const stamps: Stamps = { by: '', fresh: () => `v${to.typeVersion}:${(++tokens).toString(36)}` }
+  const old = { type: from.type.name, typeVersion: from.typeVersion }
+  return edit(to.type, converted, stamps, (draft) => migrate!(from.type.view(value) as never, draft, old))
+}
+
+/** Returns the store's value in the entry's present type, which `open` can have changed since it was read. */
+export function baseOf(entry: CopyEntry, remote: Remote): Base {
+  return carriedBase(remote, schemaOf(entry), entry.migrate, remote.base)
+}
+
+function carriedBase(from: Schema, to: Schema, migrate: Migrate | undefined, base: Base): Base {
+  if (from.type.name === to.type.name && from.typeVersion === to.typeVersion) return base
+  if (base.version === 0) return missing(to.type)
+  const value = sized(to.type, carried(from, to, migrate, base.value))
+  return from.typeVersion === to.typeVersion ? { ...base, ...value } : { ...detached(value, base), isMigrated: true }
+}
+
+/** Converts a state to another schema. The undo history is dropped. */
+export function carriedState(
+  from: Schema,
+  to: Schema,
+  migrate: Migrate | undefined,
+  state: CopyState,
+  stamps: Stamps,
+): CopyState {
+  const base = carriedBase(from, to, migrate, state.base)
+  const carry = (value: unknown): unknown => carried(from, to, migrate, value)
+  const isMigration = from.typeVersion !== to.typeVersion
+  return {
+    ...withValues(to.type, state, base, (previous, value) =>
+      isMigration ? realigned(to.type, previous, carry(value), stamps) : carry(value),
+    ),
+    recovered: state.recovered && sized(to.type, carry(state.recovered.value)),
+  }
+}
+
+/**
+ * Prepares a migrated state for a merge with `to`. Each migration of a text numbers its characters anew,
+ * so the base and the links are expressed as edits of the text in `to`.
+ */
+export function alignedWith(type: MergeType, state: CopyState, to: Base, stamps: Stamps): CopyState {
+  const { base } = state
+  if (base.isMigrated !== true || state.links.length === 0 || type.equals(base.value, to.value)) return state
+  const aligned = { ...base, ...sized(type, realigned(type, to.value, base.value, stamps)) }
+  return withValues(type, state, aligned, (previous, value) => realigned(type, previous, value, stamps))
+}
+
+function withValues(
+  type: MergeType,
+  state: CopyState,
+  base: Base,
+  change: (previous: unknown, value: unknown) => unknown,
+): CopyState {
+  let previous: Sized = base
+  const links = essentialLinks(state).map((link) => {
+    const next = derived(type, previous, sharing(type, previous.value, change(previous.value, link.value)))
+    previous = next
+    return { ...link, ...next }
+  })
+  return { ...state, base, links }
+}

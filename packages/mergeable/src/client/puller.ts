@@ -1,0 +1,88 @@
+// Moves a copy to the store's present value, with the copy's edits on top of it.
+import type { Json } from '../elements/element.js'
+import { MergeError } from '../errors.js'
+import type { MergeAnswer } from '../operation.js'
+import { alignedWith, baseOf, type CopyEntry, type Remote, schemaOf } from './copy-entry.js'
+import { type Base, detached, missing, rebased } from './copy-state.js'
+import type { CallOptions } from './merge-store.js'
+import { HELD, MERGED, ORDINARY, type SyncOutcome } from './outcomes.js'
+import type { Reader } from './reader.js'
+import { conflictsWith, deletedOutcome, restoredOutcome } from './resolution.js'
+import type { WorkspaceState } from './workspace-state.js'
+
+export class Puller {
+  readonly #state: WorkspaceState
+  readonly #reader: Reader
+
+  constructor(state: WorkspaceState, reader: Reader) {
+    this.#state = state
+    this.#reader = reader
+  }
+
+  /** The copy must have no request in flight. */
+  async pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome> {
+    const found = await this.#reader.read(entry, call)
+    if (typeof found === 'string') return { typeMismatch: found }
+    const restored = this.checkRestored(entry, found)
+    if (restored !== undefined) return restored
+    const { type, state } = entry
+    const now = baseOf(entry, found)
+    if (isSameRevision(now, state.base)) return MERGED
+    const isDeleted = now.version === 0 && !found.isRestored
+    if (isDeleted && state.links.length > 0) return deletedOutcome(entry, found)
+    try {
+      const recovered = now.version === state.base.version ? state.recovered : undefined
+      this.#state.set(entry, { ...rebased(type, alignedWith(type, state, now, this.#state.stamps), 0, now), recovered })
+      entry.theirs = undefined
+    } catch (error) {
+      if (!(error instanceof MergeError)) throw error
+      return { conflict: conflictsWith(entry, found) }
+    }
+    return isDeleted ? { deleted: true } : MERGED
+  }
+
+  /** Returns the outcome `restored` if the store lacks data of the copy's base, and marks that base as lost. */
+  checkRestored(entry: CopyEntry, remote: Remote): SyncOutcome | undefined {
+    const { state } = entry
+    const now = baseOf(entry, remote)
+    // Recovered data can only be merged into the version that it was recovered against. After any other
+    // write it counts as lost again, because that write can have come from a copy with the same data.
+    const isOutdated = state.recovered !== undefined && (remote.isRestored || now.version !== state.base.version)
+    if (isOutdated) {
+      const base = detached(state.recovered, { version: undefined, stamps: state.base.stamps, isLost: true })
+      this.#state.set(entry, { ...state, base, recovered: undefined })
+    } else if (!remote.isRestored) return undefined
+    const { base } = entry.state
+    if (entry.type.equals(base.value, now.value)) return undefined
+    if (base.isLost !== true) this.#state.set(entry, { ...state, base: { ...detached(base, base), isLost: true } })
+    return restoredOutcome(entry, remote)
+  }
+
+  /** Returns the outcome for an answer of the store that is not `ok`. */
+  async explain(entry: CopyEntry, answer: MergeAnswer, call: CallOptions): Promise<SyncOutcome> {
+    if ('refused' in answer) return { refused: answer.refused }
+    if ('tooLarge' in answer) return { tooLarge: true }
+    if ('changed' in answer || 'needLca' in answer) return { changed: true }
+    if ('typeMismatch' in answer) return { typeMismatch: answer.typeMismatch?.type ?? ORDINARY }
+    if (!('deleted' in answer || 'conflict' in answer)) return HELD
+    const found = await this.#reader.read(entry, call)
+    if (typeof found === 'string') return { typeMismatch: found }
+    if (found.isRestored || entry.state.recovered !== undefined) {
+      const restored = this.checkRestored(entry, found)
+      if (restored !== undefined) return restored
+    }
+    if ('deleted' in answer || found.base.version === 0)
+      return deletedOutcome(entry, { ...schemaOf(entry), base: missing(entry.type), isRestored: false })
+    const conflict = conflictsWith(entry, { ...found, isRestored: false })
+    if (conflict.length > 0) return { conflict }
+    // The value has changed again since the store found the conflict, but the store's answer still locates it.
+    const { path, message, sides } = answer.conflict
+    const { base, current, incoming } = (sides ?? {}) as { base?: Json; current?: Json; incoming?: Json }
+    return { conflict: [{ path, why: message, base, theirs: current, mine: incoming }] }
+  }
+}
+
+function isSameRevision(a: Base, b: Base): boolean {
+  const [x, y] = [a.revision, b.revision]
+  return a.version === b.version && x?.stamp === y?.stamp && x?.cluster === y?.cluster && b.isUnverified !== true
+}

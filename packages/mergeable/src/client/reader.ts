@@ -1,0 +1,146 @@
+// Reads the store's value for a copy. It fetches only the changes since the copy's base where it can,
+// adopts fields that other versions of the application have added, and notices a restored store.
+import { MergeError } from '../errors.js'
+import type { MergeType } from '../merge-type.js'
+import type { ChangesSince, Revision, StoredChanges, StoredValue } from '../operation.js'
+import { convert, hasSameFields, unionOf } from '../structure/evolve.js'
+import { applyPatch } from '../structure/patch.js'
+import { codeOf } from './copies-error.js'
+import { carried, type CopyEntry, type Remote, schemaOf, storedTypeOf } from './copy-entry.js'
+import { type Base, derived, missing, type Origin, sharing, sized } from './copy-state.js'
+import { MAX_STAMPS } from './limits.js'
+import type { CallOptions, MergeStore } from './merge-store.js'
+import { ORDINARY } from './outcomes.js'
+import type { WorkspaceState } from './workspace-state.js'
+
+/** The store's value, or the name of its type if that is incompatible with the copy's. */
+export type Found = Remote | string
+
+export class Reader {
+  readonly #store: MergeStore
+  readonly #state: WorkspaceState
+
+  constructor(store: MergeStore, state: WorkspaceState) {
+    this.#store = store
+    this.#state = state
+  }
+
+  async read(entry: CopyEntry, call: CallOptions): Promise<Found> {
+    for (let needsWhole = false; ;) {
+      const { base } = entry.state
+      const whole = needsWhole || base.version === undefined || base.isUnverified === true
+      const answer = await this.#fetch(entry, base.revision ?? { version: 0 }, whole, call)
+      if (answer === ORDINARY) return answer
+      // The application can call `discard`, `resolve` or `open` while the request is in flight.
+      if (entry.state.base !== base) continue
+      const found = this.#interpret(entry, answer)
+      if (found !== undefined) return found
+      needsWhole = true
+    }
+  }
+
+  /** Whether the store's history of the key still includes a revision. */
+  async includes(entry: CopyEntry, revision: Revision, call: CallOptions): Promise<boolean> {
+    const answer = await this.#fetch(entry, revision, false, call)
+    return typeof answer === 'object' && !('restored' in answer) && answer.version >= revision.version
+  }
+
+  #fetch(
+    entry: CopyEntry,
+    since: Revision,
+    whole: boolean,
+    call: CallOptions,
+  ): Promise<ChangesSince | typeof ORDINARY> {
+    return this.#store.kv.getMergeable(entry.kind.key, { ...call, since, whole }).catch((error: unknown) => {
+      if (codeOf(error) !== 'CONFLICT') throw error
+      return ORDINARY
+    })
+  }
+
+  /** Returns undefined if the answer has changes that cannot be applied to the base. */
+  #interpret(entry: CopyEntry, answer: ChangesSince): Found | undefined {
+    const isReported = answer !== undefined && 'restored' in answer
+    const stored = isReported ? answer.restored : answer
+    const wasLost = isReported || entry.state.base.isLost === true
+    if (stored === undefined) return { ...schemaOf(entry), base: missing(entry.type), isRestored: wasLost }
+    const type = this.#parse(entry, stored.type)
+    if (type === undefined) return stored.type
+    const next =
+      stored.typeVersion === entry.kind.typeVersion ? this.#current(entry, type, stored) : migrated(entry, type, stored)
+    if (typeof next !== 'object') return next
+    // These two checks also work with a store that has no stamps.
+    const { base } = entry.state
+    const isOlder = stored.version < (base.revision?.version ?? 0)
+    const isOther = stored.version === base.version && !entry.type.equals(base.value, next.value)
+    const isRestored = wasLost || isOlder || isOther
+    const stamps = 'changes' in stored ? stored.changes.map(({ stamp }) => stamp) : undefined
+    return {
+      ...schemaOf(entry),
+      base: { ...next, ...originOf(stored, isRestored ? undefined : base, stamps) },
+      isRestored,
+    }
+  }
+
+  /** Reads a value of the copy's own type version. */
+  #current(
+    entry: CopyEntry,
+    type: MergeType,
+    stored: StoredValue | StoredChanges,
+  ): Omit<Base, 'version'> | string | undefined {
+    const union = type === entry.type ? type : unionOf(type, entry.type, 'wanted')
+    if (union === undefined) return stored.type
+    if ('changes' in stored && (!hasSameFields(union, entry.type) || entry.state.base.storedAs !== undefined))
+      return undefined
+    // The copy also adopts the store's order of fields, which a store before vkv/7 insists on.
+    if (union.name !== entry.type.name) this.#state.retype(entry, { type: union, typeVersion: stored.typeVersion })
+    const { base } = entry.state
+    if ('value' in stored)
+      return {
+        value: sharing(entry.type, base.value, entry.type.fromJson(JSON.parse(stored.value))),
+        size: stored.value.length,
+      }
+    // Patches refer to the texts of the store's type, which can lack fields that the copy has not written yet.
+    let value = stored.changes.length === 0 ? base.value : convert(entry.type, type, base.value)
+    for (const { patch } of stored.changes) value = applyPatch(type, value, patch)
+    if (stored.changes.length > 0 && type.name !== entry.type.name)
+      value = sharing(entry.type, base.value, convert(type, entry.type, value))
+    return { value, size: derived(entry.type, base, value).size }
+  }
+
+  /** Returns undefined for a type that contains a custom type which this program does not have. */
+  #parse(entry: CopyEntry, name: string): MergeType | undefined {
+    try {
+      return storedTypeOf(name, entry.type, this.#state.own)
+    } catch (error) {
+      if (!(error instanceof MergeError)) throw error
+      return undefined
+    }
+  }
+}
+
+/** Reads a value of another type version, by the application's migration. */
+function migrated(
+  entry: CopyEntry,
+  type: MergeType,
+  stored: StoredValue | StoredChanges,
+): Omit<Base, 'version'> | string | undefined {
+  const { typeVersion } = stored
+  if (entry.migrate === undefined || typeVersion > entry.kind.typeVersion) return stored.type
+  const { base } = entry.state
+  if ('changes' in stored) return stored.changes.length === 0 ? base : undefined
+  const value = carried({ type, typeVersion }, schemaOf(entry), entry.migrate, type.fromJson(JSON.parse(stored.value)))
+  const storedAs = { type: stored.type, typeVersion }
+  return { ...sized(entry.type, sharing(entry.type, base.value, value)), storedAs, isMigrated: true }
+}
+
+/** The origin of a value that the store has at a revision which follows `previous`. */
+export function originOf(
+  { version, stamp, cluster }: Revision,
+  previous: Origin | undefined,
+  newStamps: readonly number[] = stamp === undefined || stamp === previous?.revision?.stamp ? [] : [stamp],
+): Origin {
+  if (version === 0) return { version }
+  const known = previous?.stamps ?? []
+  const stamps = newStamps.length === 0 ? known : [...known, ...newStamps].slice(-MAX_STAMPS)
+  return { version, revision: { version, stamp, cluster }, stamps }
+}

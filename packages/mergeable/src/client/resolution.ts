@@ -1,0 +1,85 @@
+// The cases in which the store's value cannot simply become a copy's base: a conflict, a deleted key and
+// a restored store. Each has an outcome that describes it, and a state to which `resolve` moves the copy.
+import type { MergeType, Stamps } from '../merge-type.js'
+import {
+  type Contradiction,
+  mergeWithoutAncestor,
+  mergeYielding,
+  type Superseded,
+  supersededEdits,
+} from '../structure/reconcile.js'
+import { alignedWith, baseOf, type CopyEntry, type Remote } from './copy-entry.js'
+import {
+  type Base,
+  combined,
+  type CopyState,
+  derived,
+  essentialLinks,
+  latestOf,
+  plainHead,
+  rebased,
+} from './copy-state.js'
+import type { SyncOutcome } from './outcomes.js'
+
+/** Lists the conflicts between the copy and the store's value, and keeps that value for `resolve`. */
+export function conflictsWith(entry: CopyEntry, remote: Remote): readonly Contradiction[] {
+  const { type, state } = entry
+  const theirs = baseOf(entry, remote).value
+  const listed = (mine: unknown) => mergeYielding(type, state.base.value, theirs, mine).contradictions
+  const head = listed((plainHead(state) ?? latestOf(state)).value)
+  const reported = head.length > 0 ? head : listed(latestOf(state).value)
+  entry.theirs = { ...remote, reported }
+  return reported
+}
+
+export function deletedOutcome(entry: CopyEntry, remote: Remote): SyncOutcome {
+  entry.theirs = { ...remote, reported: [] }
+  return { deleted: true }
+}
+
+export function restoredOutcome(entry: CopyEntry, remote: Remote): SyncOutcome {
+  const theirs = baseOf(entry, remote)
+  const { contradictions } = recovery(entry.type, entry.state.base, theirs)
+  entry.theirs = { ...remote, isRestored: true, reported: contradictions }
+  return { restored: { theirs: entry.type.view(theirs.value), conflicts: contradictions } }
+}
+
+/** Merges a base that the store has lost into the store's value. */
+function recovery(type: MergeType, lost: Base, theirs: Base): ReturnType<typeof mergeWithoutAncestor> {
+  // If the copy has seen the store's version before, nobody has written since the restore.
+  const stamp = theirs.revision?.stamp
+  if (stamp !== undefined && lost.stamps?.includes(stamp) === true)
+    return { ancestor: theirs.value, merged: lost.value, contradictions: [] }
+  return mergeWithoutAncestor(type, theirs.value, lost.value)
+}
+
+/** Returns the state after `resolve`. A conflicting edit that no outcome has reported is listed as superseded. */
+export function resolved(entry: CopyEntry, remote: NonNullable<CopyEntry['theirs']>, stamps: Stamps): CopyState {
+  const { type } = entry
+  const theirs = baseOf(entry, remote)
+  const state = alignedWith(type, { ...entry.state, links: essentialLinks(entry.state) }, theirs, stamps)
+  if (theirs.version === 0 && !remote.isRestored) {
+    const links = state.links.map((link) => ({ ...link, isStale: link.isRead }))
+    return { base: theirs, links, superseded: state.superseded }
+  }
+  const reported = new Set(remote.reported.map((each) => JSON.stringify(each)))
+  const unreported: Superseded[] = []
+  const rebaseOn = (to: Base): CopyState =>
+    rebased(type, state, 0, to, (...three) => {
+      const { merged, contradictions } = mergeYielding(type, ...three)
+      for (const each of contradictions)
+        if (!reported.has(JSON.stringify(each)))
+          unreported.push({ path: each.path, reason: 'conflict', mine: each.mine ?? null })
+      return merged
+    })
+  if (!remote.isRestored) {
+    const next = rebaseOn(theirs)
+    return { ...next, superseded: combined(next.superseded, unreported) }
+  }
+  const { ancestor, merged } = recovery(type, state.base, theirs)
+  const recovered = derived(type, theirs, merged)
+  const next = rebaseOn({ ...recovered, version: undefined })
+  const superseded = combined(next.superseded, supersededEdits(type, ancestor, state.base.value, merged), unreported)
+  if (recovered.weight === 0) return { base: theirs, links: next.links, superseded }
+  return { base: theirs, links: [recovered, ...next.links], recovered, superseded }
+}

@@ -1,0 +1,252 @@
+// The durable state of a workspace: its copies, the transactions that wait for the store, and the
+// request in flight. All changes of one turn are saved atomically.
+import type { Json } from '../elements/element.js'
+import type { MergeType, Stamps } from '../merge-type.js'
+import type { MergeEdit } from '../operation.js'
+import { unionOf } from '../structure/evolve.js'
+import { closed, codeOf, CopiesError } from './copies-error.js'
+import {
+  carriedState,
+  type CopyEntry,
+  type CopyKind,
+  type Migrate,
+  type Schema,
+  schemaOf,
+  storedTypeOf,
+} from './copy-entry.js'
+import { COPY_PREFIX, CopyFile, type CopyRecord } from './copy-record.js'
+import { type CopyState, missing } from './copy-state.js'
+import type { CopyStorage } from './ports.js'
+import { Saver } from './saver.js'
+
+/** A transaction that was made offline. Each of its copies has a link with its id. */
+export interface PendingTxn {
+  readonly id: string
+  readonly note: Json
+  readonly keys: readonly string[]
+}
+
+/** A request without an answer, exactly as it was sent. */
+export interface Request {
+  /** The idempotency key. */
+  readonly id: string
+  /** The time of the first attempt, by this host's wall clock. */
+  readonly sentAtMs: number
+  readonly edits: readonly MergeEdit[]
+  readonly txn?: string | undefined
+}
+
+interface WorkspaceRecord {
+  readonly txns: readonly PendingTxn[]
+  readonly request?: Request | undefined
+}
+
+/** The way in which the application opens a copy. */
+export interface Opening extends Schema {
+  readonly accept: string | undefined
+  readonly migrate: Migrate | undefined
+}
+
+/** The record keeps the name that it had in the first releases. */
+const WORKSPACE = 'shelf'
+/** The keys of the copies that have unsent edits, or dropped edits that no sync has reported. */
+const UNSENT = 'unsent'
+
+export class WorkspaceState {
+  /** The custom types that the application has declared. */
+  readonly own: readonly MergeType[]
+  readonly stamps: Stamps
+  readonly #storage: CopyStorage
+  readonly #saver: Saver
+  readonly #entries = new Map<string, Promise<CopyEntry | undefined>>()
+  readonly #files = new Map<string, CopyFile>()
+  #unsent = new Set<string>()
+  #record: WorkspaceRecord = { txns: [] }
+  #isClosed = false
+
+  private constructor(storage: CopyStorage, own: readonly MergeType[], stamps: Stamps) {
+    this.own = own
+    this.stamps = stamps
+    this.#storage = storage
+    this.#saver = new Saver(storage)
+  }
+
+  static async open(storage: CopyStorage, own: readonly MergeType[], stamps: Stamps): Promise<WorkspaceState> {
+    const state = new WorkspaceState(storage, own, stamps)
+    const text = await storage.read(WORKSPACE)
+    if (text !== undefined) state.#record = JSON.parse(text) as WorkspaceRecord
+    state.#unsent = await readUnsent(storage)
+    return state
+  }
+
+  get txns(): readonly PendingTxn[] {
+    return this.#record.txns
+  }
+
+  get request(): Request | undefined {
+    return this.#record.request
+  }
+
+  get unsent(): readonly string[] {
+    return [...this.#unsent]
+  }
+
+  change(record: Partial<WorkspaceRecord>): void {
+    if (this.#isClosed) throw closed()
+    this.#record = { ...this.#record, ...record }
+    this.#saver.changed(WORKSPACE, (records) => records.set(WORKSPACE, JSON.stringify(this.#record)))
+  }
+
+  /** Replaces the state of a copy, and saves it. */
+  set(entry: CopyEntry, state: CopyState): void {
+    if (this.#isClosed) throw closed()
+    const { key } = entry.kind
+    entry.state = state
+    this.#markUnsent(key, isUnsent(state))
+    this.#saver.changed(COPY_PREFIX + key, (records) => this.#fileOf(key).encode(entry, records))
+  }
+
+  /** Converts a copy to another type. If the application's migration throws, nothing has changed. */
+  retype(entry: CopyEntry, to: Schema, migrate?: Migrate): void {
+    const from = schemaOf(entry)
+    const isSame = from.type.name === to.type.name && from.typeVersion === to.typeVersion
+    if (!isSame) this.set(entry, carriedState(from, to, migrate, entry.state, this.stamps))
+    entry.type = to.type
+    entry.kind = { ...entry.kind, type: to.type.name, typeVersion: to.typeVersion }
+  }
+
+  /** Returns the copy of a key, which is empty if it is new. Throws TYPE_MISMATCH if it is stored with an incompatible type. */
+  async openCopy(key: string, opening: Opening): Promise<CopyEntry> {
+    const { type, typeVersion, accept, migrate } = opening
+    const entry = (await this.#load(key, opening))!
+    const { kind } = entry
+    const union =
+      kind.typeVersion === typeVersion ? unionOf(entry.type, type, entry.isOpen ? 'both' : 'wanted') : undefined
+    if (union !== undefined) this.retype(entry, { type: union, typeVersion })
+    else if (kind.typeVersion < typeVersion && migrate !== undefined && !entry.isOpen)
+      this.retype(entry, opening, migrate)
+    else throw mismatch(kind, opening)
+    entry.kind = { ...entry.kind, accept: accept ?? kind.accept }
+    entry.migrate = migrate ?? entry.migrate
+    entry.isOpen = true
+    return entry
+  }
+
+  /** Returns a stored copy whether or not it is open, or undefined if there is none. */
+  async find(key: string): Promise<CopyEntry | undefined> {
+    const entry = await this.#load(key, undefined)
+    if (entry === undefined) this.#markUnsent(key, false)
+    return entry
+  }
+
+  /**
+   * Returns the copies that are part of the transaction `txn`, or else of the request in flight. A damaged
+   * copy that the user has removed is left out.
+   */
+  async partsOf(keys: readonly string[], txn?: string): Promise<readonly CopyEntry[]> {
+    const found = await Promise.all(keys.map((key) => this.find(key)))
+    const isPart = ({ state: { sent, links } }: CopyEntry): boolean =>
+      txn === undefined ? sent !== undefined : links.some((link) => link.txn === txn)
+    return found.filter((entry): entry is CopyEntry => entry !== undefined && isPart(entry))
+  }
+
+  async saved(): Promise<void> {
+    await this.#saver.saved()
+  }
+
+  /** Saves all changes and releases the storage. Nothing is written afterwards. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    try {
+      await this.#saver.saved()
+    } finally {
+      await this.#storage.close()
+    }
+  }
+
+  #markUnsent(key: string, isListed: boolean): void {
+    if (this.#isClosed || this.#unsent.has(key) === isListed) return
+    this.#unsent[isListed ? 'add' : 'delete'](key)
+    this.#saver.changed(UNSENT, (records) => records.set(UNSENT, JSON.stringify(this.unsent)))
+  }
+
+  #fileOf(key: string): CopyFile {
+    let file = this.#files.get(key)
+    if (file === undefined) this.#files.set(key, (file = new CopyFile(key)))
+    return file
+  }
+
+  /** Without `opening`, a copy that is not stored is not created. */
+  async #load(key: string, opening: Opening | undefined): Promise<CopyEntry | undefined> {
+    let entry = this.#entries.get(key)
+    // An earlier lookup without `opening` can have found no copy.
+    while (entry !== undefined && opening !== undefined && (await entry) === undefined) {
+      if (this.#entries.get(key) === entry) this.#entries.delete(key)
+      entry = this.#entries.get(key)
+    }
+    if (entry === undefined) {
+      entry = this.#read(key, opening)
+      this.#entries.set(key, entry)
+      entry.catch(() => this.#entries.delete(key))
+    }
+    return entry
+  }
+
+  async #read(key: string, opening: Opening | undefined): Promise<CopyEntry | undefined> {
+    const text = await this.#storage.read(COPY_PREFIX + key)
+    if (text === undefined) {
+      if (opening === undefined) return undefined
+      const { type, typeVersion } = opening
+      return {
+        kind: { key, type: type.name, typeVersion },
+        type,
+        state: { base: missing(type), links: [] },
+        isOpen: false,
+      }
+    }
+    const record = JSON.parse(text) as CopyRecord
+    const type = storedTypeOf(record.type, opening?.type, this.own)
+    const state = await this.#fileOf(key).decode(type, record, this.#storage)
+    // If the workspace's own record was damaged and removed, its transactions are unknown, and their
+    // links merge like other edits.
+    const known = new Set(this.txns.map(({ id }) => id))
+    const links = state.links.map((link) =>
+      link.txn === undefined || known.has(link.txn)
+        ? link
+        : { ...link, txn: undefined, isRead: undefined, isStale: undefined },
+    )
+    this.#markUnsent(key, isUnsent(state))
+    const kind = { key, type: record.type, typeVersion: record.typeVersion, accept: record.accept }
+    return { kind, type, state: { ...state, links }, isOpen: false }
+  }
+}
+
+function isUnsent({ links, superseded }: CopyRecord | CopyState): boolean {
+  return links.length > 0 || superseded !== undefined
+}
+
+/** The list can be derived from the copies, so it is rebuilt if it is missing or damaged. */
+async function readUnsent(storage: CopyStorage): Promise<Set<string>> {
+  const listed = await storage.read(UNSENT).catch((error: unknown) => {
+    if (codeOf(error) !== 'DAMAGED') throw error
+    return undefined
+  })
+  if (listed !== undefined) return new Set(JSON.parse(listed) as string[])
+  const keys = new Set<string>()
+  for await (const text of storage.scan?.(COPY_PREFIX) ?? []) {
+    const record = JSON.parse(text) as CopyRecord
+    if (isUnsent(record)) keys.add(record.key)
+  }
+  return keys
+}
+
+function mismatch({ key, type, typeVersion }: CopyKind, wanted: Schema): CopiesError {
+  const advice =
+    wanted.typeVersion < typeVersion
+      ? 'a newer version of the application has migrated it'
+      : 'to change anything but the fields of a record, open it first with a higher typeVersion and a migrate function'
+  return new CopiesError(
+    'TYPE_MISMATCH',
+    `the copy of ${key} is kept as ${type}, version ${typeVersion}, not as ${wanted.type.name}, version ${wanted.typeVersion}; ${advice}`,
+  )
+}

@@ -1,0 +1,230 @@
+// A workspace of working copies: values of a store that are edited locally, whether or not the store
+// can be reached.
+import type { Json } from '../elements/element.js'
+import type { MergeType, Stamps } from '../merge-type.js'
+import { Connection, type StoreSource } from './connection.js'
+import { closed, codeOf, CopiesError } from './copies-error.js'
+import type { CopyEntry, Migrate } from './copy-entry.js'
+import { Copy, type CopyHost, entryOf } from './copy.js'
+import { MAX_EDITS_PER_REQUEST, MAX_VALUE_CHARS } from './limits.js'
+import { follow } from './live.js'
+import type { CallOptions } from './merge-store.js'
+import type { SyncOutcome } from './outcomes.js'
+import type { CopyPorts } from './ports.js'
+import { Puller } from './puller.js'
+import { Reader } from './reader.js'
+import { Sender } from './sender.js'
+import { Syncing } from './syncing.js'
+import { type OnConflict, Transactions, type Txn } from './transactions.js'
+import { WorkspaceState } from './workspace-state.js'
+
+/** The length of the writer's name that a register stores. It only breaks ties between equal timestamps. */
+const WRITER_CHARS = 3
+
+/** Options of a workspace. */
+export interface WorkspaceOptions {
+  /** Compensates for a transaction that the store has rejected. `txn` needs it. */
+  readonly onConflict?: OnConflict | undefined
+  /** The custom types of copies that are synced without being opened, or that only other versions of the application use. */
+  readonly types?: readonly MergeType[] | undefined
+}
+
+/** Options of one copy. */
+export interface CopyOptions<Draft = unknown> {
+  /** The name of a rule of the store's servers, which can reject the merged value. */
+  readonly accept?: string | undefined
+  /** Increase it for any change of the type other than adding, removing or reordering fields. Default 1. */
+  readonly typeVersion?: number | undefined
+  /**
+   * Converts values of lower type versions, both in the workspace and in the store. The store's value is
+   * replaced with the first edit that is synced; programs with a lower version then get `typeMismatch`.
+   */
+  readonly migrate?: Migrate<Draft> | undefined
+}
+
+/** The working copies in one directory, or of one application in a browser. */
+export class Workspace {
+  readonly #state: WorkspaceState
+  readonly #connection: Connection
+  readonly #syncing: Syncing
+  readonly #txns: Transactions
+  readonly #host: CopyHost
+  readonly #copies = new Map<CopyEntry, Copy>()
+  /** Operations that use the store run one at a time. This is the last one in the queue. */
+  #queue: Promise<unknown> = Promise.resolve()
+  #isClosed = false
+
+  private constructor(source: StoreSource, ports: CopyPorts, state: WorkspaceState, { onConflict }: WorkspaceOptions) {
+    const connection = (this.#connection = new Connection(source))
+    const reader = new Reader(connection, state)
+    const puller = new Puller(state, reader)
+    const sender = new Sender(connection, state, reader, ports)
+    const txns = (this.#txns = new Transactions(state, reader, puller, ports, onConflict))
+    const syncing = (this.#syncing = new Syncing(state, sender, puller, (...failed) => txns.rollBack(...failed)))
+    const pull = (entry: CopyEntry, call: CallOptions) => this.#enqueue(() => syncing.pull(entry, call))
+    this.#state = state
+    this.#host = {
+      state,
+      pull,
+      sync: (all, call) =>
+        this.#enqueue(async () => {
+          const outcomes = syncing.report(await syncing.sync(all, call))
+          return all.map((entry) => outcomes.get(entry)!)
+        }),
+      settle: (entry, belief, call) => this.#enqueue(() => syncing.settle(entry, belief, call)),
+      live: (entry, signal) => follow({ connection, ports, pull }, entry, signal),
+    }
+  }
+
+  /** Opens the workspace in `ports.storage`. `openWorkspace` calls this with the storage of Node or of a browser. */
+  static async open(store: StoreSource, ports: CopyPorts, options: WorkspaceOptions = {}): Promise<Workspace> {
+    const name = ports.randomId()
+    let tokens = 0
+    const stamps: Stamps = { by: name.slice(0, WRITER_CHARS), fresh: () => `${name}:${(++tokens).toString(36)}` }
+    return new Workspace(store, ports, await WorkspaceState.open(ports.storage, options.types ?? [], stamps), options)
+  }
+
+  /**
+   * Returns the copy of a key. A new copy is empty until its first sync or pull. The type can differ from
+   * the stored one in the fields of its records; fields that it lacks are kept but not shown.
+   */
+  async open<V, View, Draft>(
+    key: string,
+    type: MergeType<V, View, Draft>,
+    { accept, typeVersion = 1, migrate }: CopyOptions<Draft> = {},
+  ): Promise<Copy<View, Draft>> {
+    if (typeof key !== 'string' || key === '') throw invalidArgument('the key must be a string that is not empty')
+    if (typeof type?.merge !== 'function') throw invalidArgument('the type must be a mergeable type, such as counter()')
+    if (typeVersion >>> 0 !== typeVersion)
+      throw invalidArgument(`typeVersion must be an integer from 0 to 2^32 - 1, not ${typeVersion}`)
+    if (migrate !== undefined && typeof migrate !== 'function') throw invalidArgument('migrate must be a function')
+    this.#checkOpen()
+    const entry = await this.#state.openCopy(key, {
+      type,
+      typeVersion,
+      accept,
+      migrate: migrate as Migrate | undefined,
+    })
+    let copy = this.#copies.get(entry)
+    if (copy === undefined) this.#copies.set(entry, (copy = new Copy(this.#host, entry)))
+    return copy as Copy<View, Draft>
+  }
+
+  /** The keys of all copies, open or not, that have unsent edits or superseded edits that no sync has reported. */
+  get unsent(): readonly string[] {
+    return this.#state.unsent
+  }
+
+  /**
+   * Merges the edits of `copies` at one index, or none of them, and returns their outcomes in the same order.
+   *
+   * Without a list it syncs all open copies in this way (in several requests if one cannot hold their edits),
+   * and then each other copy in `unsent` separately. The outcomes of those follow, and have a `key`.
+   */
+  sync(copies?: readonly Copy[], options: CallOptions = {}): Promise<readonly SyncOutcome[]> {
+    if (copies === undefined) return this.#syncAll([...this.#copies.keys()], options)
+    return this.#host.sync(
+      copies.map((copy) => entryOf(copy, this.#state)),
+      options,
+    )
+  }
+
+  /**
+   * Reads and edits several copies in one step, without a network, and resolves when that step is durable.
+   * `work` runs again if the copies change meanwhile. A sync merges the transaction atomically if nothing
+   * that it has read has changed in the store. Otherwise it is rolled back, and `onConflict` gets `note`.
+   */
+  txn<T>(work: (t: Txn) => Promise<T> | T, { note = null }: { readonly note?: Json } = {}): Promise<T> {
+    this.#checkOpen()
+    return this.#txns.run(work, note)
+  }
+
+  /** Waits for the operations in flight, releases the storage, and closes any connection that the workspace has opened. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    await this.#queue
+    try {
+      await this.#state.close()
+    } finally {
+      await this.#connection.close()
+    }
+  }
+
+  #syncAll(open: readonly CopyEntry[], call: CallOptions): Promise<readonly SyncOutcome[]> {
+    return this.#enqueue(async () => {
+      const outcomes = new Map<CopyEntry, SyncOutcome>()
+      const sync = async (entries: readonly CopyEntry[]): Promise<void> => {
+        for (const [entry, outcome] of await this.#syncing.sync(entries, call)) outcomes.set(entry, outcome)
+      }
+      const keys = new Set(this.#state.unsent)
+      for (const { kind } of open) keys.delete(kind.key)
+      for (const batch of batchesOf(open)) await sync(batch)
+      const unreadable: SyncOutcome[] = []
+      for (const key of keys) {
+        const entry = await this.#state.find(key).catch((error: unknown) => {
+          if (!['DAMAGED', 'INVALID_TYPE'].includes(codeOf(error))) throw error
+          unreadable.push({ key, unreadable: (error as Error).message })
+          return undefined
+        })
+        if (entry !== undefined) await sync([entry])
+      }
+      // Nothing counts as reported before every call has succeeded.
+      const reported = [...this.#syncing.report(outcomes)].map(
+        ([
+          {
+            kind: { key },
+          },
+          outcome,
+        ]) => (keys.has(key) ? { key, ...outcome } : outcome),
+      )
+      return [...reported, ...unreadable]
+    })
+  }
+
+  /** Queues an operation. If the cluster was restored under a new id, the operation is repeated on a new connection. */
+  async #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    this.#checkOpen()
+    const done = this.#queue.then(async () => {
+      const { generation } = this.#connection
+      try {
+        return await work()
+      } catch (error) {
+        if (!(await this.#connection.recover(error, generation))) throw error
+        return work()
+      }
+    })
+    this.#queue = done.catch(() => undefined)
+    return done
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw closed()
+  }
+}
+
+/** Splits copies into groups whose edits fit into one request. There is always at least one group. */
+function batchesOf(entries: readonly CopyEntry[]): readonly (readonly CopyEntry[])[] {
+  const batches: CopyEntry[][] = [[]]
+  let edits = 0
+  let chars = 0
+  for (const entry of entries) {
+    const { links } = entry.state
+    const weight = Math.min(
+      links.at(-1)?.size ?? 0,
+      links.reduce((sum, link) => sum + link.weight, 0),
+    )
+    if (links.length > 0 && edits > 0 && (edits === MAX_EDITS_PER_REQUEST || chars + weight > MAX_VALUE_CHARS / 2)) {
+      batches.push([])
+      edits = chars = 0
+    }
+    batches.at(-1)!.push(entry)
+    edits += Number(links.length > 0)
+    chars += weight
+  }
+  return batches
+}
+
+function invalidArgument(message: string): CopiesError {
+  return new CopiesError('INVALID_ARGUMENT', `open: ${message}`)
+}

@@ -1,0 +1,68 @@
+// The merge that a store performs from vkv/7 on. It parses and merges only the members that a patch
+// touches, and splices the result into the stored text.
+import type { Delta } from '../delta.js'
+import { spend } from '../effort.js'
+import type { Json } from '../elements/element.js'
+import type { MergeType } from '../merge-type.js'
+import { diff, isNested, NO_CHANGE, patched, type PatchLimits } from './patch.js'
+import { promoted } from './reconcile.js'
+import { patchText, touchedJson } from './stored-text.js'
+
+/**
+ * The input of `mergePatch`.
+ * @internal
+ */
+export interface PatchMerge {
+  readonly type: MergeType
+  /** The stored texts of the common ancestor and of the store's value. */
+  readonly ancestor: string
+  readonly current: string
+  /** The parsed patch from the ancestor to the client's value. */
+  readonly patch: Json
+  /** Whether the client has never seen a value of the key, so that its writes count as the newest. */
+  readonly isFirst: boolean
+  readonly limits: PatchLimits
+}
+
+/**
+ * The result of `mergePatch`.
+ * @internal
+ */
+export interface PatchResult {
+  /** The stored text of the merged value. */
+  readonly text: string
+  /** The patch from the store's value to the merged one. */
+  readonly forward: string
+  /** The delta from the merged text back to the store's text. */
+  readonly reverse: Delta
+  /** The patch from the client's value to the merged one, in the members that the client has touched. */
+  readonly correction: string
+  /** Whether the client's value with `correction` applied is the whole merged value. */
+  readonly isComplete: boolean
+}
+
+/**
+ * Merges a patch into a stored text. Returns undefined if the patch changes nothing in the ancestor.
+ * Throws a MergeError for an invalid patch and for a conflict.
+ * @internal
+ */
+export function mergePatch({ type, ancestor, current, patch, isFirst, limits }: PatchMerge): PatchResult | undefined {
+  const isAlone = ancestor === current
+  spend(ancestor.length + (isAlone ? 0 : current.length))
+  const lca = type.fromJson(touchedJson(type, ancestor, patch))
+  const incoming = patched(type, lca, patch, limits)
+  if (type.equals(lca, incoming)) return undefined
+  const present = isAlone ? lca : type.fromJson(touchedJson(type, current, patch))
+  const merged = isAlone
+    ? incoming
+    : type.merge(lca, present, isFirst ? promoted(type, lca, present, incoming) : incoming)
+  const forward = diff(type, present, merged)
+  return {
+    ...(forward === NO_CHANGE
+      ? { text: current, reverse: [[0, current.length]] }
+      : patchText(current, JSON.parse(forward) as Json)),
+    forward,
+    correction: diff(type, incoming, merged),
+    isComplete: isAlone || !isNested(patch),
+  }
+}

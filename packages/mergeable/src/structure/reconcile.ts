@@ -1,0 +1,199 @@
+// Operations on two or three versions of a value that go beyond its type's merge: listing the edits
+// that a merge has dropped, merging past conflicts, and merging without a known ancestor.
+import { type Element, elementOf, type Json, jsonOf } from '../elements/element.js'
+import { longestIncreasing } from '../elements/increasing.js'
+import { keyOf } from '../elements/order.js'
+import { MergeError, type Path } from '../errors.js'
+import type { MergeType, Stamps } from '../merge-type.js'
+import { type ReportLoss, type Step, type SupersededReason, traitsOf } from './traits.js'
+
+/** An edit of this copy that is not in the merged value. */
+export interface Superseded {
+  /** The location in the value: field names, keys and element ids, outermost first. */
+  readonly path: readonly (string | number)[]
+  /**
+   * `overwritten`: a concurrent write has won. `deleted`: the key, element or vertex was deleted
+   * concurrently. `reordered`: a concurrent move has won. `conflict`: `resolve` took the store's side.
+   */
+  readonly reason: 'overwritten' | 'deleted' | 'reordered' | 'conflict'
+  /** The view of this copy's value at that location as JSON, or the element that the edit was about. */
+  readonly mine: Json
+}
+
+/** A location that both sides have changed in incompatible ways. The values are JSON. */
+export interface Contradiction {
+  /** The location in the value: field names, keys and element ids, outermost first. */
+  readonly path: readonly (string | number)[]
+  readonly why: string
+  readonly base: Json | undefined
+  readonly mine: Json | undefined
+  readonly theirs: Json | undefined
+  /** For a text, the words that conflict. `resolve` takes the store's side only in these regions. */
+  readonly regions?: readonly { readonly base: string; readonly mine: string; readonly theirs: string }[]
+}
+
+/** Lists the changes from `base` to `mine` that are not in `merged`. */
+export function supersededEdits(type: MergeType, base: unknown, mine: unknown, merged: unknown): Superseded[] {
+  const found: Superseded[] = []
+  const visit = (at: MergeType, before: unknown, after: unknown, result: unknown, path: Path): void => {
+    if (after === result || (before !== undefined && at.equals(before, after))) return
+    const report = (reason: SupersededReason, view: unknown): void =>
+      void found.push({ path, reason, mine: jsonOfView(view, () => at.toJson(after)) })
+    if (result === undefined) return report('deleted', at.view(after))
+    const from = before === undefined ? at.empty : before
+    const { container, order, losses } = traitsOf(at)
+    if (order !== undefined) reportLostMoves(order(from), order(after), order(result), report)
+    if (!at.equals(from, after)) losses?.(from, after, result, report)
+    container?.compare(from, after, (step, a, b) => {
+      if (b !== undefined) visit(container.typeAt(step)!, a, b, container.get(result, step), [...path, step])
+    })
+  }
+  visit(type, base, mine, merged, [])
+  return found
+}
+
+/** The view of a custom type need not be JSON; its stored form is reported instead. */
+function jsonOfView(view: unknown, stored: () => Json): Json {
+  try {
+    return jsonOf(elementOf(view ?? null))
+  } catch (error) {
+    if (!(error instanceof MergeError)) throw error
+    return stored()
+  }
+}
+
+/** A move is lost if its element is gone, or if the element is back on the old side of a new neighbour. */
+function reportLostMoves(
+  base: readonly Element[],
+  mine: readonly Element[],
+  merged: readonly Element[],
+  report: ReportLoss,
+): void {
+  const positionsIn = (list: readonly Element[]) => new Map(list.map((element, i) => [keyOf(element), i]))
+  const inBase = positionsIn(base)
+  const kept = mine.filter((element) => inBase.has(keyOf(element)))
+  const was = (element: Element): number => inBase.get(keyOf(element))!
+  const unmoved = new Set(longestIncreasing(kept, was))
+  if (unmoved.size === kept.length) return
+  const inMerged = positionsIn(merged)
+  for (const element of kept) if (!unmoved.has(element) && !inMerged.has(keyOf(element))) report('deleted', element)
+  const surviving = kept.filter((element) => inMerged.has(keyOf(element)))
+  for (const [i, y] of surviving.entries()) {
+    const x = surviving[i - 1]
+    if (x !== undefined && was(x) > was(y) && inMerged.get(keyOf(x))! > inMerged.get(keyOf(y))!)
+      report('reordered', unmoved.has(x) ? y : x)
+  }
+}
+
+/** Renumbers the register writes from `base` to `mine` so that they win against those in `theirs`. */
+export function promoted(type: MergeType, base: unknown, theirs: unknown, mine: unknown): unknown {
+  const { container, promote } = traitsOf(type)
+  if (container === undefined) return promote === undefined || type.equals(base, mine) ? mine : promote(theirs, mine)
+  const changes = new Map<Step, unknown>()
+  container.compare(base, mine, (step, before, after) => {
+    const [child, other] = [container.typeAt(step)!, container.get(theirs, step)]
+    if (after !== undefined && other !== undefined)
+      changes.set(step, promoted(child, before === undefined ? child.empty : before, other, after))
+  })
+  return container.with(mine, changes)
+}
+
+/** Returns a value with the view of `wanted` whose shared texts use the character ids of `reference`. */
+export function realigned(type: MergeType, reference: unknown, wanted: unknown, stamps: Stamps): unknown {
+  const { container, realign } = traitsOf(type)
+  if (container === undefined) return realign === undefined ? wanted : realign(reference, wanted, stamps)
+  const changes = new Map<Step, unknown>()
+  container.compare(reference, wanted, (step, before, after) => {
+    const child = container.typeAt(step)!
+    if (after !== undefined)
+      changes.set(step, realigned(child, before === undefined ? child.empty : before, after, stamps))
+  })
+  return container.with(wanted, changes)
+}
+
+/** The result of a merge that takes the store's side wherever the two sides conflict. */
+export interface Yielded {
+  readonly merged: unknown
+  readonly contradictions: readonly Contradiction[]
+}
+
+/** Merges without throwing: the smallest part that cannot be merged keeps the value of `theirs`. */
+export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, mine: unknown): Yielded {
+  const contradictions: Contradiction[] = []
+  const visit = (at: MergeType, l: unknown, t: unknown, m: unknown, path: Path): unknown => {
+    const ancestor = l === undefined ? at.empty : l
+    const attempt = (work: () => unknown): unknown => {
+      try {
+        return work()
+      } catch (error) {
+        if (error instanceof MergeError) return error
+        throw error
+      }
+    }
+    let result = attempt(() => at.merge(ancestor, t, m))
+    if (!(result instanceof MergeError)) return result
+    const { container, mergeRegions } = traitsOf(at)
+    if (container !== undefined) {
+      // The children are merged one by one. The container then merges without them, which decides
+      // which keys it has and in which order.
+      const [children, unchanged] = [new Map<Step, unknown>(), new Map<Step, unknown>()]
+      container.compare(ancestor, m, (step, a, b) => {
+        const [child, other] = [container.typeAt(step)!, container.get(t, step)]
+        if (b === undefined || other === undefined) return
+        children.set(step, visit(child, a, other, b, [...path, step]))
+        unchanged.set(step, a === undefined ? child.empty : a)
+      })
+      result = attempt(() => at.merge(ancestor, t, container.with(m, unchanged)))
+      if (!(result instanceof MergeError)) return container.with(result, children)
+    }
+    const why = path.reduceRight((error, step) => error.under(step), result as MergeError).message
+    const found = { path, why, base: l === undefined ? l : at.toJson(l), mine: at.toJson(m), theirs: at.toJson(t) }
+    const regions: NonNullable<Contradiction['regions']>[number][] = []
+    const partly = attempt(() =>
+      mergeRegions?.(ancestor, t, m, (region) =>
+        regions.push({
+          base: region.base as string,
+          mine: region.incoming as string,
+          theirs: region.current as string,
+        }),
+      ),
+    )
+    const isPartial = partly !== undefined && !(partly instanceof MergeError)
+    contradictions.push(isPartial ? { ...found, regions } : found)
+    return isPartial ? partly : t
+  }
+  return { merged: visit(type, base, theirs, mine, []), contradictions }
+}
+
+/**
+ * Merges two values whose common ancestor is unknown, as after a restore. The result has the keys,
+ * elements and characters of both. It is idempotent, so several copies can contribute the same lost
+ * data. A part that cannot be merged in this way, such as a counter, keeps the value of `theirs`.
+ */
+export function mergeWithoutAncestor(
+  type: MergeType,
+  theirs: unknown,
+  mine: unknown,
+): Yielded & { readonly ancestor: unknown } {
+  const undecided: Contradiction[] = []
+  const ancestorOf = (at: MergeType, t: unknown, m: unknown, path: Path): unknown => {
+    if (at.equals(t, m) || at.equals(t, at.empty)) return t
+    const { container, intersect } = traitsOf(at)
+    if (container !== undefined) {
+      const changes = new Map<Step, unknown>()
+      container.compare(t, m, (step, a, b) => {
+        const isInBoth = a !== undefined && b !== undefined
+        changes.set(step, isInBoth ? ancestorOf(container.typeAt(step)!, a, b, [...path, step]) : undefined)
+      })
+      return container.with(t, changes)
+    }
+    const common = intersect?.(t, m)
+    if (common !== undefined) return common
+    const why = 'the store has a different value, and their common ancestor was lost in the restore'
+    undecided.push({ path, why, base: undefined, mine: at.toJson(m), theirs: at.toJson(t) })
+    return m
+  }
+  const ancestor = ancestorOf(type, theirs, mine, [])
+  const { merged, contradictions } = mergeYielding(type, ancestor, theirs, mine)
+  return { ancestor, merged, contradictions: [...undecided, ...contradictions] }
+}

@@ -1,0 +1,71 @@
+// Capabilities of the built-in types beyond the MergeType interface. The algorithms in this folder use
+// them to visit only the changed parts of a value. A custom type has no traits and is handled as a whole.
+import type { Element } from '../elements/element.js'
+import type { Conflict } from '../errors.js'
+import type { MergeType, Stamps } from '../merge-type.js'
+
+/** Addresses a child of a container: a field name, a map key, an element id or a tuple position. */
+export type Step = string | number
+
+/** A type whose values consist of values of other types. A missing child is `undefined`. */
+export interface Container<V = unknown> {
+  readonly kind: 'map' | 'record' | 'option' | 'listOf' | 'tuple'
+  /** The child types. For a record they correspond to `fields`; the other kinds but tuple have one. */
+  readonly types: readonly MergeType[]
+  /** All field names of a record, and those that its views and drafts show. */
+  readonly fields?: { readonly all: readonly string[]; readonly visible: readonly string[] }
+  /** Returns undefined for a step that the type does not have. */
+  typeAt(step: Step): MergeType | undefined
+  get(value: V, step: Step): unknown
+  /** The steps of all children of a value. */
+  steps(value: V): Iterable<Step>
+  /** Visits every step whose children are not identical. They may still be equal. */
+  compare(a: V, b: V, visit: (step: Step, inA: unknown, inB: unknown) => void): void
+  /** Replaces or removes children. A listOf appends a child that it does not have. */
+  with(value: V, changes: ReadonlyMap<Step, unknown>): V
+}
+
+/** The reason why a merge dropped an edit. */
+export type SupersededReason = 'overwritten' | 'deleted' | 'reordered' | 'conflict'
+
+/** Reports a dropped edit, with the view of the value or the element that the edit wrote. */
+export type ReportLoss = (reason: SupersededReason, value: unknown) => void
+
+export interface Traits<V = unknown> {
+  readonly container?: Container<V>
+  /** Builds the result of `storedText` without the intermediate JSON. */
+  text?(value: V): string
+  /** The unique elements of an ordered value. */
+  order?(value: V): readonly Element[]
+  /** Reports the changes from `base` to `mine` that the type's rule has left out of `merged`. */
+  losses?(base: V, mine: V, merged: V, report: ReportLoss): void
+  /** Returns `mine` renumbered so that it wins against `theirs`. */
+  promote?(theirs: V, mine: V): V
+  /** Merges, takes `theirs` in each conflicting region, and reports those regions. */
+  mergeRegions?(base: V, theirs: V, mine: V, report: (region: Conflict) => void): V
+  /**
+   * Returns the content that two values have in common. Used as the ancestor of a merge, it yields their
+   * union. Returns undefined if the values do not reveal it.
+   */
+  intersect?(a: V, b: V): V | undefined
+  /** Returns a value with the view of `wanted` that reuses the element ids of `value` where it can. */
+  realign?(value: V, wanted: V, stamps: Stamps): V
+}
+
+// The key is the type object, so that a type made by spreading another one inherits no traits.
+const TRAITS = new WeakMap<object, Traits>()
+const NONE: Traits = {}
+
+export function setTraits<V>(type: MergeType<V>, traits: Traits<V>): void {
+  TRAITS.set(type, traits as Traits)
+}
+
+export function traitsOf<V>(type: Pick<MergeType<V>, 'toJson'>): Traits<V> {
+  return (TRAITS.get(type) ?? NONE) as Traits<V>
+}
+
+/** The container of a map or a record. These are the types that a patch descends into. */
+export function keyedContainerOf(type: MergeType): Container | undefined {
+  const { container } = traitsOf(type)
+  return container?.kind === 'map' || container?.kind === 'record' ? container : undefined
+}

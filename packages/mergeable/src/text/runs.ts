@@ -1,0 +1,117 @@
+// The three-way merge of a shared text. A character survives unless a side has deleted it. Everything
+// that one side has inserted at one position stays together, so concurrent insertions never interleave.
+import { firstAbove } from '../delta.js'
+import { spend } from '../effort.js'
+import { isWellFormed } from '../elements/element.js'
+import { longestIncreasing } from '../elements/increasing.js'
+import { compareTexts } from '../elements/order.js'
+import { invalid } from '../errors.js'
+
+/** Consecutive characters of one writer. The id of a character is the writer and its own offset. */
+export type TextRun = readonly [writer: string, offset: number, text: string]
+
+type Runs = readonly TextRun[]
+
+/** The cost of merging one segment, in the steps that `spend` counts. */
+const STEPS_PER_SEGMENT = 100
+
+/** Appends a run, and joins it with the last one if it continues it. Equal texts thus have equal runs. */
+export function appendRun(runs: TextRun[], run: TextRun): void {
+  const last = runs.at(-1)
+  if (last !== undefined && last[1] + last[2].length === run[1] && last[0] === run[0])
+    runs[runs.length - 1] = [last[0], last[1], last[2] + run[2]]
+  else runs.push(run)
+}
+
+export function mergeRuns(lca: Runs, current: Runs, incoming: Runs): Runs {
+  const [base, left, right] = segmentsOf([lca, current, incoming]) as [Runs, Runs, Runs]
+  const positions = new Map(base.map((segment, i) => [segment, i]))
+  const [a, b] = [changesOf(left, positions), changesOf(right, positions)]
+  const merged: TextRun[] = []
+  // Both sides can have inserted the same segment, if it was recovered twice after a restore.
+  const written = new Set<TextRun>()
+  const write = (segment: TextRun): void => {
+    if (!written.has(segment)) appendRun(merged, segment)
+    written.add(segment)
+  }
+  const survives = (segment: TextRun): boolean =>
+    !positions.has(segment) || (a.present.has(segment) && b.present.has(segment))
+  for (let gap = 0; gap <= base.length; gap++) {
+    const [x, y] = [a.inserted.get(gap), b.inserted.get(gap)]
+    const blocks = x !== undefined && y !== undefined && compareRuns(x[0]!, y[0]!) > 0 ? [y, x] : [x, y]
+    for (const block of blocks) block?.filter(survives).forEach(write)
+    const segment = base[gap]
+    if (segment !== undefined && a.inPlace.has(segment) && b.inPlace.has(segment)) write(segment)
+  }
+  // Valid edits cut at grapheme boundaries, so only forged offsets can separate a surrogate pair.
+  if (!merged.every((run) => isWellFormed(run[2]))) throw invalid('the two sides disagree about the ids of characters')
+  return merged
+}
+
+/** Returns the characters that both texts have, in the order of the first. */
+export function intersectRuns(a: Runs, b: Runs): Runs {
+  const [left, right] = segmentsOf([a, b]) as [Runs, Runs]
+  const inRight = new Set(right)
+  const common: TextRun[] = []
+  for (const segment of left) if (inRight.has(segment)) appendRun(common, segment)
+  return common
+}
+
+/**
+ * Compares a side with the ancestor. `inserted` has a block of segments for each gap of the ancestor.
+ * Edits never move a segment, but one that is out of order is handled as an insertion.
+ */
+function changesOf(side: Runs, positions: ReadonlyMap<TextRun, number>) {
+  const old = side.filter((segment) => positions.has(segment))
+  const inPlace = new Set(longestIncreasing(old, (segment) => positions.get(segment)!))
+  const inserted = new Map<number, TextRun[]>()
+  let gap = 0
+  for (const segment of side) {
+    if (inPlace.has(segment)) gap = positions.get(segment)! + 1
+    else if (inserted.has(gap)) inserted.get(gap)!.push(segment)
+    else inserted.set(gap, [segment])
+  }
+  return { present: new Set(old), inPlace, inserted }
+}
+
+/**
+ * Cuts the runs of several texts at every boundary that any of them has. Equal segments are the same
+ * object, so that they can be compared by identity.
+ */
+function segmentsOf(texts: readonly Runs[]): readonly Runs[] {
+  const boundaries = new Map<string, Set<number>>()
+  for (const [writer, offset, text] of texts.flat()) {
+    const offsets = boundaries.get(writer) ?? new Set()
+    boundaries.set(writer, offsets.add(offset).add(offset + text.length))
+  }
+  const byWriter = new Map(
+    [...boundaries].map(([writer, offsets]) => [
+      writer,
+      { cuts: [...offsets].sort((x, y) => x - y), segments: [] as (TextRun | undefined)[] },
+    ]),
+  )
+  // Segments with the id of another one but different characters, which only a reused token can cause.
+  const reused = new Map<string, TextRun>()
+  return texts.map((runs) =>
+    runs.flatMap(([writer, offset, text]) => {
+      const { cuts, segments } = byWriter.get(writer)!
+      const found: TextRun[] = []
+      for (let i = firstAbove(cuts, offset) - 1; cuts[i]! < offset + text.length; i++) {
+        spend(STEPS_PER_SEGMENT)
+        const segment: TextRun = [writer, cuts[i]!, text.slice(cuts[i]! - offset, cuts[i + 1]! - offset)]
+        const known = (segments[i] ??= segment)
+        if (known[2] === segment[2]) found.push(known)
+        else {
+          const key = JSON.stringify(segment)
+          if (!reused.has(key)) reused.set(key, segment)
+          found.push(reused.get(key)!)
+        }
+      }
+      return found
+    }),
+  )
+}
+
+function compareRuns(a: TextRun, b: TextRun): number {
+  return compareTexts(a[0], b[0]) || a[1] - b[1] || compareTexts(a[2], b[2])
+}

@@ -1,0 +1,99 @@
+// Turns edits of a string into splices that begin and end at grapheme boundaries. This runs only where
+// an edit is made, never in a merge, so it can use the platform's Unicode tables.
+import { diffIndices } from 'node-diff3'
+import { matchLength } from '../delta.js'
+import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.js'
+import { words } from './tokens.js'
+
+/** Replaces the characters in [from, to) with `text`. */
+export interface Splice {
+  readonly from: number
+  readonly to: number
+  readonly text: string
+}
+
+/** The characters on either side of a position that are examined, unless a space is nearer. */
+const CONTEXT = 2_048
+
+let segmenter: Intl.Segmenter | undefined
+
+/** Returns the grapheme that contains the position, or an empty range if the position is a boundary. */
+function graphemeAround(text: string, at: number): readonly [from: number, to: number] {
+  if (at === 0 || at === text.length) return [at, at]
+  const previous = text.charCodeAt(at - 1)
+  // Below U+0300 only CR LF forms a grapheme of two characters.
+  if (previous < 0x300 && previous !== 0x0d && text.charCodeAt(at) < 0x300) return [at, at]
+  let start = Math.max(0, at - CONTEXT)
+  start += Math.max(0, text.slice(start, at).lastIndexOf(' '))
+  segmenter ??= new Intl.Segmenter(undefined, { granularity: 'grapheme' })
+  const { index, segment } = segmenter.segment(text.slice(start, at + CONTEXT)).containing(at - start)!
+  return start + index === at ? [at, at] : [start + index, start + index + segment.length]
+}
+
+/** Moves an insertion inside a grapheme to its end, and extends a deletion to whole graphemes. */
+export function snapped(value: string, { from, to, text }: Splice): Splice {
+  const end = graphemeAround(value, to)[1]
+  return { from: from === to ? end : graphemeAround(value, from)[0], to: end, text }
+}
+
+/**
+ * Extends the ordered splices that turn `before` into `after` until their ends are grapheme boundaries
+ * in both strings, and joins those that then touch. Adding a skin tone or an accent thus replaces the
+ * whole grapheme, and cannot combine with a concurrent change of it.
+ */
+export function widened(before: string, splices: readonly Splice[], after: string): readonly Splice[] {
+  const isBoundary = (text: string, at: number): boolean => graphemeAround(text, at)[0] === at
+  // A position in unchanged text is `shift` characters later in `after`.
+  const isCut = (at: number, shift: number): boolean => isBoundary(before, at) && isBoundary(after, at + shift)
+  const result: Splice[] = []
+  let shift = 0
+  for (let i = 0; i < splices.length;) {
+    let from = splices[i]!.from
+    while (!isCut(from, shift)) from--
+    const start = from + shift
+    let to: number
+    do {
+      const splice = splices[i++]!
+      shift += splice.text.length - (splice.to - splice.from)
+      to = splice.to
+      while (to !== splices[i]?.from && !isCut(to, shift)) to++
+    } while (to === splices[i]?.from)
+    result.push({ from, to, text: after.slice(start, to + shift) })
+  }
+  return result
+}
+
+/** Returns the splices that turn `before` into `after`, ordered by position. */
+export function splicesBetween(before: string, after: string): readonly Splice[] {
+  const whole = trimmed(before, { from: 0, to: before.length, text: after })
+  if (whole.from === whole.to || whole.text === '') return whole.from === whole.to && whole.text === '' ? [] : [whole]
+  const { encode, table } = tokenCodes()
+  const decode = (codes: readonly number[]): string => codes.map((code) => table[code]!).join('')
+  const splices: Splice[] = []
+  let at = whole.from
+  const visit = (three: Three, depth: number): void => {
+    const [old, , next] = three
+    const isCheap = stepsOf(three) <= FEW_STEPS
+    const parts = isCheap || depth === MAX_CUT_DEPTH ? [] : partition(three)
+    if (parts.length > 1) return parts.forEach((part) => visit(part, depth + 1))
+    const offsets = [at]
+    for (const code of old) offsets.push((at += table[code]!.length))
+    const hunks = isCheap ? diffIndices([...old], [...next]) : [{ buffer1: [0, old.length], buffer2Content: next }]
+    for (const { buffer1, buffer2Content } of hunks) {
+      const [start, length] = buffer1 as unknown as [number, number]
+      splices.push({ from: offsets[start]!, to: offsets[start + length]!, text: decode(buffer2Content) })
+    }
+  }
+  const old = encode(words(before.slice(whole.from, whole.to)))
+  visit([old, old, encode(words(whole.text))], 0)
+  return splices.map((splice) => trimmed(before, splice)).filter(({ from, to, text }) => from < to || text !== '')
+}
+
+/** Removes from a splice the characters at either end that it does not change. */
+function trimmed(value: string, { from, to, text }: Splice): Splice {
+  const max = Math.min(to - from, text.length)
+  const prefix = Math.min(max, matchLength(value, from, text, 0))
+  let suffix = 0
+  while (prefix + suffix < max && value[to - 1 - suffix] === text[text.length - 1 - suffix]) suffix++
+  return { from: from + prefix, to: to - suffix, text: text.slice(prefix, text.length - suffix) }
+}

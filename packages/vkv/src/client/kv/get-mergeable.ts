@@ -1,0 +1,62 @@
+// Reads a mergeable value with its type, either whole or as the changes since a revision.
+import type { ChangesSince, SinceOptions, StoredValue } from '@coppice/mergeable/core'
+import { CoppiceError } from '@coppice/protocol'
+import type { ReadOptions } from '@coppice/clerk/core'
+import { decodeChanges, encodeGetChanges } from '../../core/merges/read-changes.js'
+import { decodeMergeable, type FoundMergeable } from '../../core/merges/read-mergeable.js'
+import { encodeGetMergeable } from '../../core/wire/queries.js'
+import { invalid } from '../values/codecs.js'
+import type { Writing } from './submit-write.js'
+
+/** Returns undefined if the key is missing. Throws CONFLICT if it has an ordinary value. */
+export async function getMergeable(
+  writing: Writing,
+  key: Uint8Array,
+  options: ReadOptions,
+): Promise<StoredValue | undefined> {
+  const found = decodeMergeable(await writing.clerk.read(encodeGetMergeable(key), options), writing.text)
+  return found && storedValueOf(writing, found)
+}
+
+export async function getChangesSince(
+  writing: Writing,
+  key: Uint8Array,
+  { since, whole = false }: SinceOptions,
+  options: ReadOptions,
+): Promise<ChangesSince> {
+  if (!Number.isSafeInteger(since?.version) || since.version < 0)
+    throw invalid(`getMergeable: since.version is ${String(since?.version)}, not a version`)
+  const query = encodeGetChanges(key, since.version, checkStamp(since.stamp, 'getMergeable'), whole)
+  const { lineage, stamp, changes, found } = await writing.clerk.read(query, options).then(
+    (reply) => decodeChanges(reply, writing.text),
+    async (error: unknown) => {
+      // A server of an older release does not know the query.
+      if (!(error instanceof CoppiceError) || error.code !== 'INVALID_ARGUMENT') throw error
+      const reply = await writing.clerk.read(encodeGetMergeable(key), options)
+      const older = decodeMergeable(reply, writing.text)
+      const isSame = older?.version === since.version
+      return { lineage: isSame ? 'included' : 'unknown', stamp: undefined, changes: undefined, found: older }
+    },
+  )
+  const cluster = clusterOf(writing)
+  const stored = found && { ...storedValueOf(writing, found), stamp, cluster }
+  // Where the store cannot tell, a different cluster id is taken as the sign of a restore.
+  const isOtherCluster = since.cluster !== undefined && cluster !== undefined && since.cluster !== cluster
+  if (lineage === 'lost' || (lineage === 'unknown' && isOtherCluster)) return { restored: stored }
+  if (stored === undefined || changes === undefined) return stored
+  return { type: stored.type, typeVersion: stored.typeVersion, version: stored.version, stamp, cluster, changes }
+}
+
+export function clusterOf({ clerk }: Writing): string | undefined {
+  return clerk.configuration?.clusterId
+}
+
+export function checkStamp(stamp: number | undefined, what: string): number | undefined {
+  if (stamp === undefined || stamp >>> 0 === stamp) return stamp
+  throw invalid(`${what}: the stamp is ${String(stamp)}, not an integer from 0 to 2^32 - 1`)
+}
+
+function storedValueOf({ text }: Writing, { type, typeVersion, version, value }: FoundMergeable): StoredValue {
+  if (type !== '') return { type, typeVersion, version, value: text.decode(value) }
+  throw new CoppiceError('getMergeable: the key has an ordinary value', { code: 'CONFLICT', outcome: 'not-applied' })
+}

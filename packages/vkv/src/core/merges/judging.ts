@@ -1,0 +1,115 @@
+// The inputs, results and checks that the current and the legacy evaluation of an edit share. An
+// evaluation changes nothing and never throws on a user's data, because it runs at every replica on an
+// entry that is already durable.
+import { MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
+import type { BytesPort, Index } from '@coppice/protocol'
+import type { ParsedEdit } from '../wire/merge-operations.js'
+import type { SentAnswer } from '../wire/merge-reply.js'
+import type { KeyInfo, MergeTable, VersionStep } from './merge-table.js'
+import type { MergeRegistry } from './registry.js'
+
+/** An edit together with the state that it is evaluated against. */
+export interface Case {
+  readonly edit: ParsedEdit
+  readonly key: Uint8Array
+  /** The index of the entry. */
+  readonly index: Index
+  /** The key's version, or 0 if it is missing. */
+  readonly version: Index
+  /** The key's stored text. It is empty unless the key has a mergeable value. */
+  readonly text: string
+  /** Undefined if the key is missing or has an ordinary value. */
+  readonly info: KeyInfo | undefined
+  /** Decodes a range of the operation. */
+  decode(start: number, end: number): string
+}
+
+export interface Context {
+  readonly registry: MergeRegistry
+  readonly table: MergeTable
+  readonly bytes: BytesPort
+}
+
+/** An edit that can be applied. */
+export interface Accepted {
+  /** Undefined if the edit leaves the key as it is. */
+  readonly write:
+    (Omit<KeyInfo, 'past' | 'born'> & { readonly text: string; readonly step?: VersionStep | undefined }) | undefined
+  /** The fields of the answer that describe the merged value. */
+  readonly details: Pick<Extract<SentAnswer, { ok: true }>, 'value' | 'long' | 'delta' | 'patch' | 'partial'>
+}
+
+export type Verdict = Accepted | MergeAnswer
+
+/** The longest message of a rule that is passed on, in characters. */
+const MAX_REFUSAL_CHARS = 1_000
+/** The deepest nesting of arrays and objects. Every platform has enough stack for it. */
+const MAX_DEPTH = 400
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+
+/** Runs an evaluation, and turns its errors into answers. */
+export function answering(evaluate: () => Verdict): Verdict {
+  try {
+    return evaluate()
+  } catch (error) {
+    // The message of an error from a custom type or rule can differ between platforms.
+    if (!(error instanceof MergeError)) return { conflict: problem('INVALID_VALUE', 'the type or the rule has failed') }
+    if (error.code === 'TOO_LARGE') return { tooLarge: true }
+    const { code, message, path, conflict } = error
+    return { conflict: { ...problem(code, message), path, ...(conflict === undefined ? {} : { sides: conflict }) } }
+  }
+}
+
+function problem(code: MergeProblem['code'], message: string): MergeProblem {
+  return { code, message, path: [] }
+}
+
+/** A deletion wins over an edit of any earlier value, even if the key was created again. */
+export function wasDeleted({ edit: { lcaVersion }, version, info }: Case): boolean {
+  return version === 0 ? lcaVersion !== 0 : lcaVersion > 0 && lcaVersion < info!.born
+}
+
+/** The name of the rule that applies to the edit, or an empty string. */
+export function ruleOf({ edit, info, decode }: Case): string {
+  return decode(edit.ruleStart, edit.ruleEnd) || (info?.rule ?? '')
+}
+
+/** Returns the message with which the rule rejects the text `next`, or undefined. `view` reads a stored text. */
+export function refusalOf(
+  { registry }: Context,
+  at: Case,
+  next: string,
+  view: (text: string) => unknown,
+): string | undefined {
+  const name = ruleOf(at)
+  if (name === '') return undefined
+  const rule = registry.ruleOf(name)
+  if (rule === undefined) return `the store has no rule ${name}`
+  const key = at.decode(at.edit.keyStart, at.edit.keyEnd)
+  const why: unknown = rule.judge({ key, value: view(next), before: at.version === 0 ? undefined : view(at.text) })
+  return why === undefined ? undefined : String(why).slice(0, MAX_REFUSAL_CHARS)
+}
+
+/** Parses JSON from a client. Throws a MergeError with `message`, because the platform's own messages differ. */
+export function parseJson(text: string, message: string): Json {
+  if (isTooDeep(text)) throw new MergeError('TOO_LARGE', `a value can be nested at most ${MAX_DEPTH} levels deep`)
+  try {
+    return JSON.parse(text) as Json
+  } catch {
+    throw new MergeError('INVALID_VALUE', message)
+  }
+}
+
+function isTooDeep(text: string): boolean {
+  let depth = 0
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code === QUOTE) {
+      for (i++; i < text.length && text.charCodeAt(i) !== QUOTE; i++) if (text.charCodeAt(i) === BACKSLASH) i++
+    } else if (code === 0x5b || code === 0x7b) depth++
+    else if (code === 0x5d || code === 0x7d) depth--
+    if (depth > MAX_DEPTH) return true
+  }
+  return false
+}

@@ -1,0 +1,109 @@
+// The query for the changes of a mergeable value since a version. Its reply also says whether that
+// version is part of the key's history, which is how a working copy notices a restore.
+//
+//   query:  u8 kind · u8 flags · u53 version · u32 stamp · u16 n · key
+//   reply:  u8 lineage · u8 flags · u32 stamp · [u32 n · n × (u32 stamp · u32 n · patch)] · reply of read-mergeable.ts
+//
+// A reply with patches leaves out the value.
+import { Reader, readU32, readU53, Writer, type BytesPort, type Index, type TextPort } from '@coppice/protocol'
+import type { StoredChanges } from '@coppice/mergeable/core'
+import type { KeyStore } from '../key-store.js'
+import { writeKey } from '../wire/operation-parts.js'
+import { QUERY_MERGEABLE_SINCE, SINCE_HEAD_BYTES } from '../wire/queries.js'
+import type { Stamped } from './merge-table.js'
+import { decodeMergeable, type FoundMergeable, writeMergeable, writeMergeableHead } from './read-mergeable.js'
+
+/** In a query and in a reply: the stamp is valid. */
+const FLAG_STAMP = 1
+/** In a query: the whole value is wanted. */
+const FLAG_WHOLE = 2
+/** In a reply: it has patches instead of the value. */
+const FLAG_PATCHES = 2
+
+/** Whether the key's history includes the reader's version. It is `unknown` if that version is too old. */
+const LINEAGES = ['included', 'lost', 'unknown'] as const
+type Lineage = (typeof LINEAGES)[number]
+
+export function encodeGetChanges(
+  key: Uint8Array,
+  version: Index,
+  stamp: number | undefined,
+  whole: boolean,
+): Uint8Array {
+  const w = new Writer(SINCE_HEAD_BYTES + key.length)
+  w.u8(QUERY_MERGEABLE_SINCE)
+  w.u8((stamp === undefined ? 0 : FLAG_STAMP) | (whole ? FLAG_WHOLE : 0))
+  w.u53(version)
+  w.u32(stamp ?? 0)
+  writeKey(w, key)
+  return w.view()
+}
+
+/** Answers a valid query, and returns the version on which the answer depends. Before vkv/7 there are no stamps. */
+export function readChanges(
+  { keys, merges }: KeyStore,
+  hasStamps: boolean,
+  bytes: BytesPort,
+  b: Uint8Array,
+  start: number,
+  end: number,
+  out: Writer,
+): Index {
+  const flags = b[start + 1]!
+  const since = readU53(b, start + 2)
+  const stamp = (flags & FLAG_STAMP) === 0 ? undefined : readU32(b, start + 10)
+  const key = b.subarray(start + SINCE_HEAD_BYTES, end)
+  const handle = keys.find(key, 0, key.length)
+  const version = handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
+  const info = merges.find(key, 0, key.length)
+  const trail = info === undefined ? [] : merges.trailOf(key, version)
+  // For a missing key, `version` is at least the index of its deletion.
+  const lineage = since === 0 ? 'included' : since > version ? 'lost' : lineageIn(trail, since, stamp)
+  // Without a stamp, the reader's value could be another one with the same version number.
+  const wantsPatches = lineage === 'included' && stamp !== undefined && (flags & FLAG_WHOLE) === 0
+  const patches = wantsPatches && info !== undefined ? merges.patchesSince(key, info, since, version) : undefined
+  out.u8(LINEAGES.indexOf(lineage))
+  out.u8((hasStamps ? FLAG_STAMP : 0) | (patches === undefined ? 0 : FLAG_PATCHES))
+  out.u32(trail.at(-1)?.stamp ?? 0)
+  if (patches === undefined) {
+    writeMergeable(keys, handle, info, bytes, out)
+    return version
+  }
+  out.u32(patches.length)
+  for (const [i, patch] of patches.entries()) {
+    out.u32(trail[trail.length - patches.length + i]!.stamp)
+    out.bytes(patch)
+  }
+  writeMergeableHead(keys, handle, info, bytes, out)
+  return version
+}
+
+function lineageIn(trail: readonly Stamped[], version: Index, stamp: number | undefined): Lineage {
+  if (trail.length === 0 || version < trail[0]!.version) return 'unknown'
+  const known = trail.findLast((each) => each.version === version)
+  return known !== undefined && (stamp === undefined || stamp === known.stamp) ? 'included' : 'lost'
+}
+
+interface FoundChanges {
+  readonly lineage: Lineage
+  readonly stamp: number | undefined
+  readonly changes: StoredChanges['changes'] | undefined
+  /** Undefined if the key is missing. Its value is empty if there are `changes`. */
+  readonly found: FoundMergeable | undefined
+}
+
+export function decodeChanges(reply: Uint8Array, text: TextPort): FoundChanges {
+  const r = new Reader(reply)
+  const lineage = LINEAGES[r.u8()] ?? 'unknown'
+  const flags = r.u8()
+  const stamp = r.u32()
+  const changes = []
+  for (let n = (flags & FLAG_PATCHES) === 0 ? 0 : r.u32(); n > 0; n--)
+    changes.push({ stamp: r.u32(), patch: text.decode(r.bytes()) })
+  return {
+    lineage,
+    stamp: (flags & FLAG_STAMP) === 0 ? undefined : stamp,
+    changes: (flags & FLAG_PATCHES) === 0 ? undefined : changes,
+    found: decodeMergeable(r.rest(), text),
+  }
+}

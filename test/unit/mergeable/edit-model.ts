@@ -1,0 +1,338 @@
+// A model that tracks every edit through a random run of several copies, and checks the rule: after a
+// sync, each edit is in the store, or still in the copy, or named in the outcome.
+//
+// Each edit writes a unique token. The model only searches views, stored texts and outcomes for tokens,
+// so it shares no logic with the merges.
+import {
+  type Copy,
+  counter,
+  type DraftOf,
+  latest,
+  list,
+  listOf,
+  map,
+  record,
+  set,
+  sharedText,
+  type SyncOutcome,
+  text,
+} from '@coppice/mergeable'
+import { Device } from './device.js'
+import { DirectStore } from './direct-store.js'
+import { seeded } from './random-edits.js'
+
+const KEY = 'document'
+const ITEM = { title: latest(), marks: set() }
+const FIELDS = {
+  title: latest(),
+  items: map(record(ITEM)),
+  cards: listOf(record(ITEM)),
+  total: counter(),
+  counted: set(),
+  line: list(),
+  notes: text(),
+}
+const OLD = record(FIELDS)
+/** The next version of the application has more fields at three levels, in another order. */
+const NEW = record({
+  extra: set(),
+  story: sharedText(),
+  ...FIELDS,
+  items: map(record({ more: set(), ...ITEM })),
+  cards: listOf(record({ ...ITEM, more: set() })),
+})
+type Draft = DraftOf<typeof OLD> | DraftOf<typeof NEW>
+
+const tokensIn = (value: unknown): Set<string> =>
+  new Set((typeof value === 'string' ? value : (JSON.stringify(value) ?? '')).match(/tk\d+x/g))
+
+interface User {
+  readonly name: string
+  readonly device: Device
+  isUpgraded: boolean
+  copy: Copy<unknown, Draft>
+  /** The tokens that this copy must account for. */
+  readonly owed: Set<string>
+  /** The tokens that this copy has written, and not yet seen merged. */
+  readonly written: Set<string>
+  /** The tokens that are owed only because a restore has removed them from the store. */
+  readonly rescued: Set<string>
+  /** The tokens that a pull or `resolve` has dropped. A sync must list them, unless their edit is undone. */
+  readonly dropped: Set<string>
+  /** The tokens that the last outcome has named in conflicts, and that `resolve` may therefore drop. */
+  inConflict: Set<string>
+  canResolve: boolean
+  isDeleted?: boolean
+}
+
+/** Counts the situations of a run, so that a test can show that the runs reach them. */
+export type Coverage = Record<string, number>
+
+export async function runEditModel(seed: number, coverage: Coverage = {}): Promise<void> {
+  const random = seeded(seed)
+  const below = (n: number) => Math.floor(random() * n)
+  const trace: string[] = []
+  const count = (what: string) => (coverage[what] = (coverage[what] ?? 0) + 1)
+  const check = (holds: boolean, what: string) => {
+    if (!holds) throw new Error(`seed ${seed}: ${what}\n${trace.join('\n')}\nstore: ${store.text(KEY)}`)
+  }
+  // One run in five starts on the previous version of the state machine, and is upgraded on the way.
+  let isLegacy = seed % 5 === 0
+  const store = new DirectStore(isLegacy ? 'vkv/6' : undefined)
+  /** The tokens that the store has had in its present history. Later edits can have replaced them. */
+  let stored = new Set<string>()
+  store.onApplied = () => tokensIn(store.text(KEY)).forEach((token) => stored.add(token))
+  const troubled = () => (random() < 0.06 ? 'lost' : random() < 0.08 ? 'answerLost' : undefined)
+  store.fault = troubled
+  const reliably = async <T>(work: () => Promise<T>) => {
+    store.fault = () => undefined
+    const result = await work()
+    store.fault = troubled
+    return result
+  }
+  let restore: (() => void) | undefined
+  let isCountExact = true
+  let tokens = 0
+  /** Each run prefers three kinds of edits, so that they meet each other often. */
+  const favourites = [below(1_000), below(1_000), below(1_000)]
+
+  const open = async (device: Device, isUpgraded: boolean, steps?: number) =>
+    (await device.open({}, steps)).open(KEY, (isUpgraded ? NEW : OLD) as typeof OLD)
+  const users: User[] = []
+  for (const name of ['ada', 'bob', 'cem']) {
+    const device = new Device(store)
+    const isUpgraded = !isLegacy && random() < 0.3
+    const sets = {
+      owed: new Set<string>(),
+      written: new Set<string>(),
+      rescued: new Set<string>(),
+      dropped: new Set<string>(),
+    }
+    users.push({
+      name,
+      device,
+      isUpgraded,
+      copy: await open(device, isUpgraded),
+      ...sets,
+      inConflict: new Set(),
+      canResolve: false,
+    })
+  }
+
+  async function restart(user: User, steps?: number) {
+    user.isUpgraded ||= !isLegacy && random() < 0.4
+    user.copy = await open(user.device, user.isUpgraded, steps)
+    user.canResolve = false
+    trace.push(`${user.name} restarts${user.isUpgraded ? ', upgraded' : ''}`)
+  }
+
+  /** Returns undefined if the process has crashed or the network has failed. */
+  async function attempt<T>(user: User, work: Promise<T>): Promise<{ result: T } | undefined> {
+    const finished = work.then(
+      (result) => ({ result }),
+      (error: { code?: string }) => {
+        check(error.code === 'UNAVAILABLE', `${(error as Error).stack}`)
+        return undefined
+      },
+    )
+    const first = await Promise.race([finished, user.device.life.ended.then(() => 'crashed' as const)])
+    if (first !== 'crashed') return first
+    count('crash')
+    await restart(user)
+    return undefined
+  }
+
+  /** Runs a local change, and returns the tokens that it has removed from the view and added to it. */
+  async function locally(user: User, change: () => void) {
+    if ((await attempt(user, user.copy.saved())) === undefined) return undefined
+    const before = tokensIn(user.copy.view)
+    change()
+    const after = tokensIn(user.copy.view)
+    if ((await attempt(user, user.copy.saved())) === undefined) return undefined
+    return { gone: [...before].filter((t) => !after.has(t)), come: [...after].filter((t) => !before.has(t)) }
+  }
+
+  function changeRandomly(draft: Draft, token: string) {
+    const key = `k${below(3)}`
+    const card = draft.cards.ids[below(draft.cards.ids.length)]
+    const item = () => (card !== undefined && random() < 0.4 ? draft.cards.at(card) : draft.items.at(key))
+    const changes = [
+      () => draft.title.set(token),
+      () => item().title.set(token),
+      () => item().marks.add(token),
+      () => draft.cards.insert((each) => each.marks.add(token)),
+      () => (card !== undefined && random() < 0.5 ? draft.cards.delete(card) : draft.items.delete(key)),
+      () => (draft.counted.add(token), draft.total.add(1)),
+      () => draft.line.insert(token, below(draft.line.values.length + 1)),
+      () => draft.line.values.length > 1 && draft.line.move(draft.line.values[0]!, below(draft.line.values.length)),
+      () => draft.notes.set((draft.notes.value || 'a and b and c').split(' and ').with(below(3), token).join(' and ')),
+      () => {
+        if (!('story' in draft)) return
+        const starts = [0, ...[...draft.story.value.matchAll(/ /g)].map(({ index }) => index + 1)]
+        draft.story.splice(starts[below(starts.length)]!, 0, `${token} `)
+      },
+      () =>
+        'extra' in draft &&
+        (random() < 0.5 ? draft.extra : (item() as unknown as { more: typeof draft.extra }).more).add(token),
+    ]
+    changes[random() < 0.6 ? favourites[below(3)]! % changes.length : below(changes.length)]!()
+  }
+
+  async function edit(user: User) {
+    const token = `tk${++tokens}x`
+    const done = await locally(user, () => user.copy.edit((draft) => changeRandomly(draft, token)))
+    trace.push(`${user.name} edits ${token}: ${JSON.stringify(done)}`)
+    for (const each of done?.gone ?? []) user.owed.delete(each)
+    if (done?.come.includes(token)) for (const each of [user.owed, user.written]) each.add(token)
+  }
+
+  async function undo(user: User) {
+    let isUndone = false
+    const done = await locally(user, () => (isUndone = user.copy.undo()))
+    trace.push(`${user.name} undoes: ${isUndone} ${JSON.stringify(done)}`)
+    if (done === undefined || !isUndone) return
+    count('undo')
+    user.canResolve &&= user.copy.isEdited || user.copy.isRestored
+    for (const each of done.gone) check(user.written.has(each), `undo has removed ${each}, which is not an unsent edit`)
+    for (const each of [...done.gone, ...user.dropped]) user.owed.delete(each)
+    for (const each of done.come) if (user.written.has(each)) user.owed.add(each)
+  }
+
+  async function resolve(user: User) {
+    const { inConflict } = user
+    // Creating a deleted key again is an edit that writes all of its content.
+    if (user.isDeleted) for (const each of tokensIn(user.copy.view)) user.written.add(each)
+    const done = await locally(user, () => user.copy.resolve())
+    trace.push(`${user.name} resolves: ${JSON.stringify(done)}`)
+    user.canResolve = false
+    if (done !== undefined) count('resolve')
+    for (const each of done?.gone ?? []) {
+      if (inConflict.has(each)) user.owed.delete(each)
+      else user.dropped.add(each)
+    }
+  }
+
+  /** For a text, only the conflicting regions count as named. */
+  function noteConflicts(user: User, outcome: SyncOutcome) {
+    const conflicts = outcome.conflict ?? outcome.restored?.conflicts ?? []
+    user.inConflict = tokensIn(conflicts.map(({ regions, mine }) => regions?.map((region) => region.mine) ?? mine))
+    user.isDeleted = outcome.deleted === true
+    user.canResolve =
+      outcome.conflict !== undefined ||
+      outcome.restored !== undefined ||
+      (outcome.deleted === true && user.copy.isEdited)
+  }
+
+  async function pull(user: User) {
+    user.canResolve = false
+    const outcome = (await attempt(user, user.copy.pull()))?.result
+    trace.push(`${user.name} pulls: ${JSON.stringify(outcome)}`)
+    for (const each of tokensIn(outcome?.superseded)) user.dropped.add(each)
+    if (outcome !== undefined) noteConflicts(user, outcome)
+  }
+
+  async function sync(user: User) {
+    user.canResolve = false
+    const outcome = (await attempt(user, user.copy.sync()))?.result
+    trace.push(`${user.name} syncs: ${JSON.stringify(outcome)}`)
+    if (outcome === undefined) return undefined
+    Object.keys(outcome).forEach(count)
+    noteConflicts(user, outcome)
+    for (const each of tokensIn(outcome.superseded)) user.owed.delete(each)
+    const isMerged = 'merged' in outcome
+    // Until a sync has merged, the dropped edits that it will list are still in the copy's record.
+    const kept = tokensIn([user.copy.view, isMerged ? [] : [...user.device.disk.values()]])
+    if (isMerged) {
+      check(!user.copy.isEdited, 'a merged copy still has edits')
+      user.written.clear()
+      user.dropped.clear()
+    }
+    for (const each of user.owed) {
+      const isKept = kept.has(each) && !isMerged
+      check(stored.has(each) || isKept, `${each} of ${user.name} was lost silently`)
+      if (stored.has(each)) user.owed.delete(each)
+    }
+    return outcome
+  }
+
+  async function disturb() {
+    const dice = random()
+    if (isLegacy) {
+      store.driven.machine.use('vkv/7')
+      isLegacy = false
+      trace.push('the store is upgraded')
+    } else if (dice < 0.15) {
+      await reliably(() => store.kv.delete(KEY))
+      // Deleting the key also deletes whatever a restore had removed from it.
+      for (const user of users) for (const each of user.rescued) user.owed.delete(each)
+      isCountExact = false
+      trace.push('the key is deleted')
+    } else if (dice < 0.35) {
+      // Other traffic makes the store drop old versions.
+      store.driven.index += 10_000
+      await reliably(() =>
+        store.kv.merge([{ key: 'other', type: 'counter', lca: { version: 0 }, incoming: { value: '1' } }]),
+      )
+      trace.push('time passes')
+    } else if (restore === undefined || dice < 0.5) {
+      const [back, then] = [store.backup(), new Set(stored)]
+      // A key that is missing has no history, so a restore to such a state is recognised by the cluster id.
+      const keepsId = store.text(KEY) !== undefined && random() < 0.5
+      restore = () => {
+        back(keepsId ? undefined : `restored ${trace.length}`)
+        stored = new Set(then)
+        trace.push(`the store is restored${keepsId ? ' under the same id' : ''}`)
+      }
+      trace.push('a backup is made')
+    } else {
+      for (const user of users) await attempt(user, user.copy.saved())
+      // An edit that has reached the store stays owed only if its copy still has it, as checked below.
+      for (const user of users) for (const each of stored) user.owed.delete(each)
+      restore()
+      isCountExact = false
+      for (const user of users) {
+        const lost = [...tokensIn(user.copy.view)].filter((each) => !stored.has(each) && !user.owed.has(each))
+        for (const each of lost) for (const all of [user.owed, user.rescued]) all.add(each)
+      }
+    }
+  }
+
+  for (let step = 0; step < 60; step++) {
+    const user = users[below(users.length)]!
+    const dice = random()
+    if (user.canResolve && random() < 0.6) await resolve(user)
+    else if (dice < 0.45) await edit(user)
+    else if (dice < 0.7) await sync(user)
+    else if (dice < 0.79) await pull(user)
+    else if (dice < 0.85) await undo(user)
+    else if (dice < 0.92) {
+      if ((await attempt(user, user.copy.saved())) !== undefined)
+        await restart(user, random() < 0.5 ? below(15) : undefined)
+    } else await disturb()
+  }
+
+  store.fault = () => undefined
+  for (const user of users) {
+    for (let round = 0; ; round++) {
+      check(round < 8, `${user.name} never merges`)
+      const outcome = await sync(user)
+      if (
+        outcome !== undefined &&
+        !user.copy.isEdited &&
+        !user.copy.isRestored &&
+        ('merged' in outcome || outcome.deleted)
+      )
+        break
+      if (user.canResolve) await resolve(user)
+    }
+  }
+  for (const user of users) {
+    while ((await sync(user)) === undefined);
+    check(user.owed.size === 0, `${[...user.owed]} of ${user.name} never reached the store`)
+    const type = user.isUpgraded ? NEW : OLD
+    const fresh = await (await new Device(store).open()).open(KEY, type as typeof OLD)
+    await fresh.pull()
+    check(JSON.stringify(fresh.view) === JSON.stringify(user.copy.view), `${user.name} has not converged`)
+    if (isCountExact) check(fresh.view.total === fresh.view.counted.length, 'an increment was lost or repeated')
+  }
+}

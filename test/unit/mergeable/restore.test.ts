@@ -1,0 +1,176 @@
+// After the store is restored from a backup, a copy keeps its newer data and offers to merge it in again.
+import { type ClosableStore, counter, record, set, sharedText, Workspace } from '@coppice/mergeable'
+import { expect, test } from 'vitest'
+import { Device } from './device.js'
+import { DirectStore, twoCopies } from './direct-store.js'
+
+const TYPE = record({ orders: set(), total: counter(), notes: sharedText() })
+
+/** Both copies have monday and tuesday. The backup has only monday. */
+async function afterRestore(clusterId?: string) {
+  const both = await twoCopies(TYPE)
+  const order = (copy: typeof both.ada, day: string) =>
+    copy.edit((t) => {
+      t.orders.add(day)
+      t.total.add(1)
+      t.notes.splice(t.notes.value.length, 0, `${day}\n`)
+    })
+  order(both.ada, 'monday')
+  await both.ada.sync()
+  const restore = both.store.backup()
+  await both.bob.pull()
+  order(both.ada, 'tuesday')
+  await both.ada.sync()
+  await both.bob.pull()
+  restore(clusterId)
+  const newCopy = async () => (await new Device(both.store).open()).open('key', TYPE)
+  return { ...both, order, newCopy }
+}
+const MONDAY = { orders: ['monday'], total: 1, notes: 'monday\n' }
+const TUESDAY = { orders: ['monday', 'tuesday'], total: 2, notes: 'monday\ntuesday\n' }
+
+test.each([undefined, 'second'])(
+  'sync_afterARestore_keepsTheData_andResolveMergesItAgain_newClusterId_%s',
+  async (id) => {
+    const { ada, devices, order } = await afterRestore(id)
+    expect(await ada.sync()).toEqual({ restored: { theirs: MONDAY, conflicts: [] } })
+    expect([ada.view, ada.isRestored]).toEqual([TUESDAY, true])
+    order(ada, 'wednesday')
+    await ada.saved()
+    const restarted = await (await devices[0]!.open()).open('key', TYPE)
+    expect(await restarted.sync()).toHaveProperty('restored')
+    restarted.resolve()
+    expect(await restarted.sync()).toEqual({
+      merged: { orders: ['monday', 'tuesday', 'wednesday'], total: 3, notes: 'monday\ntuesday\nwednesday\n' },
+    })
+  },
+)
+
+test('resolve_twoCopiesHaveTheSameLostData_itIsMergedOnce', async () => {
+  const { ada, bob, store } = await afterRestore()
+  for (const copy of [ada, bob]) {
+    await copy.sync()
+    copy.resolve()
+  }
+  for (const copy of [ada, bob]) expect(await copy.sync()).toEqual({ merged: TUESDAY })
+  expect(await store.view('key')).toEqual(TUESDAY)
+})
+
+test.each([1, 2, 40])('sync_othersHaveWritten%iTimesSince_versionNumbersDoNotHideTheRestore', async (writes) => {
+  const { ada, order, newCopy } = await afterRestore()
+  const other = await newCopy()
+  for (let i = 0; i < writes; i++) {
+    order(other, `other ${i}`)
+    other.edit((t) => t.total.add(9))
+    await other.sync()
+  }
+  ada.edit((t) => t.total.add(1_000))
+  const total = 1 + 10 * writes
+  expect((await ada.sync()).restored?.conflicts).toMatchObject([{ path: ['total'], mine: 2, theirs: total }])
+  ada.resolve()
+  const { merged } = await ada.sync()
+  expect(merged?.orders).toHaveLength(2 + writes)
+  expect(merged?.total).toBe(total + 1_000)
+  expect(merged?.notes.match(/monday|tuesday/g)).toEqual(['monday', 'tuesday'])
+})
+
+test('sync_restoreIsOlderThanAllStamps_isNoticedByTheClusterId', async () => {
+  const { ada, store, newCopy } = await afterRestore('second')
+  store.driven.index += 100
+  const other = await newCopy()
+  for (let i = 0; i < 260; i++) {
+    other.edit((t) => t.total.add(1))
+    await other.sync()
+  }
+  expect(await ada.pull()).toHaveProperty('restored')
+})
+
+test('sync_backupIsOlderThanTheKey_isARestoreAndNoDeletion', async () => {
+  const store = new DirectStore()
+  const restore = store.backup()
+  const copy = await (await new Device(store).open()).open('n', counter())
+  copy.edit((n) => n.add(5))
+  await copy.sync()
+  restore()
+  expect(await copy.sync()).toEqual({ restored: { theirs: 0, conflicts: [] } })
+  copy.resolve()
+  expect(await copy.sync()).toEqual({ merged: 5 })
+  await store.kv.delete('n')
+  expect(await copy.sync()).toEqual({ deleted: true })
+})
+
+test('sync_backupHasAllThatTheCopyHas_merges', async () => {
+  const { store, ada } = await twoCopies(counter(), (n) => n.add(1))
+  store.backup()('second')
+  ada.edit((n) => n.add(1))
+  expect(await ada.sync()).toEqual({ merged: 2 })
+})
+
+test('discard_afterARestore_takesTheStoresValue', async () => {
+  const { ada } = await afterRestore()
+  await ada.sync()
+  ada.discard()
+  expect([ada.isRestored, await ada.sync()]).toEqual([false, { merged: MONDAY }])
+})
+
+test('txn_waitsWhileACopyIsRestored_andIsNotRolledBack', async () => {
+  const { devices, ada, store } = await afterRestore()
+  await ada.saved()
+  const workspace = await devices[0]!.open({ onConflict: () => expect.unreachable() })
+  const copy = await workspace.open('key', TYPE)
+  await workspace.txn((t) => t.edit(copy, (draft) => draft.total.add(t.read(copy).total)))
+  expect(await copy.sync()).toHaveProperty('restored')
+  copy.resolve()
+  await copy.sync()
+  expect(await store.view('key')).toEqual({ ...TUESDAY, total: 4 })
+})
+
+test('syncAndLive_connectionOfTheOldCluster_isReplacedAndClosed', async () => {
+  const store = new DirectStore()
+  const closed: string[] = []
+  const connect = async (): Promise<ClosableStore> => {
+    const { clusterId } = store
+    const check = () => {
+      if (store.clusterId !== clusterId) throw Object.assign(new Error('another cluster'), { code: 'WRONG_CLUSTER' })
+    }
+    const kv: ClosableStore['kv'] = {
+      merge: async (...call) => (check(), store.kv.merge(...call)),
+      getMergeable: async (...call) => (check(), store.kv.getMergeable(...call)),
+      bytes: {
+        async *watch() {
+          check()
+          yield { type: 'sync' }
+        },
+      },
+    }
+    return { kv, close: async () => void closed.push(clusterId) }
+  }
+  const workspace = await Workspace.open(connect, new Device(store).ports())
+  const copy = await workspace.open('n', counter())
+  const restore = store.backup()
+  copy.edit((n) => n.add(1))
+  await copy.sync()
+  restore('second')
+  const views = copy.live()
+  expect([(await views.next()).value, (await views.next()).value, copy.isRestored]).toEqual([1, 1, true])
+  await views.return()
+  restore('third')
+  expect(await copy.sync()).toHaveProperty('restored')
+  await workspace.close()
+  expect(closed).toEqual(['first', 'second', 'third'])
+})
+
+test.each(['WRONG_CLUSTER', 'UNAUTHORIZED', 'NOT_FOUND', 'PROTOCOL_VERSION', 'CLOSED'])(
+  'live_permanentError_%s_andNoWayToReconnect_endsWithIt',
+  async (code) => {
+    const fail = () => {
+      throw Object.assign(new Error(code), { code })
+    }
+    const copy = await (
+      await new Device({ kv: { merge: fail, getMergeable: fail, bytes: { watch: fail } } }).open()
+    ).open('n', counter())
+    const views = copy.live()
+    await views.next()
+    await expect(views.next()).rejects.toMatchObject({ code })
+  },
+)
