@@ -1,19 +1,19 @@
 import { defineConfig } from 'vitest/config'
 
 export default defineConfig({
-  // NestJS has decorators of parameters.
+  // NestJS uses parameter decorators.
   oxc: { decorator: { legacy: true } },
   test: {
     include: ['*/test/**/*.test.ts', 'harness/*.test.ts'],
-    // Our own packages are built: vitest need not read through them.
+    // Our own packages are already built, so vitest need not transform them.
     server: { deps: { external: [/\/dist\//] } },
-    // LangGraph's suite takes vitest's functions from there.
+    // LangGraph's suite expects vitest's functions to be globals.
     globals: true,
-    globalSetup: ['harness/cluster.ts'],
-    // Suites of their owners ask for times of their own; a failover may lie in any call.
+    globalSetup: ['harness/cluster.ts', 'harness/redis.ts'],
+    // With --chaos, any call may have to wait for a failover.
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    // They share one cluster and two cores.
+    // The test files share one cluster and two cores.
     fileParallelism: false,
   },
 })

@@ -1,4 +1,4 @@
-// The cluster that all suites use: the one of COPPICE_URL, else one inside of the runner's process.
+// Provides the cluster for all suites: the one that COPPICE_URL names, or else an embedded one in the test runner.
 import { startEmbedded } from '@coppice/embedded'
 
 export async function setup(): Promise<(() => Promise<void>) | undefined> {

@@ -1,5 +1,5 @@
-// Every program of the adapters' READMEs and of the manual's pages of jobs: compiled with strict types and run
-// as it stands, on the cluster of the suites; `console.log(…) // text` says what it prints.
+// Compiles each program of the adapters' READMEs and of docs/jobs with strict types, and runs it on the suites'
+// cluster. `console.log(…) // text` states what a program must print.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { examplesOf, relocated } from '../../test/process/support/readme.js'
 
 const adapters = join(import.meta.dirname, '..')
 const root = join(adapters, '..')
-// Below the adapters, so that a program finds all of them.
+// Inside adapters/, so that the programs can import the libraries.
 const programs = join(adapters, 'programs')
 const run = promisify(execFile)
 

@@ -1,4 +1,4 @@
-// What users install of the adapters.
+// Checks the contents of the adapters' tarballs.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

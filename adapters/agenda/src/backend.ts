@@ -1,16 +1,17 @@
-// What Agenda is given: where its jobs lie, and how its processes tell each other of them.
+// The backend that Agenda is given: a job repository and a notification channel on one connection.
 import { openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
+import { requireLibrary } from '@coppice/vkv/adapter'
 import type { AgendaBackend } from 'agenda'
 import { CoppiceJobs } from './jobs.js'
 import { CoppiceNotifications } from './notifications.js'
 
-/** Of the backend. */
+/** The options of the backend, in addition to those of `connect`. */
 export interface CoppiceBackendOptions extends DbOptions {
-  /** What its keys begin with. Default `agenda/`. */
+  /** The prefix of the backend's keys. Default `agenda/`. */
   readonly prefix?: string | undefined
 }
 
-/** Agenda's backend on a Coppice store: `new Agenda({ backend: new CoppiceBackend(url) })`. */
+/** Stores Agenda's jobs in a Coppice cluster: `new Agenda({ backend: new CoppiceBackend(url) })`. */
 export class CoppiceBackend implements AgendaBackend {
   readonly name = 'Coppice'
   readonly repository: CoppiceJobs
@@ -18,17 +19,14 @@ export class CoppiceBackend implements AgendaBackend {
   readonly ownsConnection: boolean
   readonly #close: () => Promise<void>
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open when Agenda
-   * stops.
-   */
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which stays open when Agenda stops. */
   constructor(source?: DbSource, { prefix = 'agenda/', ...options }: CoppiceBackendOptions = {}) {
+    requireLibrary('agenda', ['6'], import.meta.url)
     const { db, close } = openOrUse(source, options)
     this.#close = close
     this.ownsConnection = db !== source
-    const kv = db.kv.prefix(prefix)
-    this.repository = new CoppiceJobs(kv)
-    this.notificationChannel = new CoppiceNotifications(kv)
+    this.repository = new CoppiceJobs(db.kv, prefix)
+    this.notificationChannel = new CoppiceNotifications(db.kv.prefix(prefix))
   }
 
   connect(): Promise<void> {

@@ -1,2 +1,2 @@
-// @coppice/agenda: Agenda's jobs and notifications in the store.
+// @coppice/agenda: a backend that keeps Agenda's jobs and notifications in the KV store.
 export { CoppiceBackend, type CoppiceBackendOptions } from './backend.js'

@@ -1,6 +1,6 @@
-// Agenda's jobs. Each change of a job and of its place in the index is one transaction that depends on the job's
-// version; so a job is taken by one process, whoever else tries.
-import { createHash, randomUUID } from 'node:crypto'
+// Agenda's job repository. Its results follow those of Agenda's own backends.
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   computeJobState,
   toJobId,
@@ -13,42 +13,49 @@ import {
   type JobsResult,
   type RemoveJobsOptions,
 } from 'agenda'
-import type { Kv, KvEntry } from '@coppice/vkv'
-import { isSet, jobCodec, keys, nameIn, placeOf, until, type Job } from './records.js'
-import { contains, hasFields, savedAgain, savedFirst, savedSingle, savedUnique } from './saving.js'
+import { CoppiceError, type Kv } from '@coppice/vkv'
+import { filterOf, isEmpty, passes, type Filter } from './filters.js'
+import { JobTable, type Change } from './job-table.js'
+import { isBy, isSet, type Job } from './records.js'
+import { savedAgain, savedFirst, savedSingle, savedUnique } from './saving.js'
 import { inOrder } from './sorting.js'
-import { Turns } from './turns.js'
+import { matches } from './unique-index.js'
 
-/** Which jobs are meant. */
-type Choice = RemoveJobsOptions
+const CONNECT_RETRY_MS = 250
 
 export class CoppiceJobs implements JobRepository {
-  readonly #kv: Kv
-  readonly #jobs: Kv<string, Job>
-  readonly #turns = new Turns()
+  readonly #table: JobTable
 
-  constructor(kv: Kv) {
-    this.#kv = kv
-    this.#jobs = kv.with(jobCodec)
+  constructor(kv: Kv, prefix: string) {
+    this.#table = new JobTable(kv, prefix)
   }
 
-  /** Fails when the cluster cannot be reached. */
+  /**
+   * Waits until the cluster answers, with one warning if that takes longer than `timeout`. Agenda calls this method
+   * only once and does not handle its rejection. Errors that waiting cannot fix, such as a wrong token, are thrown.
+   */
   async connect(): Promise<void> {
-    await this.#kv.has(keys.names)
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return void (await this.#table.get('connect'))
+      } catch (error) {
+        if (!(error instanceof CoppiceError && error.retryable)) throw error
+        if (isFirst) process.emitWarning(`Agenda is waiting for the cluster: ${error.message}`, 'CoppiceWarning')
+        await sleep(CONNECT_RETRY_MS)
+      }
+    }
   }
 
   async queryJobs(options: JobsQueryOptions = {}): Promise<JobsResult> {
-    const { state, search, data, includeDisabled = true, sort, skip = 0, limit = 0, ...choice } = options
+    const { state, search, includeDisabled = true, sort, skip = 0, limit = 0 } = options
     const now = new Date()
-    const named = Object.values(choice).some((value) => value !== undefined)
-    const found = (await this.#chosen(named ? choice : { notNames: [] }))
+    const found = (await this.#all(filterOf(options)))
       .map((job) => ({ ...job, state: computeJobState(job, now) }))
       .filter(
         (job) =>
           (includeDisabled || job.disabled !== true) &&
-          (search === undefined || job.name.toLowerCase().includes(search.toLowerCase())) &&
-          (data === undefined || contains(job.data, data)) &&
-          (state === undefined || (state === 'paused' ? job.disabled === true : job.state === state)),
+          (!search || job.name.toLowerCase().includes(search.toLowerCase())) &&
+          (!state || (state === 'paused' ? job.disabled === true : job.state === state)),
       )
       .sort(inOrder(sort))
     return { jobs: found.slice(skip, limit > 0 ? skip + limit : undefined), total: found.length }
@@ -56,55 +63,46 @@ export class CoppiceJobs implements JobRepository {
 
   async getJobsOverview(): Promise<JobsOverview[]> {
     const now = new Date()
-    return Promise.all(
-      (await this.getDistinctJobNames()).map(async (name) => {
-        const counts = { running: 0, scheduled: 0, queued: 0, completed: 0, failed: 0, repeating: 0, paused: 0 }
-        const jobs = await this.#chosen({ name })
-        for (const job of jobs) {
-          counts[computeJobState(job, now)]++
-          if (job.disabled === true) counts.paused++
-        }
-        return { name, total: jobs.length, ...counts }
-      }),
-    )
+    const overviews: JobsOverview[] = []
+    for (const name of await this.#table.names()) {
+      const counts = { running: 0, scheduled: 0, queued: 0, completed: 0, failed: 0, repeating: 0, paused: 0 }
+      const jobs = await this.#all({ names: [name] })
+      for (const job of jobs) {
+        counts[computeJobState(job, now)]++
+        if (job.disabled === true) counts.paused++
+      }
+      overviews.push({ name, total: jobs.length, ...counts })
+    }
+    return overviews
   }
 
-  async getDistinctJobNames(): Promise<string[]> {
-    const names: string[] = []
-    // From the first job of a name to the first one of the next.
-    for (let start = keys.names; ;) {
-      const [key] = await keysOf(this.#kv.keys({ prefix: keys.names, start, limit: 1 }))
-      if (key === undefined) return names.sort()
-      names.push(nameIn(key))
-      start = `${keys.name(nameIn(key)).slice(0, -1)}0` // the character behind "/"
-    }
+  getDistinctJobNames(): Promise<string[]> {
+    return this.#table.names()
   }
 
   async getJobById(id: string): Promise<JobParameters | null> {
-    return ((await this.#jobs.get(keys.job(id))) as JobParameters | undefined) ?? null
+    return (await this.#table.get(id)) ?? null
   }
 
-  async getQueueSize(): Promise<number> {
-    const now = new Date()
-    const names = await this.getDistinctJobNames()
-    const counts = await Promise.all(names.map((name) => this.#kv.count(until('due', name, now))))
-    return counts.reduce((sum, count) => sum + count, 0)
+  /** Counts the jobs whose run time has passed, locked or not. Disabled jobs are not in the queue. */
+  getQueueSize(): Promise<number> {
+    return this.#table.countDue(new Date())
   }
 
-  async removeJobs(options: RemoveJobsOptions): Promise<number> {
-    return this.#changeAll(options, () => 'remove')
+  removeJobs(options: RemoveJobsOptions): Promise<number> {
+    return this.#changeSelected(options, () => 'remove')
   }
 
-  async disableJobs(options: RemoveJobsOptions): Promise<number> {
-    return this.#changeAll(options, (job) => ({ ...job, disabled: true }))
+  disableJobs(options: RemoveJobsOptions): Promise<number> {
+    return this.#changeSelected(options, (job) => ({ ...job, disabled: true }))
   }
 
-  async enableJobs(options: RemoveJobsOptions): Promise<number> {
-    return this.#changeAll(options, (job) => ({ ...job, disabled: false }))
+  enableJobs(options: RemoveJobsOptions): Promise<number> {
+    return this.#changeSelected(options, (job) => ({ ...job, disabled: false }))
   }
 
-  async purgeAllJobs(): Promise<number> {
-    return this.removeJobs({ notNames: [] })
+  purgeAllJobs(): Promise<number> {
+    return this.#changeAll({}, () => 'remove')
   }
 
   async saveJob<DATA = unknown>(
@@ -112,38 +110,38 @@ export class CoppiceJobs implements JobRepository {
     options: JobRepositoryOptions | undefined,
   ): Promise<JobParameters<DATA>> {
     const given = { ...job, ...modifiedBy(options) } as JobParameters<unknown>
-    const saved = job._id === undefined ? await this.#saveNew(given) : await this.#saveKnown(given, job._id)
+    const saved = job._id ? await this.#saveKnown(given, job._id) : await this.#saveNew(given)
     return saved as JobParameters<DATA>
   }
 
-  /** What a run has changed. Fails when the job was removed meanwhile. */
+  /** Saves the fields that a run changes. Fails if the job has been removed. */
   async saveJobState(job: JobParameters, options: JobRepositoryOptions | undefined): Promise<void> {
     const { _id, lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork } = job
     const state = { lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork }
     const saved =
-      _id && (await this.#change(_id, (present) => ({ ...present, ...state, ...modifiedBy(options) }) as Job))
+      _id && (await this.#table.change(_id, (present) => ({ ...present, ...state, ...modifiedBy(options) }) as Job))
     if (!saved) throw new Error(`job ${_id} (name: ${job.name}) cannot be updated: it does not exist any more`)
   }
 
   async lockJob(job: JobParameters, options: JobRepositoryOptions | undefined): Promise<JobParameters | undefined> {
     if (job._id === undefined) return undefined
-    return this.#change(job._id, (present) => {
-      const isSame = present.name === job.name && Number(present.nextRunAt) === Number(job.nextRunAt)
+    return this.#table.change(job._id, (present) => {
+      const isSame = present.name === job.name && Number(present.nextRunAt ?? 0) === Number(job.nextRunAt ?? 0)
       if (!isSame || isSet(present.lockedAt) || present.disabled === true) return undefined
       return { ...present, lockedAt: new Date(), ...modifiedBy(options) }
-    }) as Promise<JobParameters | undefined>
+    })
   }
 
-  /** A job without a next run is being processed. */
+  /** A job without a next run time is running, and stays locked. */
   async unlockJob({ _id }: JobParameters): Promise<void> {
-    if (_id !== undefined) await this.#change(_id, (job) => (!isSet(job.nextRunAt) ? undefined : unlocked(job)))
+    if (_id !== undefined) await this.#table.change(_id, (job) => (isSet(job.nextRunAt) ? unlocked(job) : undefined))
   }
 
   async unlockJobs(ids: (JobId | string)[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.#change(id, unlocked)))
+    await this.#changeSelected({ ids }, unlocked)
   }
 
-  /** One that is due by `nextScanAt`, or one whose process took it before `lockDeadline` and is not heard any more. */
+  /** Locks and returns a job that is due by `nextScanAt`, or whose lock is from `lockDeadline` or earlier. */
   getNextJobToRun(
     name: string,
     nextScanAt: Date,
@@ -151,124 +149,53 @@ export class CoppiceJobs implements JobRepository {
     now: Date | undefined,
     options: JobRepositoryOptions | undefined,
   ): Promise<JobParameters | undefined> {
-    const take = (job: Job): Job | undefined => {
-      const isFree = !isSet(job.lockedAt) ? isBy(job.nextRunAt, nextScanAt) : isBy(job.lockedAt, lockDeadline)
+    return this.#table.takeFirst(name, nextScanAt, lockDeadline, (job) => {
+      const isFree = isSet(job.lockedAt) ? isBy(job.lockedAt, lockDeadline) : isBy(job.nextRunAt, nextScanAt)
       if (!isFree || job.disabled === true) return undefined
       return { ...job, lockedAt: now ?? new Date(), ...modifiedBy(options) }
-    }
-    return this.#turns.take(`next ${name}`, async () => {
-      for (const span of [until('due', name, nextScanAt), until('held', name, lockDeadline)]) {
-        for await (const { value: id } of this.#kv.range({ ...span, pageSize: 10 })) {
-          const taken = await this.#change(id, take)
-          if (taken !== undefined) return taken as JobParameters
-        }
-      }
-      return undefined
     })
   }
 
   async #saveKnown(given: JobParameters<unknown>, id: JobId): Promise<JobParameters<unknown>> {
-    return (
-      (await this.#change(id, (present) => (present.name === given.name ? savedAgain(present, given) : undefined))) ??
-      given
+    const save: Change = (present) => (present.name === given.name ? savedAgain(present, given) : undefined)
+    return (await this.#table.change(id, save)) ?? given
+  }
+
+  #saveNew(given: JobParameters<unknown>): Promise<Job> {
+    const { name, type, unique, uniqueOpts } = given
+    const create = () => savedFirst(given, toJobId(randomUUID()), new Date())
+    const query = type === 'single' ? { type } : unique
+    if (!isSet(query)) return this.#table.insert(create())
+    const keepsPresent = type !== 'single' && uniqueOpts?.insertOnly === true && uniqueOpts.debounce === undefined
+    const rule = type === 'single' ? savedSingle : savedUnique
+    return this.#table.upsert(name, query, create, (id) =>
+      keepsPresent
+        ? this.#table.get(id)
+        : this.#table.change(id, (job) => (matches(job, query) ? rule(job, given, new Date()) : undefined)),
     )
   }
 
-  async #saveNew(given: JobParameters<unknown>): Promise<Job> {
-    const { name, type, unique, uniqueOpts } = given
-    const isOne = type === 'single' || unique !== undefined
-    const what =
-      type === 'single'
-        ? 'single'
-        : createHash('sha256')
-            .update(JSON.stringify(unique ?? ''))
-            .digest('hex')
-    const place = keys.one(name, what)
-    for (;;) {
-      const now = new Date()
-      const before = isOne ? await this.#kv.getEntry(place) : undefined
-      const alike = (job: Job) => (type === 'single' ? job.type === 'single' : hasFields(job, unique ?? {}))
-      const present = isOne ? (await this.#chosen({ name })).find(alike) : undefined
-      if (present !== undefined) {
-        if (uniqueOpts?.insertOnly === true && uniqueOpts.debounce === undefined) return present
-        const rule = type === 'single' ? savedSingle : savedUnique
-        const saved = await this.#change(present._id, (job) => rule(job, given, now))
-        if (saved !== undefined) return saved
-        continue
-      }
-      const job = savedFirst(given, toJobId(randomUUID()), now)
-      const txn = this.#kv.txn().dynamic()
-      // Two processes that found none make one: the second one looks again.
-      if (isOne) txn.check(place, before?.version ?? 0).put(place, job._id, { ttl: '1m' })
-      if (await this.#replace(undefined, job, txn)) return job
+  async #changeSelected(options: RemoveJobsOptions, change: Change): Promise<number> {
+    const filter = filterOf(options)
+    return isEmpty(filter) ? 0 : this.#changeAll(filter, change)
+  }
+
+  async #changeAll(filter: Filter, change: Change): Promise<number> {
+    // A job may have changed since it was selected.
+    const changeIfSelected: Change = (job) => (passes(job, filter) ? change(job) : undefined)
+    let count = 0
+    for await (const jobs of this.#table.select(filter)) {
+      const changed = await Promise.all(jobs.map(({ _id }) => this.#table.change(_id, changeIfSelected)))
+      count += changed.filter(isSet).length
     }
+    return count
   }
 
-  async #changeAll(choice: Choice, f: (job: Job) => Job | 'remove'): Promise<number> {
-    const jobs = await this.#chosen(choice)
-    const changed = await Promise.all(jobs.map(({ _id }) => this.#change(_id, f)))
-    return changed.filter((job) => job !== undefined).length
+  async #all(filter: Filter): Promise<Job[]> {
+    const all: Job[] = []
+    for await (const jobs of this.#table.select(filter)) all.push(...jobs)
+    return all
   }
-
-  /** Makes the job what f makes of it; undefined from f leaves it, and there is nothing to answer. */
-  #change(id: string, f: (job: Job) => Job | 'remove' | undefined): Promise<Job | undefined> {
-    return this.#turns.take(`job ${id}`, async () => {
-      for (;;) {
-        const before = await this.#jobs.getEntry(keys.job(id))
-        const after = before && f(before.value)
-        if (after === undefined) return undefined
-        if (await this.#replace(before, after === 'remove' ? undefined : after))
-          return after === 'remove' ? before!.value : after
-      }
-    })
-  }
-
-  async #replace(
-    before: KvEntry<string, Job> | undefined,
-    after: Job | undefined,
-    txn = this.#kv.txn().dynamic(),
-  ): Promise<boolean> {
-    const one = after ?? before?.value
-    if (one === undefined) return true
-    const { _id: id, name } = one
-    const left = before && placeOf(before.value)
-    const taken = after && placeOf(after)
-    txn.check(keys.job(id), before?.version ?? 0)
-    if (left !== undefined && left !== taken) txn.delete(left)
-    if (taken !== undefined && left !== taken) txn.put(taken, id)
-    if (before === undefined) txn.put(keys.ofName(name, id), '')
-    if (after === undefined) txn.delete(keys.ofName(name, id)).delete(keys.job(id))
-    else txn.in(this.#jobs).put(keys.job(id), after)
-    return (await txn.commit()).ok
-  }
-
-  /** None, if nothing is chosen. */
-  async #chosen({ id, ids, name, names, notNames, data }: Choice): Promise<Job[]> {
-    const wanted: string[] = []
-    if (id !== undefined) wanted.push(id)
-    else if (ids !== undefined) wanted.push(...ids)
-    else {
-      const all =
-        name !== undefined
-          ? [name]
-          : (names ?? (notNames || data !== undefined ? await this.getDistinctJobNames() : []))
-      for (const each of all.filter((one) => notNames?.includes(one) !== true))
-        for (const key of await keysOf(this.#kv.keys({ prefix: keys.name(each) })))
-          wanted.push(decodeURIComponent(key.slice(keys.name(each).length)))
-    }
-    const found = await this.#jobs.getMany(wanted.map((one) => keys.job(one)))
-    return found.filter((job) => job !== undefined && (data === undefined || contains(job.data, data))) as Job[]
-  }
-}
-
-async function keysOf(range: AsyncIterable<string>): Promise<string[]> {
-  const all: string[] = []
-  for await (const key of range) all.push(key)
-  return all
-}
-
-function isBy(at: Date | null | undefined, end: Date): boolean {
-  return isSet(at) && at <= end
 }
 
 function unlocked({ lockedAt: _lockedAt, ...job }: Job): Job {

@@ -1,18 +1,19 @@
-// What Agenda's processes tell each other, through a watch: each message is written to one key, and every process
-// sees each write once and in order.
+// Notifications between Agenda's processes. Each message is written to the same key, and every process watches that
+// key, so it receives each message once and in order.
 import type { Kv } from '@coppice/vkv'
 import { BaseNotificationChannel, type JobNotification, type JobStateNotification } from 'agenda'
 
 type Message = { readonly job: JobNotification } | { readonly state: JobStateNotification }
 
+/** Processes of earlier releases use the same key. */
 const CHANNEL = 'said'
-/** A message is of no use later. */
+/** A message is useless to a process that starts later. */
 const TTL = '1m'
 const DATES = new Set(['nextRunAt', 'timestamp', 'retryAt', 'lastRunAt', 'lastFinishedAt'])
 
 export class CoppiceNotifications extends BaseNotificationChannel {
   readonly #kv: Kv
-  #ending: AbortController | undefined
+  #stop: AbortController | undefined
 
   constructor(kv: Kv) {
     super()
@@ -20,46 +21,46 @@ export class CoppiceNotifications extends BaseNotificationChannel {
   }
 
   async connect(): Promise<void> {
-    if (this.#ending !== undefined) return
-    const ending = new AbortController()
-    this.#ending = ending
+    if (this.#stop !== undefined) return
+    const stop = new AbortController()
+    this.#stop = stop
     this.setState('connecting')
-    const watch = this.#kv.watch(CHANNEL, { exact: true, signal: ending.signal })
+    const watch = this.#kv.watch(CHANNEL, { exact: true, signal: stop.signal })
     try {
       await watch.ready
     } catch (error) {
-      this.#ending = undefined
+      this.#stop = undefined
       this.setState('error')
       throw error
     }
     this.clearReconnect()
     this.setState('connected')
-    void this.#hear(watch, ending)
+    void this.#receive(watch, stop)
   }
 
   async disconnect(): Promise<void> {
     this.clearReconnect()
-    this.#ending?.abort()
-    this.#ending = undefined
+    this.#stop?.abort()
+    this.#stop = undefined
     this.handlers.clear()
     this.stateHandlers.clear()
     this.setState('disconnected')
   }
 
   publish(job: JobNotification): Promise<void> {
-    return this.#say({ job })
+    return this.#send({ job })
   }
 
   publishState(state: JobStateNotification): Promise<void> {
-    return this.#say({ state })
+    return this.#send({ state })
   }
 
-  async #say(message: Message): Promise<void> {
+  async #send(message: Message): Promise<void> {
     if (this.state !== 'connected') throw new Error('Cannot publish: the channel is not connected')
     await this.#kv.put(CHANNEL, JSON.stringify(message), { ttl: TTL })
   }
 
-  async #hear(watch: ReturnType<Kv['watch']>, ending: AbortController): Promise<void> {
+  async #receive(watch: ReturnType<Kv['watch']>, stop: AbortController): Promise<void> {
     try {
       for await (const event of watch) {
         if (event.type !== 'put') continue
@@ -69,9 +70,9 @@ export class CoppiceNotifications extends BaseNotificationChannel {
         void ('job' in message ? this.notifyHandlers(message.job) : this.notifyStateHandlers(message.state))
       }
     } catch (error) {
-      if (ending.signal.aborted) return
-      // What was said meanwhile is lost; Agenda looks for jobs by itself, too.
-      this.#ending = undefined
+      if (stop.signal.aborted) return
+      // Messages are lost until the watch is back. No job is lost, because Agenda also polls.
+      this.#stop = undefined
       this.emit('error', error)
       this.scheduleReconnect()
     }

@@ -1,51 +1,95 @@
-// How jobs lie in the store. A job that can be taken has one entry in the index of its name, in the order in which it
-// is to run; so finding the next one reads one key, however many there are.
+// The keys and values of jobs. A job that can be run has one entry in an index of its name, ordered by its run time,
+// so finding the next job reads one key however many jobs there are.
 //
 //   job/ID                          the job
-//   name/NAME/ID                    all of a name
-//   due/NAME/TIME/PRIORITY/ID       those that wait for their time
-//   held/NAME/TIME/ID               those that a process has taken, by when it did
+//   name/NAME/ID                    all jobs of a name
+//   due/NAME/TIME/PRIORITY/ID       jobs that wait for their run time
+//   held/NAME/TIME/ID               locked jobs, by the time of locking
+//   one/NAME/HASH                   serializes the creation of a unique job
+//   shapes/NAME, match/…            the index of unique jobs (see unique-index.ts)
+import { createHash } from 'node:crypto'
 import { datefields, type JobId, type JobParameters } from 'agenda'
 import type { Codec } from '@coppice/vkv'
+import { isHashedKey, storedKey } from '@coppice/vkv/adapter'
 
-/** A job that was saved. */
+/** A job that has been saved. */
 export type Job = JobParameters<unknown> & { readonly _id: JobId }
 
-/** Agenda leaves fields out, or has null there. */
+/** Agenda marks an unset field with either undefined or null. */
 export function isSet<T>(value: T | null | undefined): value is T {
   return value !== undefined && value !== null
 }
 
-const part = encodeURIComponent
+/** Whether `at` is set and not after `end`. */
+export function isBy(at: Date | null | undefined, end: Date): boolean {
+  return isSet(at) && at <= end
+}
+
+export function hashOf(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex')
+}
+
 const time = (at: Date | number): string => String(Number(at)).padStart(16, '0')
-/** The higher one first. */
-const order = (priority: number): string => String(1e9 - Math.round(priority)).padStart(10, '0')
+/** Sorts higher priorities first. */
+const rank = (priority: number): string => String(1e9 - Math.round(priority)).padStart(10, '0')
+/** The most that a key has in addition to the job's name. */
+const MAX_OTHER_BYTES = 69
 
-export const keys = {
-  job: (id: string): string => `job/${part(id)}`,
-  names: 'name/',
-  name: (name: string): string => `name/${part(name)}/`,
-  ofName: (name: string, id: string): string => `${keys.name(name)}${part(id)}`,
-  /** Held by whoever is about to make a job of which there may be one. */
-  one: (name: string, what: string): string => `one/${part(name)}/${what}`,
-}
+export class Keys {
+  readonly names = 'name/'
+  /** Has the length of everything in a key except the name or id. */
+  readonly #surroundings: string
 
-/** The job's place in the index; undefined: nobody can take it. */
-export function placeOf({ _id, name, disabled, lockedAt, nextRunAt, priority }: Job): string | undefined {
-  if (disabled === true) return undefined
-  if (isSet(lockedAt)) return `held/${part(name)}/${time(lockedAt)}/${part(_id)}`
-  if (!isSet(nextRunAt)) return undefined
-  return `due/${part(name)}/${time(nextRunAt)}/${order(priority)}/${part(_id)}`
-}
+  /** `prefix` is the backend's prefix, which counts towards the store's limit on keys. */
+  constructor(prefix: string) {
+    this.#surroundings = prefix + ' '.repeat(MAX_OTHER_BYTES)
+  }
 
-/** Jobs of a name that wait, up to this time, or were taken until then. */
-export function until(kind: 'due' | 'held', name: string, at: Date): { readonly prefix: string; readonly end: string } {
-  const prefix = `${kind}/${part(name)}/`
-  return { prefix, end: `${prefix}${time(at.getTime() + 1)}` }
-}
+  job(id: string): string {
+    return `job/${this.#part(id)}`
+  }
 
-export function nameIn(key: string): string {
-  return decodeURIComponent(key.split('/')[1]!)
+  name(name: string): string {
+    return `${this.names}${this.#part(name)}/`
+  }
+
+  ofName({ name, _id }: Job): string {
+    return `${this.name(name)}${this.#part(_id)}`
+  }
+
+  /** Splits a key from `ofName`. `name` is undefined if the name was hashed; `after` sorts after all its keys. */
+  parseOfName(key: string): { readonly name: string | undefined; readonly id: string; readonly after: string } {
+    const [, name, id] = key.split('/') as [string, string, string]
+    const decoded = name === '' ? '' : isHashedKey(name) ? undefined : decodeURIComponent(name)
+    // "0" is the character after "/".
+    return { name: decoded, id: decodeURIComponent(id), after: `${this.names}${name}0` }
+  }
+
+  one(name: string, hash: string): string {
+    return `one/${this.#part(name)}/${hash}`
+  }
+
+  shapes(name: string): string {
+    return `shapes/${this.#part(name)}`
+  }
+
+  /** The job's entry in the index of run times, or undefined if the job cannot be run. */
+  queued({ _id, name, disabled, lockedAt, nextRunAt, priority }: Job): string | undefined {
+    if (disabled === true) return undefined
+    if (isSet(lockedAt)) return `held/${this.#part(name)}/${time(lockedAt)}/${this.#part(_id)}`
+    if (!isSet(nextRunAt)) return undefined
+    return `due/${this.#part(name)}/${time(nextRunAt)}/${rank(priority)}/${this.#part(_id)}`
+  }
+
+  /** The range of a name's jobs that are due by `at`, or were locked by `at`. */
+  until(kind: 'due' | 'held', name: string, at: Date): { readonly prefix: string; readonly end: string } {
+    const prefix = `${kind}/${this.#part(name)}/`
+    return { prefix, end: `${prefix}${time(at.getTime() + 1)}` }
+  }
+
+  #part(text: string): string {
+    return text === '' ? '' : storedKey(encodeURIComponent(text), this.#surroundings)
+  }
 }
 
 export const jobCodec: Codec<Job> = {

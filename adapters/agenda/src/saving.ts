@@ -1,25 +1,25 @@
-// What becomes of a job when it is saved again, by Agenda's rules.
+// Agenda's rules for saving a job, depending on whether and how it matches a stored one.
 import type { JobParameters } from 'agenda'
 import { isSet, type Job } from './records.js'
 
 type Given = JobParameters<unknown>
 
-/** What a run leaves behind; saving a job's settings does not touch it. */
-const OF_RUNS = ['lockedAt', 'lastRunAt', 'lastFinishedAt', 'failedAt', 'failCount', 'failReason', 'progress'] as const
+/** The fields that a run sets. Saving a job's settings leaves them unchanged. */
+const RUN_FIELDS = ['lockedAt', 'lastRunAt', 'lastFinishedAt', 'failedAt', 'failCount', 'failReason', 'progress'] as const
 
-/** By its id: its settings change, and of its runs only what it says of a failure. */
+/** For a job with an id. Of the fields of its runs, only those about a failure can be changed. */
 export function savedAgain(present: Job, given: Given): Job {
   const { failReason = present.failReason, failedAt = present.failedAt, failCount = present.failCount } = given
   return clean({ ...settingsOver(present, given), failReason, failedAt, failCount })
 }
 
-/** One of its name: a run that is due is not put off by another process that starts. */
+/** For a job of type `single`. A process that starts and defines the job again does not move its pending run. */
 export function savedSingle(present: Job, given: Given, now: Date): Job {
   const isDue = isSet(given.nextRunAt) && given.nextRunAt <= now && isSet(present.nextRunAt)
   return clean({ ...settingsOver(present, given), nextRunAt: isDue ? present.nextRunAt : given.nextRunAt })
 }
 
-/** One of its `unique` fields; with `debounce` its run is put off, or stays where the first one was. */
+/** For a `unique()` job. A trailing `debounce` postpones its run, and a leading one keeps the first run time. */
 export function savedUnique(present: Job, given: Given, now: Date): Job {
   const next = settingsOver(present, given)
   const debounce = given.uniqueOpts?.debounce
@@ -31,7 +31,7 @@ export function savedUnique(present: Job, given: Given, now: Date): Job {
   return clean({ ...next, nextRunAt: later(now, debounce.delay), debounceStartedAt: began })
 }
 
-/** A new one. */
+/** For a job that matches no stored one. */
 export function savedFirst(given: Given, id: Job['_id'], now: Date): Job {
   const { unique: _unique, uniqueOpts, ...job } = given
   const debounce = uniqueOpts?.debounce
@@ -40,27 +40,10 @@ export function savedFirst(given: Given, id: Job['_id'], now: Date): Job {
   return clean({ ...job, _id: id, nextRunAt, debounceStartedAt: now })
 }
 
-/** Whether a job has these fields; `data.user.id` looks into its data. */
-export function hasFields(job: Job, fields: Readonly<Record<string, unknown>>): boolean {
-  return Object.entries(fields).every(([path, wanted]) => {
-    const found = path.split('.').reduce<unknown>((value, name) => (value as Record<string, unknown>)?.[name], job)
-    return JSON.stringify(found) === JSON.stringify(wanted)
-  })
-}
-
-/** Whether `data` is, or has in it, what is wanted. */
-export function contains(data: unknown, wanted: unknown): boolean {
-  if (!(wanted instanceof Object) || Array.isArray(wanted)) return JSON.stringify(data) === JSON.stringify(wanted)
-  return (
-    data instanceof Object &&
-    Object.entries(wanted).every(([name, value]) => contains((data as Record<string, unknown>)[name], value))
-  )
-}
-
 function settingsOver(present: Job, given: Given): Job {
   const { unique: _unique, uniqueOpts: _uniqueOpts, _id, ...settings } = given
-  const ofRuns = Object.fromEntries(OF_RUNS.map((field) => [field, present[field]]))
-  return { ...settings, ...ofRuns, _id: present._id }
+  const runState = Object.fromEntries(RUN_FIELDS.map((field) => [field, present[field]]))
+  return { ...settings, ...runState, _id: present._id }
 }
 
 function later(now: Date, ms: number): Date {

@@ -1,27 +1,38 @@
-// In which order a list of jobs is shown.
+// The order of a query's results, which is that of Agenda's Redis backend.
 import type { JobsSort, JobWithState } from 'agenda'
-import { isSet } from './records.js'
 
-type By = keyof JobsSort
+type Field = keyof JobsSort
+type Rank = (job: JobWithState) => number | string
 
-/** By the fields that are named, in their order; else the latest run first. */
-export function inOrder(sort: JobsSort = { nextRunAt: 'desc', lastRunAt: 'desc' }) {
-  const fields = Object.entries(sort).filter(([, direction]) => direction !== undefined) as [By, JobsSort[By]][]
-  return (a: JobWithState, b: JobWithState): number => {
-    for (const [by, direction] of fields) {
-      const difference = compare(rankOf(a, by), rankOf(b, by))
-      if (difference !== 0) return direction === 'desc' ? -difference : difference
+/** The fields in their order of precedence, which does not depend on their order in the query. */
+const RANKS: Readonly<Record<Field, Rank>> = {
+  nextRunAt: (job) => job.nextRunAt?.getTime() ?? Infinity,
+  priority: (job) => job.priority,
+  lastRunAt: (job) => job.lastRunAt?.getTime() ?? 0,
+  lastFinishedAt: (job) => job.lastFinishedAt?.getTime() ?? 0,
+  name: (job) => job.name,
+  data: (job) => JSON.stringify(job.data) ?? '',
+}
+
+/** Ties, and queries without `sort`, have the latest run first. */
+const TIE_BREAKERS: readonly (readonly [Rank, 'desc'])[] = [
+  [(job) => job.nextRunAt?.getTime() ?? 0, 'desc'],
+  [RANKS.lastRunAt, 'desc'],
+]
+
+export function inOrder(sort: JobsSort = {}): (a: JobWithState, b: JobWithState) => number {
+  const named = (Object.keys(RANKS) as Field[]).filter((field) => sort[field] !== undefined)
+  const criteria = [...named.map((field) => [RANKS[field], sort[field]] as const), ...TIE_BREAKERS]
+  return (a, b) => {
+    for (const [rank, direction] of criteria) {
+      const difference = compare(rank(a), rank(b))
+      if (difference !== 0) return direction === 'asc' ? difference : -difference
     }
     return 0
   }
 }
 
-function rankOf(job: JobWithState, by: By): number | string {
-  const value = job[by] as unknown
-  if (value instanceof Date || typeof value === 'number') return Number(value)
-  return typeof value === 'string' ? value : !isSet(value) ? 0 : JSON.stringify(value)
-}
-
 function compare(a: number | string, b: number | string): number {
-  return a === b ? 0 : a < b ? -1 : 1
+  if (typeof a === 'string') return a.localeCompare(String(b))
+  return a === b ? 0 : a < Number(b) ? -1 : 1
 }

@@ -1,5 +1,5 @@
-// What Agenda asks of a backend (the comments of its `JobRepository` and `NotificationChannel`), by itself and below
-// Agenda; the suite that its package names is not in it.
+// Our tests of the contract in the comments of Agenda's `JobRepository` and `NotificationChannel`, both directly and
+// through Agenda. Agenda's own suite is not in its npm package.
 import { once } from 'node:events'
 import { connect } from '@coppice/vkv'
 import { Agenda } from 'agenda'

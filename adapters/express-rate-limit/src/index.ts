@@ -1,14 +1,15 @@
-// @coppice/express-rate-limit: hits are counted in the store, for all processes together and each exactly once.
+// @coppice/express-rate-limit: a store that counts the hits of all processes together, and each hit exactly once.
 import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
+import { hasExpired, requireLibrary, storedKey, storedTtl } from '@coppice/vkv/adapter'
 import type { ClientRateLimitInfo, Options, Store } from 'express-rate-limit'
 
-/** Of the store. */
+/** The options of the store, in addition to those of `connect`. */
 export interface CoppiceStoreOptions extends DbOptions {
-  /** What its keys begin with. Two limiters need two prefixes. Default `rl:`. */
+  /** The prefix of the store's keys. Each limiter needs its own. Default `rl:`. */
   readonly prefix?: string | undefined
 }
 
-/** A store of hits: `rateLimit({ store: new CoppiceStore(url) })`. */
+/** Counts hits in a Coppice cluster: `rateLimit({ store: new CoppiceStore(url) })`. */
 export class CoppiceStore implements Store {
   readonly localKeys = false
   readonly prefix: string
@@ -16,11 +17,9 @@ export class CoppiceStore implements Store {
   readonly #close: () => Promise<void>
   #windowMs = 60_000
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on
-   * `shutdown`.
-   */
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `shutdown` leaves open. */
   constructor(source?: DbSource, { prefix = 'rl:', ...options }: CoppiceStoreOptions = {}) {
+    requireLibrary('express-rate-limit', ['7', '8'], import.meta.url)
     const { db, close } = openOrUse(source, options)
     this.prefix = prefix
     this.#kv = db.kv.prefix(prefix)
@@ -32,29 +31,33 @@ export class CoppiceStore implements Store {
   }
 
   async get(key: string): Promise<ClientRateLimitInfo | undefined> {
-    const entry = await this.#kv.getEntry(key)
+    const entry = await this.#kv.getEntry(storedKey(key, this.prefix))
     return entry === undefined ? undefined : infoOf(Number(entry.value), entry.ttlMs)
   }
 
   async increment(key: string): Promise<ClientRateLimitInfo> {
-    const { value, ttlMs } = await this.#kv.increment(key, 1, { ttl: this.#windowMs })
+    // In a window without a length, every hit is the first one.
+    if (hasExpired(this.#windowMs)) return infoOf(1, 0)
+    const ttl = storedTtl(this.#windowMs)
+    const { value, ttlMs } = await this.#kv.increment(storedKey(key, this.prefix), 1, { ttl })
     return infoOf(value, ttlMs)
   }
 
-  /** Takes a hit back, unless its window is over. */
+  /** Takes a hit back, unless its window has expired. */
   async decrement(key: string): Promise<void> {
-    await this.#kv.update(key, (hits) => (Number(hits) > 0 ? String(Number(hits) - 1) : hits), { ttl: 'keep' })
+    const decremented = (hits: string | undefined) => (Number(hits) > 0 ? String(Number(hits) - 1) : hits)
+    await this.#kv.update(storedKey(key, this.prefix), decremented, { ttl: 'keep' })
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.#kv.delete(key)
+    await this.#kv.delete(storedKey(key, this.prefix))
   }
 
   async resetAll(): Promise<void> {
     await this.#kv.deleteRange({ prefix: '' })
   }
 
-  /** Closes the connection, if the store opened it. */
+  /** Closes the connection if the store opened it. */
   shutdown(): Promise<void> {
     return this.#close()
   }

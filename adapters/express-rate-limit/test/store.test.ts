@@ -1,5 +1,5 @@
-// What express-rate-limit asks of a store ("Creating Your Own Store" of its documentation), by itself and below its
-// middleware; it publishes no suite.
+// Our tests of the contract in "Creating Your Own Store" of express-rate-limit's documentation, both directly and
+// through the middleware. The library publishes no suite.
 import { once } from 'node:events'
 import { connect } from '@coppice/vkv'
 import express from 'express'

@@ -1,102 +1,105 @@
-// @coppice/express-session: sessions in the store, which ends them when their cookies do.
-import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
+// @coppice/express-session: a session store. The KV store expires each session together with its cookie.
+import { openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
+import { AdapterStore, hasExpired, requireLibrary, storedTtl } from '@coppice/vkv/adapter'
 import session, { type SessionData } from 'express-session'
 
-/** Of the store. */
+/** The options of the store, in addition to those of `connect`. */
 export interface CoppiceStoreOptions extends DbOptions {
-  /** What its keys begin with. Default `sess:`. */
+  /** The prefix of the store's keys. Default `sess:`. */
   readonly prefix?: string | undefined
-  /** Seconds that a session lasts whose cookie has no `maxAge`. Default: a day. */
+  /** The time to live, in seconds, of a session whose cookie has no expiry date. By default, and with 0, one day. */
   readonly ttl?: number | undefined
-  /** A session is not prolonged when it is only read. Default false. */
+  /** If true, a request that only reads a session does not extend it. Default false. */
   readonly disableTouch?: boolean | undefined
 }
 
 type Callback<T = void> = (error?: unknown, value?: T) => void
 
-/** A store of sessions: `session({ store: new CoppiceStore(url), … })`. */
+const DEFAULT_TTL_SECONDS = 86_400
+
+/** Stores sessions in a Coppice cluster: `session({ store: new CoppiceStore(url), … })`. */
 export class CoppiceStore extends session.Store {
-  readonly #kv: Kv<string, SessionData>
+  readonly #store: AdapterStore
   readonly #close: () => Promise<void>
   readonly #ttlMs: number
   readonly #disableTouch: boolean
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on
-   * `close`.
-   */
-  constructor(
-    source?: DbSource,
-    { prefix = 'sess:', ttl = 86_400, disableTouch = false, ...options }: CoppiceStoreOptions = {},
-  ) {
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */
+  constructor(source?: DbSource, { prefix = 'sess:', ttl, disableTouch = false, ...options }: CoppiceStoreOptions = {}) {
     super()
+    requireLibrary('express-session', ['1'], import.meta.url)
     const { db, close } = openOrUse(source, options)
-    this.#kv = db.kv.prefix(prefix).json<SessionData>()
+    this.#store = new AdapterStore(db.kv, prefix)
     this.#close = close
-    this.#ttlMs = ttl * 1_000
+    this.#ttlMs = (ttl || DEFAULT_TTL_SECONDS) * 1_000
     this.#disableTouch = disableTouch
   }
 
   override get(sid: string, callback: Callback<SessionData | null>): void {
-    answer(async () => (await this.#kv.get(sid)) ?? null, callback)
-  }
-
-  override set(sid: string, data: SessionData, callback?: Callback): void {
-    answer(async () => {
-      const ttl = this.#ttlOf(data)
-      if (ttl > 0) await this.#kv.put(sid, data, { ttl })
-      else await this.#kv.delete(sid)
+    withCallback(async () => {
+      const bytes = await this.#store.get(sid)
+      return bytes === undefined ? null : parse(bytes)
     }, callback)
   }
 
-  /** Prolongs it; a session that is gone stays gone, and what others wrote into it meanwhile is kept. */
+  override set(sid: string, data: SessionData, callback?: Callback): void {
+    withCallback(async () => this.#store.set(sid, JSON.stringify(data), this.#ttlMsOf(data)), callback)
+  }
+
+  /** Extends the session. A deleted session stays deleted, and data that other requests have saved is kept. */
   override touch(sid: string, data: SessionData, callback?: Callback): void {
-    answer(async () => {
+    withCallback(async () => {
       if (this.#disableTouch) return
-      const { cookie } = data
-      const ttl = this.#ttlOf(data)
-      if (ttl > 0) await this.#kv.update(sid, (present) => present && { ...present, cookie }, { ttl })
-      else await this.#kv.delete(sid)
+      const store = this.#store
+      const [key, ttlMs] = [store.key(sid), this.#ttlMsOf(data)]
+      const touched = (bytes: Uint8Array) =>
+        store.wrap(sid, JSON.stringify({ ...parse(store.unwrap(key, bytes).value), cookie: data.cookie }))
+      if (hasExpired(ttlMs)) await store.delete(sid)
+      else await store.kv.update(key, (bytes) => bytes && touched(bytes), { ttl: storedTtl(ttlMs) })
     }, callback)
   }
 
   override destroy(sid: string, callback?: Callback): void {
-    answer(async () => void (await this.#kv.delete(sid)), callback)
+    withCallback(async () => void (await this.#store.delete(sid)), callback)
   }
 
   override clear(callback?: Callback): void {
-    answer(async () => void (await this.#kv.deleteRange({ prefix: '' })), callback)
+    withCallback(() => this.#store.clear(), callback)
   }
 
   override length(callback: Callback<number>): void {
-    answer(() => this.#kv.count(), callback)
+    withCallback(() => this.#store.kv.count(), callback)
   }
 
   override all(callback: Callback<Record<string, SessionData>>): void {
-    answer(() => this.#all(), callback)
+    withCallback(async () => {
+      const sessions: [string, SessionData][] = []
+      for await (const { key, value } of this.#store.entries()) sessions.push([key, parse(value)])
+      return Object.fromEntries(sessions)
+    }, callback)
   }
 
-  /** Closes the connection, if the store opened it. */
+  /** Closes the connection if the store opened it. */
   close(): Promise<void> {
     return this.#close()
   }
 
-  async #all(): Promise<Record<string, SessionData>> {
-    const sessions: [string, SessionData][] = []
-    for await (const { key, value } of this.#kv.range()) sessions.push([key, value])
-    return Object.fromEntries(sessions)
-  }
-
-  #ttlOf({ cookie }: SessionData): number {
-    const { expires } = cookie
-    return expires === undefined || expires === null ? this.#ttlMs : new Date(expires).getTime() - Date.now()
+  /** A cookie that lasts until the browser closes has `false` or nothing as its expiry date. */
+  #ttlMsOf({ cookie }: Partial<SessionData>): number {
+    const expiresAt = cookie?.expires ? new Date(cookie.expires).getTime() : NaN
+    return Number.isNaN(expiresAt) ? this.#ttlMs : expiresAt - Date.now()
   }
 }
 
-/** What a callback throws is nobody's answer: it ends the process like any other uncaught error. */
-function answer<T>(work: () => Promise<T>, callback: Callback<T> | undefined): void {
+function parse(bytes: Uint8Array): SessionData {
+  return JSON.parse(new TextDecoder().decode(bytes)) as SessionData
+}
+
+/** An exception of the callback itself is not passed to the callback again; it is an unhandled rejection. */
+function withCallback<T>(work: () => Promise<T>, callback: Callback<T> | undefined): void {
   work().then(
     (value) => callback?.(null, value),
-    (error: unknown) => callback?.(error),
+    (error: unknown) =>
+      callback ? callback(error) : process.emitWarning(`the session store failed: ${String(error)}`, 'CoppiceWarning'),
   )
 }

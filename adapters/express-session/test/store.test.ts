@@ -1,5 +1,5 @@
-// What express-session asks of a store ("Session Store Implementation" of its README), by itself and below its
-// middleware; it publishes no suite.
+// Our tests of the contract in "Session Store Implementation" of express-session's README, both directly and through
+// the middleware. The library publishes no suite.
 import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { connect } from '@coppice/vkv'

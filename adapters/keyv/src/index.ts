@@ -1,107 +1,161 @@
-// @coppice/keyv: a storage adapter for Keyv. Keyv serializes values and adds the namespace to keys;
-// the store ends what has a ttl.
+// @coppice/keyv: a storage adapter for Keyv 5 and 6. Keyv serializes the values, and the store expires them.
 import { EventEmitter } from 'node:events'
-import { openOrUse, type Db, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
-import { Keyv, type KeyvOptions, type KeyvStoreAdapter } from 'keyv'
+import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
+import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
+import Keyv from 'keyv'
+import { keyv5Layout, keyv6Layout, type Layout } from './layout.js'
 
-/** Of the adapter. */
+/** The options of the adapter, in addition to those of `connect`. */
 export interface KeyvCoppiceOptions extends DbOptions {
-  /** What its keys begin with in the store. Default `keyv/`. */
+  /** The prefix of the adapter's keys in the store. Default `keyv/`. */
   readonly prefix?: string | undefined
 }
 
-/** An entry as `setMany` takes it. */
+/** An entry for `setMany`. */
 export interface KeyvCoppiceEntry {
   readonly key: string
-  readonly value: string
-  /** Milliseconds. */
+  readonly value: unknown
+  /** From Keyv 5: the time to live in milliseconds. */
   readonly ttl?: number | undefined
+  /** From Keyv 6: the time of expiry in milliseconds since the Unix epoch. */
+  readonly expires?: number | undefined
 }
 
-/** Keyv's storage in a Coppice store: `new Keyv({ store: new KeyvCoppice(url) })`. */
-export class KeyvCoppice extends EventEmitter implements KeyvStoreAdapter {
-  /**
-   * Keyv has an iterator only for the dialects that it knows by name. This one iterates as etcd's
-   * adapter does.
-   */
+/** The options that `createKeyv` passes on to Keyv. */
+export interface CreateKeyvOptions {
+  readonly namespace?: string | undefined
+  /** The default time to live in milliseconds. */
+  readonly ttl?: number | undefined
+  /** Only for Keyv 5. Keyv 6 throws whenever it has no listener for `error`. */
+  readonly throwOnErrors?: boolean | undefined
+}
+
+/** Picks the type that the installed Keyv declares for its adapters. */
+type ByVersion<Keyv5, Keyv6> = Awaited<ReturnType<Keyv['deleteMany']>> extends boolean ? Keyv5 : Keyv6
+
+/** Stores Keyv's entries in a Coppice cluster: `new Keyv({ store: new KeyvCoppice(url) })`. */
+export class KeyvCoppice extends EventEmitter {
+  /** Keyv 5 offers an iterator only for the dialects that it knows by name. */
   readonly opts: { readonly dialect: string; readonly prefix: string }
-  /** Set by Keyv; its keys arrive with it. */
+  /** Keyv sets this property. */
   namespace?: string | undefined
   readonly db: Db
-  readonly #kv: Kv
+  readonly #store: AdapterStore
   readonly #close: () => Promise<void>
+  #isKeyv6 = false
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on
-   * `disconnect`.
-   */
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `disconnect` leaves open. */
   constructor(source?: DbSource, { prefix = 'keyv/', ...options }: KeyvCoppiceOptions = {}) {
     super()
+    requireLibrary('keyv', ['5', '6'], import.meta.url)
     const { db, close } = openOrUse(source, options)
     this.db = db
     this.#close = close
-    this.#kv = db.kv.prefix(prefix)
+    this.#store = new AdapterStore(db.kv, prefix)
     this.opts = { dialect: 'etcd', prefix }
   }
 
+  /**
+   * Keyv 6 reads this property when it is given the adapter, and Keyv 5 never does. The read selects the contract,
+   * because the installed version cannot: cache-manager and got may bring a Keyv of their own.
+   */
+  get capabilities(): ByVersion<unknown, Keyv['store'] extends { capabilities?: infer Declared } ? Declared : never> {
+    this.#isKeyv6 = true
+    return { compatible: true, store: 'keyvStorage', expires: true }
+  }
+
   async get<Value>(key: string): Promise<Value | undefined> {
-    return (await this.#kv.get(key)) as Value | undefined
+    const [value] = await this.getMany<Value>([key])
+    return value
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return (await this.#kv.getMany(keys)) as (Value | undefined)[]
+    const found = await this.#eachKey(keys, (stored) => this.#store.getMany(stored))
+    return found.map((value) => value && (textOf(value) as Value))
   }
 
-  async set(key: string, value: string, ttl?: number): Promise<void> {
-    await this.#kv.put(key, value, { ttl })
+  /** `expiry` is the `ttl` of Keyv 5 or the `expires` of Keyv 6. */
+  async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
+    await this.setMany([{ key, value, [this.#isKeyv6 ? 'expires' : 'ttl']: expiry }])
+    return true
   }
 
-  async setMany(entries: readonly KeyvCoppiceEntry[]): Promise<void> {
-    await this.#kv.putMany(entries)
+  async setMany(entries: readonly KeyvCoppiceEntry[]): Promise<ByVersion<void, boolean[]>> {
+    const layout = this.#layout
+    const writes = entries.flatMap(({ key, value, ttl, expires }) => {
+      const ttlMs = typeof expires === 'number' ? expires - Date.now() : ttl || undefined
+      const write = { key: layout.stored(key), value: value as string, ttlMs }
+      const former = layout.former(key)
+      // Otherwise the former value would reappear when the new one expires.
+      return former === undefined ? [write] : [write, { key: former, value: '', ttlMs: 0 }]
+    })
+    const [only] = writes
+    if (only !== undefined && writes.length === 1) await this.#store.set(only.key, only.value, only.ttlMs)
+    else await this.#store.setMany(writes)
+    return entries.map(() => true) as unknown as ByVersion<void, boolean[]>
   }
 
   async delete(key: string): Promise<boolean> {
-    return (await this.#kv.delete(key)).existed
+    return (await this.#deleteEach([key])).includes(true)
   }
 
-  async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.#kv.deleteMany(keys)).deleted > 0
+  /** Keyv 5 gets whether any key existed, and Keyv 6 whether each one did. */
+  async deleteMany(keys: string[]): Promise<ByVersion<boolean, boolean[]>> {
+    const existed = await this.#deleteEach(keys)
+    return (this.#isKeyv6 ? existed : existed.includes(true)) as ByVersion<boolean, boolean[]>
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#kv.has(key)
+    return (await this.hasMany([key])).includes(true)
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.#kv.has(key)))
+    return this.#eachKey(keys, (stored) => this.#store.hasMany(stored))
   }
 
-  /** Deletes the keys of the namespace; without one, all below the prefix. */
+  /** Deletes the keys of the namespace. Without a namespace it deletes all keys with the adapter's prefix. */
   async clear(): Promise<void> {
-    await this.#kv.deleteRange({ prefix: ofNamespace(this.namespace) })
+    await this.#store.clear(this.#layout.prefix)
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    for await (const { key, value } of this.#kv.range({ prefix: ofNamespace(namespace) }))
-      yield [key, value as Awaited<Value>]
+    const layout = this.#isKeyv6 ? this.#layout : keyv5Layout(namespace)
+    for await (const { key, value } of this.#store.entries(layout.prefix)) yield [layout.listed(key), textOf(value)]
   }
 
-  /** Closes the connection, if the adapter opened it. */
+  /** Closes the connection if the adapter opened it. */
   disconnect(): Promise<void> {
     return this.#close()
   }
+
+  get #layout(): Layout {
+    return (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(this.namespace)
+  }
+
+  #deleteEach(keys: readonly string[]): Promise<boolean[]> {
+    return this.#eachKey(keys, (stored) => this.#store.deleteMany(stored))
+  }
+
+  /** Runs a batch on the stored keys and the former ones. A key's former result counts if its own is empty. */
+  async #eachKey<T>(keys: readonly string[], batch: (stored: string[]) => Promise<T[]>): Promise<T[]> {
+    const layout = this.#layout
+    const former = keys.map((key) => layout.former(key))
+    const results = await batch([...keys.map((key) => layout.stored(key)), ...former.filter((key) => key !== undefined)])
+    let next = keys.length
+    return former.map((key, i) => {
+      const fallback = key === undefined ? results[i] : results[next++]
+      return (results[i] || fallback) as T
+    })
+  }
 }
 
-/** A Keyv on a Coppice store; `options` are of the adapter and of Keyv. */
-export function createKeyv(
-  source?: DbSource,
-  options: KeyvCoppiceOptions & Pick<KeyvOptions, 'namespace' | 'ttl' | 'throwOnErrors'> = {},
-): Keyv {
+/** Creates a Keyv on a Coppice cluster. */
+export function createKeyv(source?: DbSource, options: KeyvCoppiceOptions & CreateKeyvOptions = {}): Keyv {
   const { namespace, ttl, throwOnErrors, ...own } = options
   const ofKeyv = Object.entries({ namespace, ttl, throwOnErrors }).filter(([, value]) => value !== undefined)
   return new Keyv({ store: new KeyvCoppice(source, own), ...Object.fromEntries(ofKeyv) })
 }
 
-function ofNamespace(namespace: string | undefined): string {
-  return namespace === undefined ? '' : `${namespace}:`
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 }

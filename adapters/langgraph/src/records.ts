@@ -1,10 +1,10 @@
-// How a thread lies in the store. Everything of it is below its name, so that it is deleted as one range:
+// The keys and values of a thread. All keys start with the thread's id, so the thread can be deleted as one range:
 //
-//   THREAD/head/NS                   the checkpoint that the next one continues
-//   THREAD/at/NS/CHECKPOINT          a checkpoint without its values
-//   THREAD/value/NS/CHECKPOINT/NAME  a channel's value as this checkpoint changed it
-//   THREAD/write/NS/CHECKPOINT/TASK/INDEX
-import type { Codec } from '@coppice/vkv'
+//   THREAD/head/NS                   the id of the newest checkpoint
+//   THREAD/at/NS/CHECKPOINT          a checkpoint without its channel values
+//   THREAD/value/NS/CHECKPOINT/NAME  the value of a channel that this checkpoint changed
+//   THREAD/write/NS/CHECKPOINT/TASK/INDEX  a pending write
+import { createHash } from 'node:crypto'
 
 /** One namespace of a thread. */
 export interface Place {
@@ -12,7 +12,7 @@ export interface Place {
   readonly ns: string
 }
 
-/** What LangGraph's serializer made, and what the checkpointer itself must know of it. */
+/** The output of LangGraph's serializer, with the fields that the checkpointer itself needs in `about`. */
 export interface Stored<About> {
   readonly about: About
   readonly type: string
@@ -20,8 +20,10 @@ export interface Stored<About> {
 }
 
 export interface AboutCheckpoint {
+  /** The id of the thread, if the keys have only its hash. */
+  readonly thread?: string | undefined
   readonly parent?: string | undefined
-  /** Channels, and the checkpoint that has the value of each. */
+  /** Each channel, with the id of the checkpoint under which its value is stored. */
   readonly values: readonly (readonly [channel: string, checkpoint: string])[]
 }
 
@@ -30,44 +32,52 @@ export interface AboutWrite {
   readonly path: string
   readonly index: number
   readonly channel: string
+  /** If true, the data is the list of all ordinary writes of the task, each as `[index, channel, value]`. */
+  readonly isPacked?: boolean
 }
 
 const part = encodeURIComponent
+/** No checkpoint of a longer thread id fits into a key, so earlier releases cannot have stored one. */
+const MAX_THREAD_PART = 983
+/** Starts a hashed thread id. `part` never produces this character. */
+const HASHED = '#'
+
+/** Whether a thread's id is replaced by its hash, so that its keys stay short and sorted. */
+export function isHashedThread(thread: string): boolean {
+  return part(thread).length > MAX_THREAD_PART
+}
+
+function threadPart(thread: string): string {
+  return isHashedThread(thread) ? HASHED + createHash('sha256').update(thread).digest('hex') : part(thread)
+}
 
 export const keys = {
-  thread: (thread: string): string => `${part(thread)}/`,
-  head: ({ thread, ns }: Place): string => `${part(thread)}/head/${part(ns)}`,
-  checkpoints: (thread: string, ns?: string): string => `${part(thread)}/at/${ns === undefined ? '' : `${part(ns)}/`}`,
-  checkpoint: ({ thread, ns }: Place, id: string): string => `${part(thread)}/at/${part(ns)}/${part(id)}`,
+  thread: (thread: string): string => `${threadPart(thread)}/`,
+  head: ({ thread, ns }: Place): string => `${threadPart(thread)}/head/${part(ns)}`,
+  checkpoints: (thread: string, ns?: string): string => `${threadPart(thread)}/at/${ns === undefined ? '' : `${part(ns)}/`}`,
+  checkpoint: ({ thread, ns }: Place, id: string): string => `${threadPart(thread)}/at/${part(ns)}/${part(id)}`,
   value: ({ thread, ns }: Place, id: string, channel: string): string =>
-    `${part(thread)}/value/${part(ns)}/${part(id)}/${part(channel)}`,
-  writes: ({ thread, ns }: Place, id: string): string => `${part(thread)}/write/${part(ns)}/${part(id)}/`,
+    `${threadPart(thread)}/value/${part(ns)}/${part(id)}/${part(channel)}`,
+  writes: ({ thread, ns }: Place, id: string): string => `${threadPart(thread)}/write/${part(ns)}/${part(id)}/`,
   write: (place: Place, id: string, task: string, index: number): string =>
     `${keys.writes(place, id)}${part(task)}/${index}`,
 }
 
-/** The checkpoint that a key names; undefined: it is of something else. */
-export function checkpointOf(key: string): (Place & { readonly id: string }) | undefined {
+/** The checkpoint that a key names, or undefined for another kind of key. A hashed `thread` is undefined. */
+export function checkpointOf(key: string): { thread: string | undefined; ns: string; id: string } | undefined {
   const [thread, kind, ns, id] = key.split('/').map(decodeURIComponent) as [string, string, string, string]
-  return kind === 'at' ? { thread, ns, id } : undefined
+  return kind === 'at' ? { thread: key.startsWith(HASHED) ? undefined : thread, ns, id } : undefined
 }
 
 const NEWLINE = 10
 
-/** A line of JSON, then the data as they are. */
-export function stored<About>(): Codec<Stored<About>> {
-  return {
-    encode: ({ about, type, data }) => {
-      const line = new TextEncoder().encode(`${JSON.stringify([type, about])}\n`)
-      const bytes = new Uint8Array(line.length + data.length)
-      bytes.set(line)
-      bytes.set(data, line.length)
-      return bytes
-    },
-    decode: (bytes) => {
-      const end = bytes.indexOf(NEWLINE)
-      const [type, about] = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end))) as [string, About]
-      return { about, type, data: bytes.slice(end + 1) }
-    },
-  }
+/** Encodes a record as a line of JSON, followed by the serialized data. */
+export function encode({ about, type, data }: Stored<unknown>): Uint8Array {
+  return Buffer.concat([Buffer.from(`${JSON.stringify([type, about])}\n`), Buffer.from(data)])
+}
+
+export function decode<About>(bytes: Uint8Array): Stored<About> {
+  const end = bytes.indexOf(NEWLINE)
+  const [type, about] = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end))) as [string, About]
+  return { about, type, data: bytes.slice(end + 1) }
 }

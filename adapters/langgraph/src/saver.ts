@@ -1,14 +1,11 @@
-// Checkpoints of LangGraph's threads. A checkpoint continues the newest one of its thread, in one transaction with
-// the look at which that is: of two workers that run one thread, the second one's write is refused.
+// The checkpointer. It writes a checkpoint in one transaction with a check of the thread's newest checkpoint. If two
+// workers run the same thread, the write of the second one is rejected.
 import {
   BaseCheckpointSaver,
-  compareWritesSortKeys,
   copyCheckpoint,
   getCheckpointId,
   maxChannelVersion,
   TASKS,
-  WRITES_IDX_MAP,
-  writesSortKey,
   type ChannelVersions,
   type Checkpoint,
   type CheckpointListOptions,
@@ -18,196 +15,221 @@ import {
   type PendingWrite,
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint'
-import { CoppiceError, openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
-import { Readings } from './readings.js'
-import {
-  checkpointOf,
-  keys,
-  stored,
-  type AboutCheckpoint,
-  type AboutWrite,
-  type Place,
-  type Stored,
-} from './records.js'
+import { CoppiceError, openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
+import { AdapterStore, isHashedKey, requireLibrary } from '@coppice/vkv/adapter'
+import { Fence } from './fence.js'
+import { checkpointOf, decode, encode, isHashedThread, keys, type AboutCheckpoint, type Place, type Stored } from './records.js'
+import { PendingWrites } from './writes.js'
 
 type RunnableConfig = Parameters<BaseCheckpointSaver['getTuple']>[0]
 
-/** Of the checkpointer. */
+/** The options of the checkpointer, in addition to those of `connect`. */
 export interface CoppiceSaverOptions extends DbOptions {
-  /** What its keys begin with. Default `langgraph/`. */
+  /** The prefix of the checkpointer's keys. Default `langgraph/`. */
   readonly prefix?: string | undefined
 }
 
-/** A checkpoint as it lies in the store, with its metadata. */
-interface Kept {
+/** The serialized part of a checkpoint's record. */
+interface CheckpointData {
   readonly checkpoint: Checkpoint
   readonly metadata: CheckpointMetadata
 }
 
-/** LangGraph's checkpointer on a Coppice store: `graph.compile({ checkpointer: new CoppiceSaver(url) })`. */
-export class CoppiceSaver extends BaseCheckpointSaver {
-  readonly #kv: Kv
-  readonly #checkpoints: Kv<string, Stored<AboutCheckpoint>>
-  readonly #values: Kv<string, Stored<null>>
-  readonly #writes: Kv<string, Stored<AboutWrite>>
-  readonly #close: () => Promise<void>
-  readonly #readings = new Readings()
+/** A placeholder that is longer than the id of a checkpoint, which is a UUID. */
+const LONG_ID = 'x'.repeat(128)
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on `end`.
-   */
+/** Stores LangGraph's checkpoints in a Coppice cluster: `graph.compile({ checkpointer: new CoppiceSaver(url) })`. */
+export class CoppiceSaver extends BaseCheckpointSaver {
+  readonly #store: AdapterStore
+  readonly #writes: PendingWrites
+  readonly #close: () => Promise<void>
+  readonly #fence = new Fence()
+
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `end` leaves open. */
   constructor(
     source?: DbSource,
     { prefix = 'langgraph/', ...options }: CoppiceSaverOptions = {},
     serde?: SerializerProtocol,
   ) {
     super(serde)
+    requireLibrary('@langchain/langgraph-checkpoint', ['1'], import.meta.url)
     const { db, close } = openOrUse(source, options)
     this.#close = close
-    this.#kv = db.kv.prefix(prefix)
-    this.#checkpoints = this.#kv.with(stored<AboutCheckpoint>())
-    this.#values = this.#kv.with(stored<null>())
-    this.#writes = this.#kv.with(stored<AboutWrite>())
+    this.#store = new AdapterStore(db.kv, prefix)
+    this.#writes = new PendingWrites(this.#store, () => this.serde)
   }
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     const place = placeOf(config)
     if (place === undefined) return undefined
+    this.#fence.read(place)
     const asked = getCheckpointId(config)
-    const head = await this.#kv.get(keys.head(place))
+    const head = await this.#head(place)
     if (asked === '') {
-      if (head === undefined) this.#readings.sawNothing(place)
-      return head === undefined ? undefined : this.#load(place, head)
+      if (head === undefined) this.#fence.foundEmpty(place)
+      return head && this.#load(place, head.id)
     }
     const found = await this.#load(place, asked)
-    if (found !== undefined && head !== asked) this.#readings.sawPast(place, asked)
+    if (found !== undefined && head?.id !== asked) this.#fence.allowReplay(place, asked)
     return found
   }
 
   async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {
     const filter = Object.entries(options.filter ?? {}).filter(([, value]) => value !== undefined)
+    const matches = (metadata: CheckpointMetadata) =>
+      filter.every(([name, value]) => (metadata as Record<string, unknown>)[name] === value)
+    // During a replay, LangGraph finds the start of a subgraph with this query. Without a result it starts afresh.
+    const subgraph = options.before !== undefined && options.limit === 1 ? placeOf(config) : undefined
+    const replayed = subgraph?.ns === '' ? undefined : subgraph
     let left = options.limit ?? Infinity
-    for await (const { id, ...place } of this.#found(config, options.before)) {
-      if (left <= 0) return
-      const tuple = await this.#load(place, id, (metadata) =>
-        filter.every(([name, value]) => (metadata as Record<string, unknown>)[name] === value),
-      )
+    if (left <= 0) return
+    for await (const { id, ...place } of this.#candidates(config, options.before)) {
+      const tuple = await this.#load(place, id, matches)
       if (tuple === undefined) continue
-      left--
+      if (replayed !== undefined) this.#fence.allowReplay(replayed, id)
       yield tuple
+      if (--left <= 0) return
     }
+    if (replayed !== undefined) this.#fence.allowReplay(replayed, undefined)
   }
 
-  /** Fails with CONFLICT, and writes nothing, when another worker has continued the thread meanwhile. */
+  /** Fails with CONFLICT, and writes nothing, if another worker has continued the thread in the meantime. */
   async put(
     config: RunnableConfig,
     checkpoint: Checkpoint,
     metadata: CheckpointMetadata,
-    newVersions: ChannelVersions,
+    newVersions?: ChannelVersions,
   ): Promise<RunnableConfig> {
-    const place = neededPlaceOf(config)
+    const place = requirePlace(config)
+    this.#fence.checkSubgraphs(place)
     const { id } = checkpoint
     const parent = getCheckpointId(config) || undefined
-    const { channel_values: values, ...rest } = copyCheckpoint(checkpoint)
-    const [type, data] = await this.serde.dumpsTyped({ checkpoint: rest, metadata })
+    const records = await this.#recordsOf(place, parent, copyCheckpoint(checkpoint), metadata, newVersions)
+    const store = this.#store
+    // A parallel call of the same subgraph may see the new head before the transaction's reply arrives here.
+    this.#fence.wrote(place, id)
     for (;;) {
-      const head = await this.#kv.getEntry(keys.head(place))
-      const continues = head === undefined || head.value === parent || head.value === id
-      // A copy is LangGraph's own way to branch off.
-      if (!continues && metadata.source !== 'fork' && !this.#readings.mayBranch(place, parent))
-        throw overtaken(place, head.value, parent)
-      const before = parent === undefined ? undefined : await this.#checkpoints.get(keys.checkpoint(place, parent))
-      // What did not change is where the parent has it. Without a parent there, all of it goes along.
-      const whole = metadata.source === 'fork' || (parent !== undefined && before === undefined)
-      const changed = Object.keys(values).filter((channel) => whole || Object.hasOwn(newVersions, channel))
-      const inherited = (before?.about.values ?? []).filter(
-        ([channel]) => Object.hasOwn(values, channel) && !changed.includes(channel),
-      )
-      const about = { parent, values: [...inherited, ...changed.map((channel) => [channel, id] as const)] }
-      const txn = this.#kv.txn().dynamic()
-      txn.check(keys.head(place), head?.version ?? 0)
-      txn.put(keys.head(place), continues || id > head.value ? id : head.value)
-      txn.in(this.#checkpoints).put(keys.checkpoint(place, id), { about, type, data })
-      for (const channel of changed)
-        txn.in(this.#values).put(keys.value(place, id, channel), await this.#dump(values[channel], null))
-      if ((await txn.commit()).ok) return configOf(place, id)
+      const head = await this.#head(place)
+      const continues = head === undefined || head.id === parent || head.id === id
+      // A fork is LangGraph's explicit way to branch.
+      if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(place, parent, head.id)) {
+        const conflict = overtaken(place, head.id, parent)
+        this.#fence.rejected(place, conflict)
+        throw conflict
+      }
+      // The newest checkpoint is the one with the highest id, as in LangGraph's own checkpointers.
+      const newest = continues || id > head.id ? id : head.id
+      const txn = store.kv.txn().dynamic()
+      txn.check(store.key(keys.head(place)), head?.version ?? 0)
+      for (const [key, value] of [[keys.head(place), newest] as const, ...records])
+        txn.put(store.key(key), store.wrap(key, value))
+      if (!(await txn.commit()).ok) continue
+      // Ids come from clocks. If this host's clock is late, its branch must still be able to continue.
+      if (newest !== id) this.#fence.allowReplay(place, id)
+      return configOf(place, id)
     }
   }
 
-  /** All writes of a task, or none: LangGraph takes a task with writes for done. */
   async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
-    const place = neededPlaceOf(config)
-    const checkpoint = getCheckpointId(config)
-    if (checkpoint === '') throw new Error('Missing "checkpoint_id" in "configurable"')
-    const steps = await Promise.all(
-      writes.map(async ([channel, value], i) => {
-        const index = WRITES_IDX_MAP[channel] ?? i
-        const about = { task: taskId, path: taskPath, index, channel }
-        return { key: keys.write(place, checkpoint, taskId, index), value: await this.#dump(value, about) }
-      }),
-    )
-    for (;;) {
-      const present = await this.#kv.getEntries(steps.map(({ key }) => key))
-      const txn = this.#writes.txn().dynamic()
-      for (const [i, { key, value }] of steps.entries()) {
-        // Errors and interrupts take the place of earlier ones; of ordinary writes the first one counts.
-        if (value.about.index >= 0) {
-          if (present[i] !== undefined) continue
-          txn.check(key, 0)
-        }
-        txn.put(key, value)
-      }
-      if ((await txn.commit()).ok) return
-    }
+    const place = requirePlace(config)
+    this.#fence.checkSubgraphs(place)
+    const id = getCheckpointId(config)
+    if (id === '') throw new Error('Missing "checkpoint_id" in "configurable"')
+    await this.#writes.put(place, id, taskId, taskPath, writes)
   }
 
   async deleteThread(threadId: string): Promise<void> {
-    await this.#kv.deleteRange({ prefix: keys.thread(threadId) })
+    await this.#store.clear(keys.thread(threadId))
   }
 
-  /** Closes the connection, if the checkpointer opened it. */
+  /** Closes the connection if the checkpointer opened it. */
   end(): Promise<void> {
     return this.#close()
   }
 
-  /** Checkpoints that `list` may show, the newest first. */
-  async *#found(config: RunnableConfig, before: RunnableConfig | undefined) {
+  async #head(place: Place): Promise<{ readonly id: string; readonly version: number } | undefined> {
+    const key = this.#store.key(keys.head(place))
+    const entry = await this.#store.kv.getEntry(key)
+    return entry && { id: new TextDecoder().decode(this.#store.unwrap(key, entry.value).value), version: entry.version }
+  }
+
+  async #record(key: string): Promise<Stored<AboutCheckpoint> | undefined> {
+    const bytes = await this.#store.get(key)
+    return bytes && decode(bytes)
+  }
+
+  /** The keys and values of a checkpoint. A channel that has not changed refers to the value that the parent uses. */
+  async #recordsOf(
+    place: Place,
+    parent: string | undefined,
+    { channel_values: values, ...checkpoint }: Checkpoint,
+    metadata: CheckpointMetadata,
+    newVersions: ChannelVersions | undefined,
+  ): Promise<(readonly [string, Uint8Array])[]> {
+    const { id } = checkpoint
+    const [data, before] = await Promise.all([
+      this.serde.dumpsTyped({ checkpoint, metadata }),
+      parent === undefined ? undefined : this.#record(keys.checkpoint(place, parent)),
+    ])
+    const storesAll = newVersions === undefined || metadata.source === 'fork' || (parent !== undefined && !before)
+    const stored = new Set(before?.about.values.map(([channel]) => channel))
+    // A channel can have an initial value without a version, so that it never appears in `newVersions`.
+    const isInitial = (channel: string) => !stored.has(channel) && !Object.hasOwn(checkpoint.channel_versions, channel)
+    const changed = Object.keys(values).filter(
+      (channel) => storesAll || Object.hasOwn(newVersions, channel) || isInitial(channel),
+    )
+    const inherited = (before?.about.values ?? []).filter(
+      ([channel]) => Object.hasOwn(values, channel) && !changed.includes(channel),
+    )
+    const thread = isHashedThread(place.thread) ? place.thread : undefined
+    const about: AboutCheckpoint = { thread, parent, values: [...inherited, ...changed.map((name) => [name, id] as const)] }
+    const channels = changed.map(async (channel) => {
+      const [type, value] = await this.serde.dumpsTyped(values[channel])
+      return [keys.value(place, id, channel), encode({ about: null, type, data: value })] as const
+    })
+    const own = [keys.checkpoint(place, id), encode({ about, type: data[0], data: data[1] })] as const
+    return [own, ...(await Promise.all(channels))]
+  }
+
+  /** The checkpoints that `list` may return, newest first. */
+  async *#candidates(config: RunnableConfig, before: RunnableConfig | undefined) {
     const { thread_id: thread, checkpoint_ns: ns } = (config.configurable ?? {}) as Configurable
     const id = getCheckpointId(config)
     const end = before === undefined ? '' : getCheckpointId(before)
-    const all: (Place & { readonly id: string })[] = []
-    const inOrder = thread !== undefined && ns !== undefined
     const prefix = thread === undefined ? '' : keys.checkpoints(thread, ns)
-    for await (const key of this.#kv.keys({ prefix, reverse: true })) {
+    // The keys of one namespace are sorted by id, unless they are so long that they are hashed.
+    const isSorted = thread !== undefined && ns !== undefined && !isHashedKey(this.#store.key(prefix + LONG_ID))
+    const unsorted: (Place & { readonly id: string })[] = []
+    for await (const key of this.#store.keys(prefix, { reverse: true })) {
       const found = checkpointOf(key)
       if (found === undefined || (ns !== undefined && found.ns !== ns)) continue
       if ((id !== '' && found.id !== id) || (end !== '' && found.id >= end)) continue
-      if (inOrder) yield found
-      else all.push(found)
+      const itsThread = found.thread ?? thread ?? (await this.#record(key))?.about.thread
+      if (itsThread === undefined) continue
+      if (isSorted) yield { ...found, thread: itsThread }
+      else unsorted.push({ ...found, thread: itsThread })
     }
-    yield* all.sort((a, b) => (a.id < b.id ? 1 : -1))
+    yield* unsorted.sort((a, b) => (a.id < b.id ? 1 : -1))
   }
 
   async #load(
     place: Place,
     id: string,
-    wanted?: (metadata: CheckpointMetadata) => boolean,
+    matches?: (metadata: CheckpointMetadata) => boolean,
   ): Promise<CheckpointTuple | undefined> {
-    const found = await this.#checkpoints.get(keys.checkpoint(place, id))
+    const found = await this.#record(keys.checkpoint(place, id))
     if (found === undefined) return undefined
-    const { checkpoint, metadata } = (await this.serde.loadsTyped(found.type, found.data)) as Kept
-    if (wanted?.(metadata) === false) return undefined
+    const { checkpoint, metadata } = (await this.#deserialize(found)) as CheckpointData
+    if (matches?.(metadata) === false) return undefined
     const { parent, values } = found.about
-    const [channels, pendingWrites, sends] = await Promise.all([
-      this.#values.getMany(values.map(([channel, at]) => keys.value(place, at, channel))),
-      this.#writesOf(place, id),
-      checkpoint.v < 4 && parent !== undefined ? this.#writesOf(place, parent) : undefined,
+    const [channels, pendingWrites, parentWrites] = await Promise.all([
+      this.#store.getMany(values.map(([channel, at]) => keys.value(place, at, channel))),
+      this.#writes.of(place, id),
+      checkpoint.v < 4 && parent !== undefined ? this.#writes.of(place, parent) : undefined,
     ])
-    const loaded = await Promise.all(
-      channels.map(async (value, i) => [values[i]![0], value && (await this.#read(value))] as const),
-    )
-    checkpoint.channel_values = Object.fromEntries(loaded)
-    if (sends !== undefined) this.#addSends(checkpoint, sends)
+    const loaded = channels.map(async (bytes, i) => [values[i]![0], bytes && (await this.#deserialize(decode(bytes)))])
+    checkpoint.channel_values = Object.fromEntries(await Promise.all(loaded)) as Checkpoint['channel_values']
+    if (parentWrites !== undefined) this.#addSends(checkpoint, parentWrites)
     return {
       config: configOf(place, id),
       checkpoint,
@@ -217,18 +239,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** In the order in which LangGraph applies them. */
-  async #writesOf(place: Place, id: string): Promise<CheckpointPendingWrite[]> {
-    const found: Stored<AboutWrite>[] = []
-    for await (const { value } of this.#writes.range({ prefix: keys.writes(place, id) })) found.push(value)
-    const order = ({ about }: Stored<AboutWrite>) => writesSortKey(about.path, about.task, about.index)
-    found.sort((a, b) => compareWritesSortKeys(order(a), order(b)))
-    return Promise.all(
-      found.map(async (write) => [write.about.task, write.about.channel, await this.#read(write)] as const),
-    ) as Promise<CheckpointPendingWrite[]>
-  }
-
-  /** Before version 4 a checkpoint had what its parent's tasks sent among its channels. */
+  /** Before format 4, the `Send`s of a step were writes of the parent checkpoint. They now belong in a channel. */
   #addSends(checkpoint: Checkpoint, writes: readonly CheckpointPendingWrite[]): void {
     const versions = Object.values(checkpoint.channel_versions)
     checkpoint.channel_values[TASKS] = writes.filter(([, channel]) => channel === TASKS).map(([, , value]) => value)
@@ -236,12 +247,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       versions.length > 0 ? maxChannelVersion(...versions) : this.getNextVersion(undefined)
   }
 
-  async #dump<About>(value: unknown, about: About): Promise<Stored<About>> {
-    const [type, data] = await this.serde.dumpsTyped(value)
-    return { about, type, data }
-  }
-
-  #read({ type, data }: Stored<unknown>): Promise<unknown> {
+  #deserialize({ type, data }: Stored<unknown>): Promise<unknown> {
     return this.serde.loadsTyped(type, data) as Promise<unknown>
   }
 }
@@ -256,7 +262,7 @@ function placeOf(config: RunnableConfig): Place | undefined {
   return thread === undefined ? undefined : { thread, ns }
 }
 
-function neededPlaceOf(config: RunnableConfig): Place {
+function requirePlace(config: RunnableConfig): Place {
   const place = placeOf(config)
   if (place !== undefined) return place
   throw new Error('Missing "thread_id" in "configurable": graph.invoke(input, { configurable: { thread_id: "…" } })')
@@ -267,7 +273,9 @@ function configOf({ thread, ns }: Place, id: string): RunnableConfig {
 }
 
 function overtaken({ thread }: Place, head: string, parent: string | undefined): CoppiceError {
-  const where = parent === undefined ? 'when it was empty' : `at checkpoint ${parent}`
-  const message = `thread ${JSON.stringify(thread)}: this run began ${where}, and another has continued it to ${head}. Nothing was written; run again from the thread's present state`
+  const start = parent === undefined ? 'found the thread empty' : `is at checkpoint ${parent}`
+  const message =
+    `thread ${JSON.stringify(thread)}: this run ${start}, but another run has written checkpoint ${head}. ` +
+    `This run's checkpoint was not saved. Run the graph again from the thread's current state.`
   return new CoppiceError(message, { code: 'CONFLICT', outcome: 'not-applied' })
 }

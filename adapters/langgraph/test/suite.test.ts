@@ -1,6 +1,6 @@
-// LangGraph's own suite for checkpointers, then what fenced threads add, with real graphs.
+// LangGraph's own suite for checkpointers, and our tests of concurrent workers with real graphs.
 import { deltaChannelHistoryTests, specTest } from '@langchain/langgraph-checkpoint-validation'
-import { Annotation, END, START, StateGraph } from '@langchain/langgraph'
+import { Annotation, END, interrupt, START, StateGraph } from '@langchain/langgraph'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { CoppiceSaver } from '@coppice/langgraph'
@@ -49,7 +49,7 @@ describe('@coppice/langgraph', () => {
       const prefix = `fenced-${durability}/`
       const config = { ...thread('t'), durability }
       await graphOf(saverOf(prefix), 'before').invoke({ said: ['hello'] }, config)
-      // The slow worker has begun and stands still while the other one runs.
+      // The slow worker has started and is paused while the other one runs.
       let go = () => {}
       const held = new Promise<void>((resolve) => (go = resolve))
       let stands = () => {}
@@ -58,7 +58,7 @@ describe('@coppice/langgraph', () => {
       await standing
       const fast = graphOf(saverOf(prefix), 'fast')
       const runs = Promise.allSettled([slow, fast.invoke({ said: ['b'] }, config).finally(go)])
-      // With writes in the background the slow one's first checkpoint may arrive behind the fast one's look.
+      // With background writes, the slow worker's first checkpoint may arrive after the fast worker's read.
       const [refused, ...none] = (await runs).filter(({ status }) => status === 'rejected')
       expect(none).toEqual([])
       expect(refused.reason).toMatchObject({ code: 'CONFLICT', outcome: 'not-applied' })
@@ -74,10 +74,29 @@ describe('@coppice/langgraph', () => {
     const graphs = ['a', 'b'].map((name) => graphOf(saverOf(prefix), name))
     const runs = await Promise.allSettled(graphs.map((graph) => graph.invoke({ said: [] }, thread('t'))))
     const failed = runs.filter(({ status }) => status === 'rejected')
-    // They may also have come one after the other.
+    // The two runs may also have happened one after the other.
     for (const { reason } of failed) expect(reason).toMatchObject({ code: 'CONFLICT' })
     const history = await historyOf(graphs[0], thread('t'))
     expect(new Set(history.map(({ parent }) => parent)).size).toBe(history.length)
+  })
+
+  test('subgraphOvertakenByAnotherWorker_failsTheRun_evenIfItThenInterrupts', async () => {
+    const State = Annotation.Root({ said: Annotation<string>() })
+    const other = saverOf('overtaken/')
+    async function ask(_state, { configurable: { thread_id } }) {
+      // Another worker's subgraph writes a checkpoint after this one has read its own.
+      const { config, checkpoint, metadata } = await other.getTuple({ configurable: { thread_id, checkpoint_ns: 'inner' } })
+      await other.put(config, { ...checkpoint, id: `${checkpoint.id}0` }, metadata, {})
+      return { said: 'first' }
+    }
+    const inner = new StateGraph(State)
+      .addSequence({ ask, wait: () => ({ said: interrupt('pay?') }) })
+      .addEdge(START, 'ask')
+      .compile({ checkpointer: true })
+    const outer = new StateGraph(State).addNode('inner', inner).addEdge(START, 'inner')
+    const graph = outer.compile({ checkpointer: saverOf('overtaken/') })
+    const run = graph.invoke({ said: 'hello' }, { ...thread('t'), durability: 'sync' })
+    await expect(run).rejects.toMatchObject({ code: 'CONFLICT' })
   })
 
   test('aRunFromThePast_branchesOff_asLangGraphDocumentsIt', async () => {

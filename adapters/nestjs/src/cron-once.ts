@@ -1,4 +1,4 @@
-// Cron jobs of providers, each of whose fires is run by one of all processes.
+// Cron jobs of providers. Only one of the application's processes executes each scheduled run.
 import { CoppiceRunCoordinator } from '@coppice/node-cron'
 import type { Db } from '@coppice/vkv'
 import { Inject, Injectable, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common'
@@ -6,7 +6,7 @@ import { DiscoveryService } from '@nestjs/core'
 import cron, { type ScheduledTask, type TaskOptions } from 'node-cron'
 import { COPPICE } from './tokens.js'
 
-/** Those of node-cron's tasks. `name`: of the job in all processes; by default its class and method. */
+/** The options of a node-cron task. `name` identifies the job across processes; the default is `Class.method`. */
 export type CronOnceOptions = Omit<TaskOptions, 'distributed' | 'runCoordinator'>
 
 interface Job {
@@ -17,7 +17,7 @@ interface Job {
 
 const jobsByClass = new WeakMap<object, Job[]>()
 
-/** Runs the method at these times, in one process of all that have it. */
+/** Runs the method on this cron schedule, each time in only one of the application's processes. */
 export function CronOnce(expression: string, options: CronOnceOptions = {}): MethodDecorator {
   return (target, method) => {
     const jobs = jobsByClass.get(target) ?? []
@@ -26,7 +26,7 @@ export function CronOnce(expression: string, options: CronOnceOptions = {}): Met
   }
 }
 
-/** Begins the jobs with the app, and ends them with it. */
+/** Starts and stops the jobs together with the application. */
 @Injectable()
 export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
   readonly #discovery: DiscoveryService
@@ -57,7 +57,7 @@ export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
   }
 }
 
-/** Those of its class and of the classes that it extends. */
+/** The jobs of the instance's class and of its base classes. */
 function jobsOf(instance: object): Job[] {
   const jobs: Job[] = []
   for (let of: unknown = Object.getPrototypeOf(instance); of instanceof Object; of = Object.getPrototypeOf(of))

@@ -1,4 +1,4 @@
-// @coppice/nestjs: the store as a provider, methods under a lock, and cron jobs that run in one of all processes.
+// @coppice/nestjs: the KV store as a provider, methods that run under a lock, and cron jobs that run only once.
 export { CoppiceModule, type CoppiceModuleAsyncOptions, type CoppiceModuleOptions } from './module.js'
 export { CronOnce, type CronOnceOptions } from './cron-once.js'
 export { heldLock, Locked, type LockedOptions } from './locked.js'

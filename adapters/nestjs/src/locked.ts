@@ -1,10 +1,11 @@
-// A method that runs under a lock of the store.
+// Methods that run under a distributed lock.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Db, Lock, LockOptions } from '@coppice/vkv'
+import { storedKey } from '@coppice/vkv/adapter'
 import { Inject } from '@nestjs/common'
 import { COPPICE } from './tokens.js'
 
-/** Those of `db.withLock`. */
+/** The options of `db.withLock`. */
 export type LockedOptions = LockOptions
 
 const DB = Symbol('coppice')
@@ -13,18 +14,18 @@ const held = new AsyncLocalStorage<Lock>()
 type Method = (...args: never[]) => Promise<unknown>
 
 /**
- * The method runs while its instance holds this lock, in one process at a time. `name` may be made from the call's
- * arguments. It fails with LOCK_BUSY when the lock is not free within `wait`.
+ * Runs the method under a lock, so only one call runs at a time across all processes. `name` may be a function of the
+ * call's arguments. The call fails with LOCK_BUSY if the lock does not become free within `wait`.
  */
-export function Locked(name: string | ((...args: never[]) => string), options: LockedOptions = {}) {
+export function Locked(name: string | ((...args: never[]) => string | number), options: LockedOptions = {}) {
   return <M extends Method>(target: object, _method: string | symbol, descriptor: TypedPropertyDescriptor<M>): void => {
     Inject(COPPICE)(target, DB)
     const work = descriptor.value!
     async function underLock(this: { readonly [DB]: Db }, ...args: never[]): Promise<unknown> {
-      const lockName = typeof name === 'string' ? name : name(...args)
+      const lockName = storedKey(typeof name === 'string' ? name : name(...args))
       return this[DB].withLock(lockName, options, (lock) => held.run(lock, () => work.apply(this, args)))
     }
-    // What other decorators have noted of the method.
+    // Keep the metadata that other decorators have attached to the method.
     for (const key of Reflect.getMetadataKeys(work) as unknown[])
       Reflect.defineMetadata(key, Reflect.getMetadata(key, work), underLock)
     descriptor.value = underLock as unknown as M
@@ -32,11 +33,11 @@ export function Locked(name: string | ((...args: never[]) => string), options: L
 }
 
 /**
- * The lock of the innermost `@Locked` method that runs: its `kv` takes writes only while it is held, its `signal` says
- * when to stop. Throws outside of one.
+ * Returns the lock of the innermost running `@Locked` method. Its `kv` accepts writes only while the lock is held, and
+ * its `signal` aborts when the lock is lost. Throws if no such method is running.
  */
 export function heldLock(): Lock {
   const lock = held.getStore()
-  if (lock === undefined) throw new Error('heldLock() is called outside of a @Locked method')
+  if (lock === undefined) throw new Error('heldLock() was called outside of a @Locked method')
   return lock
 }

@@ -1,5 +1,6 @@
-// The module: one connection for the whole app, closed with it.
+// The Nest module. It opens one connection for the whole application and closes it on shutdown.
 import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
+import { requireLibrary } from '@coppice/vkv/adapter'
 import {
   Inject,
   Module,
@@ -12,13 +13,13 @@ import { DiscoveryModule } from '@nestjs/core'
 import { CronOnceJobs } from './cron-once.js'
 import { COPPICE } from './tokens.js'
 
-/** Those of `connect`, and where the cluster is. */
+/** The options of the module, in addition to those of `connect`. */
 export interface CoppiceModuleOptions extends DbOptions {
-  /** A cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open. */
+  /** The URL of a cluster (default: COPPICE_URL), or an open `Db`, which the module leaves open. */
   readonly url?: DbSource | undefined
 }
 
-/** Options that other providers make. */
+/** Describes how to compute the options from other providers. */
 export interface CoppiceModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
   readonly inject?: FactoryProvider['inject']
   readonly useFactory: (...args: never[]) => CoppiceModuleOptions | Promise<CoppiceModuleOptions>
@@ -27,7 +28,7 @@ export interface CoppiceModuleAsyncOptions extends Pick<ModuleMetadata, 'imports
 type Connection = ReturnType<typeof openOrUse>
 const CONNECTION = Symbol('coppice connection')
 
-/** `imports: [CoppiceModule.forRoot({ url })]`: the store for the whole app, `@CronOnce` and `@Locked`. */
+/** Provides the `Db` globally, and enables `@CronOnce` and `@Locked`: `imports: [CoppiceModule.forRoot({ url })]`. */
 @Module({})
 export class CoppiceModule implements OnApplicationShutdown {
   readonly #connection: Connection
@@ -41,6 +42,7 @@ export class CoppiceModule implements OnApplicationShutdown {
   }
 
   static forRootAsync({ imports = [], inject = [], useFactory }: CoppiceModuleAsyncOptions): DynamicModule {
+    requireLibrary('@nestjs/core', ['10', '11', '12'], import.meta.url)
     const connection: FactoryProvider<Connection> = {
       provide: CONNECTION,
       inject,
@@ -59,7 +61,7 @@ export class CoppiceModule implements OnApplicationShutdown {
     }
   }
 
-  /** Behind everything that may still use it. */
+  /** This is Nest's last shutdown hook, so the earlier ones can still use the connection. */
   onApplicationShutdown(): Promise<void> {
     return this.#connection.close()
   }

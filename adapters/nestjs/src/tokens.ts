@@ -1,10 +1,10 @@
-// Under which name the store is injected.
+// The injection token of the connection.
 import { Inject } from '@nestjs/common'
 
-/** The provider that is the `Db` of @coppice/vkv. */
+/** The injection token of the `Db`. */
 export const COPPICE: unique symbol = Symbol.for('coppice')
 
-/** `constructor(@InjectCoppice() private readonly db: Db)` */
+/** Injects the `Db`: `constructor(@InjectCoppice() private readonly db: Db)` */
 export function InjectCoppice(): PropertyDecorator & ParameterDecorator {
   return Inject(COPPICE)
 }

@@ -1,4 +1,4 @@
-// The module in apps as Nest makes them. Nest publishes no suite for modules.
+// Tests the module in real Nest applications. Nest publishes no suite for modules.
 import 'reflect-metadata'
 import { Injectable, Module, SetMetadata } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -77,7 +77,7 @@ describe('@coppice/nestjs', () => {
     const began = Math.floor(Date.now() / 1000)
     await vi.waitFor(() => expect(seconds.length).toBeGreaterThan(2), { timeout: 50_000 })
     await Promise.all(apps.map((app) => app.close()))
-    // Three apps would have made three of each.
+    // Without coordination, the three applications would each have executed every run.
     expect(seconds.length).toBeLessThanOrEqual(Math.floor(Date.now() / 1000) - began + 2)
   })
 })

@@ -1,40 +1,42 @@
-// @coppice/node-cron: decides for node-cron which process runs a fire. The first one that writes the fire's key does.
+// @coppice/node-cron: a run coordinator for node-cron. The first process that writes the key of a run executes it.
 import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
+import { requireLibrary, storedKey, storedTtl } from '@coppice/vkv/adapter'
 import type { RunCoordinator } from 'node-cron'
 
-/** Of the coordinator. */
+/** The options of the coordinator, in addition to those of `connect`. */
 export interface CoppiceRunCoordinatorOptions extends DbOptions {
-  /** What its keys begin with. Default `cron/`. */
+  /** The prefix of the coordinator's keys. Default `cron/`. */
   readonly prefix?: string | undefined
 }
 
-/** node-cron's coordinator on a Coppice store: `cron.setRunCoordinator(new CoppiceRunCoordinator(url))`. */
+/** Coordinates node-cron through a Coppice cluster: `cron.setRunCoordinator(new CoppiceRunCoordinator(url))`. */
 export class CoppiceRunCoordinator implements RunCoordinator {
   readonly #kv: Kv
+  readonly #prefix: string
   readonly #close: () => Promise<void>
-  /** Says who has run a fire, and whether a question is asked again. */
-  readonly #self = crypto.randomUUID()
+  /** The value of this coordinator's claims, by which it recognizes one when it is asked again. */
+  readonly #id = crypto.randomUUID()
 
-  /**
-   * `source`: a cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on `close`.
-   */
+  /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */
   constructor(source?: DbSource, { prefix = 'cron/', ...options }: CoppiceRunCoordinatorOptions = {}) {
+    requireLibrary('node-cron', ['4'], import.meta.url)
     const { db, close } = openOrUse(source, options)
     this.#kv = db.kv.prefix(prefix)
+    this.#prefix = prefix
     this.#close = close
   }
 
   /**
-   * `key` names the task and the moment of the fire; `ttlMs` is the task's `distributedLease`. Rejects when the
-   * store cannot say; then node-cron skips the fire here. There is no `onComplete`: what was run stays known for the
-   * rest of its lease, so that a process which is late does not repeat it.
+   * `key` names the task and the scheduled time, and `ttlMs` is the task's `distributedLease`. If the cluster is
+   * unreachable, this rejects and node-cron skips the run in this process. There is no `onComplete`: a claim stays for
+   * its whole lease, so that a late process does not repeat the run.
    */
   async shouldRun(key: string, ttlMs: number): Promise<boolean> {
-    const claim = await this.#kv.put(key, this.#self, { ifAbsent: true, ttl: ttlMs })
-    return claim.ok || claim.current?.value === this.#self
+    const claim = await this.#kv.put(storedKey(key, this.#prefix), this.#id, { ifAbsent: true, ttl: storedTtl(ttlMs) })
+    return claim.ok || claim.current?.value === this.#id
   }
 
-  /** Closes the connection, if the coordinator opened it. */
+  /** Closes the connection if the coordinator opened it. */
   close(): Promise<void> {
     return this.#close()
   }

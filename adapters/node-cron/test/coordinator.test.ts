@@ -1,5 +1,5 @@
-// What node-cron asks of a run coordinator ("Distributed Coordination" of its manual), by itself and below tasks; it
-// publishes no suite.
+// Our tests of the contract in "Distributed Coordination" of node-cron's manual, both directly and through tasks.
+// The library publishes no suite.
 import { connect } from '@coppice/vkv'
 import { createTask } from 'node-cron'
 import { afterAll, describe, expect, test, vi } from 'vitest'

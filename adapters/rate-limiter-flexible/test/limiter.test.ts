@@ -1,5 +1,5 @@
-// What rate-limiter-flexible says of every limiter with a store ("Options" and "API methods" of its wiki); its own
-// tests are not published.
+// Our tests of the contract in "Options" and "API methods" of rate-limiter-flexible's wiki. The library's own tests
+// are not in its npm package.
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test, vi } from 'vitest'
 import { RateLimiterMemory, RateLimiterRes } from 'rate-limiter-flexible'

@@ -1,102 +1,62 @@
-// @coppice/unstorage: an unstorage driver. Values are the store's own, a ttl ends them there, and changes by
-// any process reach `storage.watch`.
-import { CompactedError, CoppiceError, openOrUse, type Db, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
-import type { Driver, WatchCallback } from 'unstorage'
+// @coppice/unstorage: an unstorage driver. The store expires items, and `storage.watch` sees every process's changes.
+import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
+import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
+import type { Driver } from 'unstorage'
+import { decodeRaw, decodeText, encodeRaw } from './values.js'
+import { watchItems } from './watch.js'
 
-/** Of the driver, beside those of `connect`. */
+/** The options of the driver, in addition to those of `connect`. */
 export interface CoppiceDriverOptions extends DbOptions {
-  /** A cluster's address, by default that of COPPICE_URL, or an open `Db`, which stays open on `dispose`. */
+  /** The URL of a cluster (default: COPPICE_URL), or an open `Db`, which `dispose` leaves open. */
   readonly url?: DbSource | undefined
-  /** What all keys begin with in the store. Default `unstorage`. */
+  /** The prefix of the driver's keys in the store. Default `unstorage`. */
   readonly base?: string | undefined
-  /** Seconds after which an item ends; `setItem` may name another. Default, and 0: it stays. */
+  /** The time to live of items in seconds, unless `setItem` names another. By default, and with 0, items stay. */
   readonly ttl?: number | undefined
+  /** Ignored. Nitro passes the driver's name along with its options. */
+  readonly driver?: string | undefined
 }
 
 interface ItemOptions {
   readonly ttl?: number | undefined
 }
 
-/** The driver: `createStorage({ driver: coppiceDriver({ url }) })`. */
+/** Creates the driver: `createStorage({ driver: coppiceDriver({ url }) })`. */
 export default function coppiceDriver(options: CoppiceDriverOptions = {}): Driver<CoppiceDriverOptions, Db> {
-  const { url, base = 'unstorage', ttl, ...ofConnection } = options
-  const { db, close } = openOrUse(url, ofConnection)
-  const kv = db.kv.prefix(base === '' ? '' : `${base.replace(/:$/, '')}:`)
-  const lifetime = (of: ItemOptions | undefined) => {
-    const seconds = of?.ttl ?? ttl
-    return seconds === undefined || seconds === 0 ? undefined : seconds * 1_000
-  }
+  requireLibrary('unstorage', ['1'], import.meta.url)
+  const { url, base = 'unstorage', ttl, driver: _driver, ...connectOptions } = options
+  const { db, close } = openOrUse(url, connectOptions)
+  const store = new AdapterStore(db.kv, base === '' ? '' : `${base.replace(/:$/, '')}:`)
+  const ttlMsOf = (item: ItemOptions | undefined) => Number(item?.ttl ?? ttl) * 1_000 || undefined
   return {
     name: 'coppice',
     flags: { ttl: true },
     options,
     getInstance: () => db,
-    hasItem: (key) => kv.has(key),
-    getItem: async (key) => (await kv.get(key)) ?? null,
+    hasItem: (key) => store.kv.has(store.key(key)),
+    getItem: async (key) => decodeText(await store.get(key)),
     getItems: async (items) => {
-      const values = await kv.getMany(items.map(({ key }) => key))
-      return items.map(({ key }, i) => ({ key, value: values[i] ?? null }))
+      const values = await store.getMany(items.map(({ key }) => key))
+      return items.map(({ key }, i) => ({ key, value: decodeText(values[i]) }))
     },
-    getItemRaw: async (key) => (await kv.bytes.get(key)) ?? null,
-    setItem: async (key, value, of: ItemOptions | undefined) => {
-      await kv.put(key, value, { ttl: lifetime(of) })
-    },
-    setItems: async (items, common: ItemOptions | undefined) => {
-      await kv.putMany(
-        items.map(({ key, value, options: of }) => ({ key, value, ttl: lifetime({ ...common, ...of }) })),
-      )
-    },
-    setItemRaw: async (key, value: Uint8Array | string, of: ItemOptions | undefined) => {
-      await kv.put(key, value, { ttl: lifetime(of) })
-    },
-    removeItem: async (key) => {
-      await kv.delete(key)
-    },
+    getItemRaw: async (key) => decodeRaw(await store.get(key)),
+    setItem: (key, value, item: ItemOptions | undefined) => store.set(key, value, ttlMsOf(item)),
+    setItems: (items, common: ItemOptions | undefined) =>
+      store.setMany(items.map(({ key, value, options: item }) => ({ key, value, ttlMs: ttlMsOf({ ...common, ...item }) }))),
+    setItemRaw: (key, value: unknown, item: ItemOptions | undefined) => store.set(key, encodeRaw(value), ttlMsOf(item)),
+    removeItem: async (key) => void (await store.delete(key)),
     getMeta: async (key) => {
-      const entry = await kv.getEntry(key)
+      const entry = await store.kv.getEntry(store.key(key))
       if (entry === undefined) return null
       return { version: entry.version, ...(entry.ttlMs === undefined ? {} : { ttl: entry.ttlMs / 1_000 }) }
     },
-    getKeys: async (below) => {
+    getKeys: async (prefix) => {
       const keys: string[] = []
-      for await (const key of kv.keys({ prefix: below ?? '' })) keys.push(key)
+      for await (const key of store.keys(prefix)) keys.push(key)
       return keys
     },
-    clear: async (below) => {
-      await kv.deleteRange({ prefix: below ?? '' })
-    },
+    clear: (prefix) => store.clear(prefix),
     dispose: close,
-    watch: (callback) => watchAll(kv, callback),
-  }
-}
-
-/** Resolves when every later change will be told. */
-async function watchAll(kv: Kv, callback: WatchCallback): Promise<() => Promise<void>> {
-  const ending = new AbortController()
-  const first = kv.watch('', { signal: ending.signal })
-  await first.ready
-  const told = tellAll(kv, first, callback, ending.signal)
-  return async () => {
-    ending.abort()
-    await told
-  }
-}
-
-async function tellAll(kv: Kv, first: ReturnType<Kv['watch']>, callback: WatchCallback, signal: AbortSignal) {
-  for (let watch = first; !signal.aborted;) {
-    try {
-      for await (const event of watch) {
-        if (event.type !== 'sync') callback(event.type === 'put' ? 'update' : 'remove', event.key)
-      }
-      return
-    } catch (error) {
-      // A storage may be disposed of while it is watched.
-      if (signal.aborted || (error instanceof CoppiceError && error.code === 'CLOSED')) return
-      if (!(error instanceof CompactedError)) throw error
-      // It was cut off for so long that changes are forgotten: whatever is there may be new.
-      watch = kv.watch('', { signal })
-      await watch.ready
-      for await (const key of kv.keys()) callback('update', key)
-    }
+    watch: (callback) => watchItems(store, callback),
   }
 }

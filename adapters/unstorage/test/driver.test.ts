@@ -1,4 +1,5 @@
-// What unstorage asks of a driver ("Custom Driver" and "Utils" of its guide); its own suite is not published.
+// Our tests of the contract in "Custom Driver" and "Utils" of unstorage's guide. The library's own suite is not in
+// its npm package.
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { createStorage, prefixStorage } from 'unstorage'

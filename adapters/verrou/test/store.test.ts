@@ -1,4 +1,4 @@
-// Verrou's own suite for stores. It is written for japa's `test`; what it uses of that stands here.
+// Verrou's own suite for stores. That suite is written for japa, so this file provides the parts of japa that it uses.
 import { connect } from '@coppice/vkv'
 import { registerStoreTestSuite } from '@verrou/core/test_suite'
 import { Verrou } from '@verrou/core'

@@ -1,0 +1,38 @@
+// Reports the changes of all processes to unstorage.
+import { CompactedError, CoppiceError } from '@coppice/vkv'
+import type { AdapterStore } from '@coppice/vkv/adapter'
+import type { WatchCallback } from 'unstorage'
+
+/** Resolves with the function that stops the watch, as soon as every later change will be reported. */
+export async function watchItems(store: AdapterStore, callback: WatchCallback): Promise<() => Promise<void>> {
+  const stop = new AbortController()
+  const begin = () => store.kv.watch('', { signal: stop.signal })
+  // An exception of a listener is an uncaught exception, as with any event. It must not end the watch.
+  const report: WatchCallback = (event, key) => queueMicrotask(() => callback(event, key))
+
+  async function follow(first: ReturnType<typeof begin>): Promise<void> {
+    for (let watch = first; ; watch = begin()) {
+      try {
+        await watch.ready
+        // After a gap in the changes, any item may be new.
+        if (watch !== first) for await (const key of store.keys()) report('update', key)
+        for await (const { type, key } of store.changes(watch)) report(type === 'put' ? 'update' : 'remove', key)
+        return
+      } catch (error) {
+        // A storage may be disposed of while it is watched.
+        if (stop.signal.aborted || (error instanceof CoppiceError && error.code === 'CLOSED')) return
+        if (error instanceof CompactedError || (error instanceof CoppiceError && error.retryable)) continue
+        // unstorage has no channel for the errors of a watch.
+        return process.emitWarning(`storage.watch has stopped: ${String(error)}`, 'CoppiceWarning')
+      }
+    }
+  }
+
+  const first = begin()
+  await first.ready
+  const following = follow(first)
+  return async () => {
+    stop.abort()
+    await following
+  }
+}

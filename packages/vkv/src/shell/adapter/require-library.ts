@@ -1,0 +1,28 @@
+// Rejects versions of a library that an adapter was not tested with. Package managers only warn about a peer range,
+// and another major version may change the contract of a store without any error.
+import { existsSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { CoppiceError } from '@coppice/protocol'
+
+/**
+ * Throws INVALID_ARGUMENT if the installed `library` has none of the `supported` versions. Each is a major version
+ * (`'5'`), or a minor one before 1.0 (`'0.5'`). `from` is the adapter's `import.meta.url`. In a bundle there is no
+ * installed library to look at, and nothing is checked.
+ */
+export function requireLibrary(library: string, supported: readonly string[], from: string | undefined): void {
+  const version = installedVersion(library, from)
+  if (version === undefined || supported.some((line) => version.startsWith(`${line}.`))) return
+  const message =
+    `${library} ${version} is installed, but Coppice's adapter supports only these versions of it: ` +
+    `${supported.join(', ')}. Run "npm install ${library}@${supported.at(-1)}".`
+  throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+}
+
+function installedVersion(library: string, from: string | undefined): string | undefined {
+  if (from === undefined || !from.startsWith('file:') || !from.includes('/node_modules/')) return undefined
+  // Many libraries do not export their package.json, so it cannot be resolved by name.
+  const files = (createRequire(from).resolve.paths(library) ?? []).map((dir) => join(dir, library, 'package.json'))
+  const file = files.find((each) => existsSync(each))
+  return file === undefined ? undefined : (JSON.parse(readFileSync(file, 'utf8')) as { version?: string }).version
+}
