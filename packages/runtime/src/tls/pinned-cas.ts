@@ -1,7 +1,8 @@
 // CAs of which only fingerprints are known, as a URL names them. A server sends its whole chain.
 // The certificate with the right fingerprint is taken from the first connection, which then ends:
 // from there on OpenSSL judges each connection by it.
-import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
+import { X509Certificate } from 'node:crypto'
+import { createSecureContext, type DetailedPeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
 import { fingerprintOf } from './pem.js'
 import { certificateFrom } from './proof.js'
 
@@ -23,16 +24,31 @@ export class PinnedCas {
   /** Looks for wanted CAs in what a server has sent; answers whether one was new. */
   learn(socket: TLSSocket): boolean {
     const before = this.#pems.length
-    let certificate = certificateFrom(socket)
-    for (let i = 0; i < LONGEST_CHAIN && certificate !== undefined; i++) {
+    for (const certificate of chainOf(socket)) {
       const pem = certificate.toString()
       const isWanted = certificate.ca && this.#wanted.has(fingerprintOf(certificate))
       if (isWanted && !this.#pems.includes(pem)) this.#pems.push(pem)
-      certificate = certificate.issuerCertificate
     }
     if (this.#pems.length === before) return false
     this.context = contextOf(this.#pems)
     return true
+  }
+}
+
+/**
+ * The certificates that a server has sent, some of them twice. Deno's `X509Certificate` links only to its direct
+ * issuer, which hides the old CA while it is being replaced, so the older `getPeerCertificate` is asked as well.
+ */
+function* chainOf(socket: TLSSocket): Generator<X509Certificate, void> {
+  let certificate = certificateFrom(socket)
+  for (let i = 0; i < LONGEST_CHAIN && certificate !== undefined; i++) {
+    yield certificate
+    certificate = certificate.issuerCertificate
+  }
+  let detailed: Partial<DetailedPeerCertificate> | null | undefined = socket.getPeerCertificate(true)
+  for (let i = 0; i < LONGEST_CHAIN && detailed?.raw !== undefined; i++) {
+    yield new X509Certificate(detailed.raw)
+    detailed = detailed.issuerCertificate
   }
 }
 
