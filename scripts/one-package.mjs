@@ -8,7 +8,7 @@
 // An installed package has no workspaces, so imports between packages are rewritten to relative paths.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, posix, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -18,6 +18,7 @@ import {
   adapterDirs,
   entriesOf,
   ENTRY_DIR,
+  entryFiles,
   manifestOf,
   publicPackages,
   reexport,
@@ -128,6 +129,17 @@ async function writeEntry(entry, generics) {
   writeIfChanged(`${types}.d.cts`, shim.types)
 }
 
+/** Removes the files of entry points that no longer exist. The others may be in use, and are replaced atomically. */
+function removeStaleEntries(entries) {
+  const current = new Set(entries.flatMap(entryFiles).map((file) => join(DIST, file)))
+  const others = ['packages', 'adapters', 'late-module.cjs']
+  for (const name of readdirSync(DIST).filter((each) => !others.includes(each))) {
+    const path = join(DIST, name)
+    const files = statSync(path).isDirectory() ? filesIn(path).map((file) => join(path, file)) : [path]
+    for (const file of files) if (!current.has(file) && statSync(file).isFile()) rmSync(file)
+  }
+}
+
 /** Bundles the command from the packages as they are built, and returns the path of its program. */
 export async function makeCommand() {
   await withBuildLock(() => copyPackages(publicPackages()))
@@ -140,12 +152,12 @@ export function makeOnePackage() {
     build(dirs)
     for (const dir of dirs) removeRemains(dir)
     await copyPackages(dirs)
-    for (const name of readdirSync(DIST)) if (name !== 'packages') rmSync(join(DIST, name), { recursive: true })
     const entries = entriesOf([...dirs, ...adapterDirs()])
     compileAdapters(entries)
     writeIfChanged(join(DIST, 'late-module.cjs'), read(join(root, 'scripts', 'package', 'late-module.cjs')))
     const generics = genericClasses(join(DIST, 'packages'))
     for (const entry of entries) await writeEntry(entry, generics)
+    removeStaleEntries(entries)
   })
 }
 

@@ -23,7 +23,11 @@ export function packAll(into, dirs = publicPackages()) {
   mkdirSync(into, { recursive: true })
   for (const file of readdirSync(into)) if (file.endsWith('.tgz')) rmSync(join(into, file))
   prepack(dirs)
-  // What prepack does was done for all at once.
+  return npmPack(into, dirs)
+}
+
+/** Packs directories that are already built, without running their scripts. Returns npm's report on each. */
+export function npmPack(into, dirs) {
   const args = ['pack', '--ignore-scripts', '--json', '--loglevel=error', '--pack-destination', into, ...dirs]
   const { status, stdout, stderr, error } = npm(args)
   if (status !== 0) throw new Error(`npm pack failed: ${error?.message ?? ''}\n${stderr}`)

@@ -1,9 +1,9 @@
-// The adapters against the suites of the libraries that they are for.
+// Runs the adapters' tests: the libraries' published suites, differential tests and our own.
 //
 //   npm run suites                        every suite on a cluster inside the test runner
 //   npm run suites -- keyv unstorage      only of these adapters
 //   npm run suites -- --chaos             and once more on real processes, whose primary is killed every five seconds
-//   npm run suites -- --chaos --write     and writes the table of the README
+//   npm run suites -- --write             and writes the table in docs/adapters.md; may be combined with --chaos
 //
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
 import { spawn } from 'node:child_process'
@@ -76,8 +76,7 @@ async function main() {
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`no suites of ${unknown}; there are ${known.join(', ')}`)
   const write = flags.includes('--write')
-  if (write && (names.length > 0 || !flags.includes('--chaos')))
-    throw new Error('--write fills the whole table: it goes with --chaos and without names')
+  if (write && names.length > 0) throw new Error('--write replaces the whole table, so it takes no adapter names')
   await setup()
   await buildAdapters()
 

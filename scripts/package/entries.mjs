@@ -56,6 +56,11 @@ export function entriesOf(dirs) {
   })
 }
 
+/** The code and the types of an entry point, for `import` and for `require`, relative to `dist`. */
+export function entryFiles({ path }) {
+  return [`${ENTRY_DIR}/${path}.js`, `${ENTRY_DIR}/${path}.cjs`, `${path}.d.ts`, `${path}.d.cts`]
+}
+
 /** Replaces a file atomically, and leaves it untouched if it already has this content. */
 export function writeIfChanged(file, content) {
   if (existsSync(file) && readFileSync(file, 'utf8') === content) return
