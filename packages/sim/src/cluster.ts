@@ -286,7 +286,7 @@ export class Cluster {
       versionOfStart: (isFirst) => this.#versionOfStart(isFirst),
       makeMachine: this.#makeMachine && ((isNew) => this.#makeMachine!(this.oracle, isNew)),
       hasTwoVersions:
-        plan.orderedWrites === true || plan.merges || plan.past || plan.counts || plan.programs !== 'newest',
+        plan.orderedWrites === true || plan.merges || plan.past || plan.etcd || plan.counts || plan.programs !== 'newest',
       leaseMs: plan.params.leaseMs,
       poison: plan.poison,
       onEnd: (host) => this.#onEnd(host),

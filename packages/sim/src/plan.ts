@@ -101,6 +101,8 @@ export interface Plan {
   readonly merges: boolean
   /** Clients read the store as it was, and compare with what they have written. */
   readonly past: boolean
+  /** Whether clients use the etcd operations. */
+  readonly etcd: boolean
   /** Clients add to numbers; the group changes to the version that can. */
   readonly counts: boolean
   /** Clients watch keys; what each is told is compared with the committed log. */
@@ -208,6 +210,8 @@ export function planOf(random: Prng): Plan {
     txns,
     merges,
     past,
+    // Derived from other choices, so that the seeds without it keep their runs.
+    etcd: past && programs === 'newest' && !merges,
     counts,
     watchers,
     changeLogBytes,

@@ -68,6 +68,7 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           merges: false,
           counts: false,
           past: false,
+          etcd: false,
           watchers: false,
           endings: false,
           tokens: false,

@@ -5,6 +5,7 @@ export { CompareResult, CompareTarget, SORT_DESCEND, SortTarget } from './core/e
 export type {
   Compare,
   DeleteRangeRequest,
+  KeyMeta,
   KeyRange,
   KeyValue,
   PutRequest,

@@ -11,6 +11,7 @@ import { COUNT_MUTANTS } from './counts.js'
 import { DISK_MUTANTS } from './disks.js'
 import { DRAIN_MUTANTS } from './drain.js'
 import { ENDING_MUTANTS } from './endings.js'
+import { ETCD_MUTANTS } from './etcd.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TXN_MUTANTS,
   ...MERGE_MUTANTS,
   ...PAST_MUTANTS,
+  ...ETCD_MUTANTS,
   ...COUNT_MUTANTS,
   ...CACHE_MUTANTS,
   ...WATCH_MUTANTS,

@@ -6,6 +6,7 @@
 // (I9).
 import { MAX_SESSION_KEYS, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '@coppice/vkv/core'
+import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN } from '@coppice/vkv/etcd'
 import {
   CHANGE_SESSION_END,
   KEPT_TTL,
@@ -47,6 +48,8 @@ export class Endings {
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
   readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
+  /** The session of each etcd lease. The workload never uses an ID twice. */
+  readonly #leases = new Map<bigint, Index>()
   /** Nothing is due before. */
   #dueAt: Millis = Infinity
 
@@ -72,7 +75,9 @@ export class Endings {
     const now = Math.floor(elapsedMs)
     this.#findsNothingLate(index, now)
     // What it ends is a session, or nothing.
-    const ended = known && op.kind === OP_END_SESSION ? [op.session].filter((id) => this.#sessions.has(id)) : []
+    const etcd = known && op.etcd.kind === op.kind ? op.etcd : undefined
+    const revoked = etcd?.kind === OP_ETCD_REVOKE ? this.#leases.get(etcd.id) : undefined
+    const ended = [known && op.kind === OP_END_SESSION ? op.session : (revoked ?? 0)].filter((id) => this.#sessions.has(id))
     this.#ends(index, [], ended, told)
     for (const { stream, kind, topic } of told) {
       if (stream !== STREAM_KEYS) continue
@@ -91,16 +96,24 @@ export class Endings {
       if (session !== 0) this.#checkRoom(index, session)
     }
     if (!known) return
-    if (op.kind === OP_OPEN_SESSION) {
-      const expiry = now + op.ttlMs + 1
-      this.#sessions.set(index, { ttlMs: op.ttlMs, expiry })
-      this.#dueAt = Math.min(this.#dueAt, expiry)
+    if (op.kind === OP_OPEN_SESSION) this.#open(index, now, op.ttlMs)
+    if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
+    if (etcd?.kind === OP_ETCD_KEEP_ALIVE) this.#renew(this.#leases.get(etcd.id) ?? 0, now)
+    if (etcd?.kind === OP_ETCD_GRANT) {
+      this.#leases.set(etcd.id, index)
+      this.#open(index, now, etcd.ttlSeconds * 1_000)
     }
-    if (op.kind !== OP_KEEP_ALIVE) return
-    for (let i = 0; i < op.ids; i++) {
-      const session = this.#sessions.get(readU53(b, op.idsAt + 8 * i))
-      if (session !== undefined) session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
-    }
+  }
+
+  #open(index: Index, now: Millis, ttlMs: Millis): void {
+    const expiry = now + ttlMs + 1
+    this.#sessions.set(index, { ttlMs, expiry })
+    this.#dueAt = Math.min(this.#dueAt, expiry)
+  }
+
+  #renew(id: Index, now: Millis): void {
+    const session = this.#sessions.get(id)
+    if (session !== undefined) session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
   }
 
   /** When the key ends that the operation has written, by what it says; undefined: it stays. */
@@ -113,6 +126,12 @@ export class Endings {
   ): Ending | undefined {
     const op = this.#op
     if (op.kind === OP_PUT || op.kind === OP_COND_PUT) return endingOf(op.ttlMs, op.session, now, before)
+    if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN) {
+      // The workload writes only in the success branch, and nests no transactions.
+      const puts = op.etcd.txn.success.flatMap(({ requestPut }) => requestPut ?? [])
+      const { lease } = puts.find(({ key }) => this.#bytes.latin1(key, 0, key.length) === topic)!
+      return endingOf(0, this.#leases.get(lease) ?? 0, now, undefined)
+    }
     // A counter that was there ends when it would have ended.
     if (op.kind === OP_INCREMENT) return reply[9] === 1 ? before : endingOf(op.ttlMs, 0, now, undefined)
     if ((op.kind !== OP_TXN && op.kind !== OP_TXN_TIMED) || reply[0] !== TXN_DONE) return undefined

@@ -125,6 +125,7 @@ const QUIET: Partial<Plan> = {
   txns: false,
   merges: false,
   counts: false,
+  etcd: false,
   watchers: false,
   endings: false,
   tokens: false,

@@ -20,6 +20,7 @@ import { TIME_STORIES } from './mutant-times.js'
 import { MERGE_STORIES } from './mutant-merges.js'
 import { ORDER_STORIES } from './mutant-order.js'
 import { PAXOS_STORIES } from './mutant-paxos.js'
+import { ETCD_STORIES } from './mutant-etcd.js'
 import { PAST_STORIES } from './mutant-past.js'
 import { TOKEN_STORIES } from './mutant-tokens.js'
 import { TXN_STORIES } from './mutant-txns.js'
@@ -41,6 +42,7 @@ export const MUTANT_STORIES: readonly Story[] = [
   ...TXN_STORIES,
   ...MERGE_STORIES,
   ...PAST_STORIES,
+  ...ETCD_STORIES,
   ...COUNT_STORIES,
   ...VERIFY_STORIES,
   ...CACHE_STORIES,

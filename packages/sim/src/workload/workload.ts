@@ -14,6 +14,7 @@ import { ClientTasks } from './client-tasks.js'
 import { ClosingClients } from './closing-clients.js'
 import { CountClients } from './count-clients.js'
 import { EndingClients } from './ending-clients.js'
+import { EtcdClients } from './etcd-clients.js'
 import { LockClients } from './lock-clients.js'
 import { MergeClients } from './merge-clients.js'
 import { NowClients } from './now-clients.js'
@@ -49,6 +50,7 @@ export class Workload {
   readonly txns: TxnClients
   readonly merges: MergeClients
   readonly past: PastClients
+  readonly etcd: EtcdClients
   readonly counts: CountClients
   readonly watches: WatchClients
   readonly now: NowClients
@@ -80,6 +82,7 @@ export class Workload {
     this.txns = new TxnClients(this.tasks)
     this.merges = new MergeClients(this.tasks)
     this.past = new PastClients(this.tasks)
+    this.etcd = new EtcdClients(this.tasks)
     this.counts = new CountClients(this.tasks)
     this.watches = new WatchClients(this.tasks)
     this.now = new NowClients(this.tasks)
@@ -102,6 +105,7 @@ export class Workload {
     if (plan.txns) this.txns.start()
     if (plan.merges) this.merges.start()
     if (plan.past) this.past.start()
+    if (plan.etcd) this.etcd.start()
     if (plan.counts) this.counts.start()
     if (plan.watchers) {
       this.watches.start()

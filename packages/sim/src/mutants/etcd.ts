@@ -1,0 +1,16 @@
+// Mutants of the etcd operations.
+import type { Mutant } from './mutant.js'
+
+function mutant(name: string, file: string, find: string, replace: string): Mutant {
+  const edits = [{ file: `vkv/dist/core/${file}.js`, find, replace }]
+  return { name, rule: 'PROTOCOL 9 etcd', edits, story: 'etcd-clients-through-failovers', seeds: 1 }
+}
+
+export const ETCD_MUTANTS: readonly Mutant[] = [
+  mutant('a step does not see the writes before it', 'etcd/txn', 'draft?.mayHaveChanged(span) === true', 'false'),
+  mutant('the count of a past range is the current one', 'etcd/views', 'current.count() + surplus', 'current.count()'),
+  mutant('a deleted key keeps its version', 'etcd/state', 'this.#revisions.remove(row, index);', ';'),
+  mutant('an event shows the current value of its key', 'etcd/events', 'history.nextOf(record)', 'NO_RECORD'),
+  mutant('snapshots leave out the etcd tables', 'key-store', '...this.etcd.tables', '...[]'),
+  mutant('a keep-alive does not renew a lease', 'etcd/apply', 'renew(index, store.elapsedMs,', 'renew(index, 0,'),
+]
