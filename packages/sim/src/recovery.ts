@@ -33,6 +33,8 @@ interface Disaster {
   readonly history: readonly Operation[]
 }
 
+/** The seeds take turns in preferring each kind of survivor. */
+const STANDINGS = ['member', 'former', 'member', 'spare'] as const
 const RECOVERED_AT_MS = 1_800_000_000_000
 
 /**
@@ -49,7 +51,10 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     plan: { healMs: atMs + 1, spares: 1 },
     story: (cluster, nemesis, workload) => {
       nemesis.start()
-      cluster.kernel.at(atMs, () => (disaster = survivorOf(cluster, workload, random)))
+      cluster.kernel.at(
+        atMs,
+        () => (disaster = survivorOf(cluster, workload, random, STANDINGS[seed % STANDINGS.length]!)),
+      )
     },
   })
   if (disaster === undefined || !before.ok) return { violation: before.violation, standing: undefined, lossless: false }
@@ -77,12 +82,14 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
   return { violation: after.violation, standing: claim.standing, lossless }
 }
 
-function survivorOf(cluster: Cluster, workload: Workload, random: Prng): Disaster {
-  const { store } = random.pick(cluster.replicas)
+function survivorOf(cluster: Cluster, workload: Workload, random: Prng, prefer: SurvivorClaim['standing']): Disaster {
   const registered = random.pick(cluster.configs).register.accepted.find(({ value }) => value.group === DEFAULT_GROUP)
+  const all = cluster.replicas.map(({ store }) => ({ store, claim: claimOf(store.meta, registered?.value.epoch ?? 0) }))
+  const preferred = all.filter(({ claim }) => claim.standing === prefer)
+  const { store, claim } = random.pick(preferred.length > 0 ? preferred : all)
   return {
     store: store.copy(),
-    claim: claimOf(store.meta, registered?.value.epoch ?? 0),
+    claim,
     lastEpoch: cluster.oracle.registers.epoch,
     highestIndex: Math.max(...cluster.replicas.map((replica) => replica.store.highestEnd)),
     keys: cluster.plan.keys,

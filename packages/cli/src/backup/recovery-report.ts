@@ -2,8 +2,7 @@
 import type { GroupPlan, RecoveryPlan } from '@coppice/server/internal/rebuild'
 
 export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): string {
-  const { clusterId, configServer, replica, groups, missing, lastContactMs } = plan
-  const contact = lastContactMs === undefined ? '' : ` It last heard from a primary at about ${timeOf(lastContactMs)}.`
+  const { clusterId, configServer, replica, groups, missing } = plan
   return [
     `Recovery of cluster ${clusterId} from this host (${configServer.id}, ${replica.id}):`,
     ...groups.map((group) => `  group ${group.group}: ${describeGroup(group)}`),
@@ -11,9 +10,8 @@ export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): 
     '',
     ...(plan.fenced ? ['This host was fenced off. Everything that the newer cluster has written is LOST.'] : []),
     plan.lossless
-      ? 'No acknowledged write is lost, provided that the other hosts did not go on without this one before they failed.' +
-        contact
-      : `Acknowledged data will be lost. Prefer another surviving host or a newer backup file, if there is one.${contact}`,
+      ? 'No acknowledged write is lost, provided that the other hosts did not go on without this one before they failed.'
+      : 'Acknowledged data will be lost. Prefer another surviving host or a newer backup file, if there is one.',
     'Writes that were in flight may take effect.',
     `${configServer.id} becomes the only config server, and ${replica.id} the only member of every group. The old stores are kept.`,
     'The other hosts are fenced off as soon as they reach this one. They can come back only as new hosts.',
@@ -31,13 +29,10 @@ function describeGroup({ standing, completeThrough, newestEpoch }: GroupPlan): s
     : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group went on to epoch ${newestEpoch} without this host`
 }
 
-const timeOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, '')
-
-export function planAsJson({ clusterId, lossless, groups, missing, lastContactMs }: RecoveryPlan): object {
+export function planAsJson({ clusterId, lossless, groups, missing }: RecoveryPlan): object {
   return {
     replaces: clusterId,
     lossless,
-    lastContact: lastContactMs === undefined ? null : timeOf(lastContactMs),
     groups: groups.map(({ group, standing, completeThrough, newestEpoch, store }) => {
       return { group, standing, completeThrough, newestEpoch, index: store.end }
     }),

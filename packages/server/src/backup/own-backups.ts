@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import type { BackupStatus } from '@coppice/lookout'
 import { DEFAULT_GROUP, type NodeId } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
+import { CliError, EXIT, exitCodeOf, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { checkLocation, pathBelow } from './backup-file.js'
 import { encrypterFor } from './encryption.js'
@@ -24,6 +24,9 @@ export interface BackupOptions {
   /** The file that runs the coppice command (`bin/coppice.js`), which takes each backup in a child process. */
   readonly commandFile: string
 }
+
+/** A new cluster has no data to back up until its first epoch. For this long after the start, that is not a failure. */
+const FORMATION_MS = 60_000
 
 /** The replica whose schedule it is. */
 interface Owner {
@@ -65,7 +68,10 @@ export class OwnBackups {
       await this.#take(path, address, configServers(), ended.signal)
       this.status = { ...this.status, lastSuccessAtMs: startedAtMs, failing: false }
     }
-    const onFailure = (error: unknown): void => this.#onFailure(messageOf(error))
+    const onFailure = (error: unknown): void => {
+      const isForming = exitCodeOf(error) === EXIT.noQuorum && Date.now() < this.status.sinceMs + FORMATION_MS
+      if (!isForming) this.#onFailure(messageOf(error))
+    }
     await this.#findLastSuccess().catch(onFailure)
     await runSchedule(this.#schedule, takeBackup, onFailure, ended.signal)
   }
@@ -97,8 +103,9 @@ export class OwnBackups {
     const env = { ...process.env, COPPICE_URL: '', COPPICE_TOKEN: '', COPPICE_TOKEN_FILE: '', COPPICE_GROUP: '' }
     return new Promise((resolve, reject) => {
       execFile(process.execPath, args, { signal, env }, (error, _stdout, stderr) => {
-        if (error === null) resolve()
-        else reject(stderr === '' ? error : new CliError(EXIT.error, stderr.trim().replace(/^error: /m, '')))
+        if (error === null) return resolve()
+        if (typeof error.code !== 'number' || stderr === '') return reject(error)
+        reject(new CliError(error.code, stderr.trim().replace(/^error: /m, '')))
       })
     })
   }

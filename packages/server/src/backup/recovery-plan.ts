@@ -1,6 +1,4 @@
 // Reads the directories of a surviving host, and works out what a recovery would keep and lose. It changes nothing.
-import { statSync } from 'node:fs'
-import { join } from 'node:path'
 import { hasEnded } from '@coppice/configsvc'
 import { readStoppedRegister } from '@coppice/configsvc/server'
 import { DEFAULT_GROUP } from '@coppice/protocol'
@@ -42,8 +40,6 @@ export interface RecoveryPlan extends Survivor {
   readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
-  /** When the replica last noted the time of its primary, in milliseconds since 1970. */
-  readonly lastContactMs: number | undefined
   /** This host has learned that another restore or recovery has replaced its cluster. */
   readonly fenced: boolean
   /** Whether no acknowledged write is missing, as far as this host can know. */
@@ -99,7 +95,6 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
     missing,
     removedGroups,
     retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
-    lastContactMs: statSync(join(replicaDir, 'time'), { throwIfNoEntry: false })?.mtimeMs,
     fenced,
     lossless: !fenced && missing.length === 0 && groups.every(({ standing }) => standing === 'member'),
     quorum: up.length > 0 && 2 * (up.length + ownVote) > voters.length ? up : undefined,

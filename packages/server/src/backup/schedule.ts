@@ -20,8 +20,9 @@ export interface ScheduledFile {
   readonly atMs: number
 }
 
-/** The longest wait for the next attempt after a failure. */
-const RETRY_MS = 5 * 60_000
+/** The wait after a failure doubles from the first value to the second. */
+const FIRST_RETRY_MS = 5_000
+const MAX_RETRY_MS = 5 * 60_000
 /** The longest delay that Node's timers accept. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -33,6 +34,7 @@ export async function runSchedule(
   signal: AbortSignal,
 ): Promise<void> {
   const { dir, group, everyMs } = schedule
+  let retryMs = FIRST_RETRY_MS
   while (!signal.aborted) {
     try {
       const waitMs = untilNext(await backupsIn(schedule), everyMs)
@@ -43,10 +45,12 @@ export async function runSchedule(
       if (!isS3(dir)) makeDirectory(dir)
       await takeBackup(pathBelow(dir, nameOf(group, Date.now())))
       await removeOld(schedule)
+      retryMs = FIRST_RETRY_MS
     } catch (error) {
       if (signal.aborted) return
       onFailure(error)
-      await pause(Math.min(everyMs, RETRY_MS), signal)
+      await pause(Math.min(everyMs, retryMs), signal)
+      retryMs = Math.min(2 * retryMs, MAX_RETRY_MS)
     }
   }
 }

@@ -32,6 +32,8 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
     return { do: 'addConfigServer', adminId: nextName(state, seen) }
   }
   if (machine.settled || members.length === 0 || members.length >= SURVIVING) return undefined
+  // A restored or recovered group already wants its former size, and the config service grows it.
+  if (state.wanted > SURVIVING) return undefined
   const spares = answering.filter((id) => !members.includes(id)).sort()
   const to = [...members, ...spares].slice(0, SURVIVING)
   return to.length < SURVIVING ? undefined : { do: 'addMembers', adminId: nextName(state, `members-${epoch}`), to }

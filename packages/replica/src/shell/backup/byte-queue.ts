@@ -1,9 +1,8 @@
-// Takes so many bytes at a time from a stream that comes in pieces of any size. It holds no more than
-// what was asked for and one piece.
+// Reads exact numbers of bytes from a stream of arbitrary pieces. It buffers at most one piece beyond the request.
 import { uninitialized } from '@coppice/runtime/server'
 
 export class ByteQueue {
-  /** Bytes that were there to be taken so far. */
+  /** The number of bytes consumed so far. */
   taken = 0
   readonly #source: AsyncIterator<Uint8Array>
   #pieces: Uint8Array[] = []
@@ -13,7 +12,7 @@ export class ByteQueue {
     this.#source = source[Symbol.asyncIterator]()
   }
 
-  /** Undefined: the stream ends before. */
+  /** Returns undefined if the stream ends first. */
   async take(length: number): Promise<Uint8Array | undefined> {
     while (this.#length < length) {
       const next = await this.#source.next()
@@ -40,7 +39,7 @@ export class ByteQueue {
     return bytes
   }
 
-  /** The beginning of the first piece. */
+  /** Removes and returns the start of the first piece. */
   #cut(piece: Uint8Array, length: number): Uint8Array {
     if (length === piece.length) this.#pieces.shift()
     else this.#pieces[0] = piece.subarray(length)

@@ -1,15 +1,15 @@
-// Writes what a store holds as a backup: its snapshot and the log behind it, as they lie on the disk.
-// Nothing of the state is captured for it, and the replica goes on meanwhile.
+// Encodes a store as a backup: its snapshot and the log after it, as they are on the disk. No state is captured in
+// memory, and the replica keeps serving.
 import { GENESIS_NEXT, LOG_PIECE_BYTES, type BackupEnd, type BackupHead } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { lineageBelow } from '../../core/log/lineage.js'
 import type { HeldStore } from '../storage.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
 
-/** What a store cannot say about itself. */
+/** The fields of the header that the store does not know. */
 export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version'>
 
-/** All entries below `point.index`, which must be durable there. The store is released in the end. */
+/** Yields all entries below `point.index`, which must be durable, and then releases the store. */
 export async function* takeBackup(held: HeldStore, point: BackupPoint): AsyncGenerator<Uint8Array, void, void> {
   let number = 0
   let bytes = 0

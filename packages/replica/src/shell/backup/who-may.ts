@@ -1,9 +1,9 @@
-// Who may have all that a replica stores (PROTOCOL 10): in a closed cluster its servers, an operator on
-// the machine of one, and whoever may make tokens for everything.
+// Authorizes access to everything that a replica stores (PROTOCOL 10). A secured cluster grants it to its servers, to an
+// operator with a server's certificate, and to a token with the scope admin.
 import { isServer, type HttpRefusal } from '@coppice/lookout'
 import type { HostWire, Shown } from '@coppice/runtime/server'
 
-/** Undefined: this one may. Only the primary can tell which scopes a token has. */
+/** Returns undefined if access is granted. Only the primary can check the scopes of a token. */
 export async function refusalOfAll(
   who: Shown,
   wire: Pick<HostWire<'replica'>, 'door' | 'ask'>,

@@ -1,0 +1,24 @@
+// `coppice recover` in the simulator: a survivor never claims more than it has, and the rebuilt cluster serves it.
+// COPPICE_RECOVERY_SEEDS sets the number of seeds.
+import { expect, test } from 'vitest'
+import { nodeBytes, nodeText } from '@coppice/runtime'
+import { runRecovery } from '@coppice/sim'
+
+const SEEDS = Number(process.env['COPPICE_RECOVERY_SEEDS'] ?? 24)
+
+test(
+  'recover_fromAMember_aFormerMember_orASpare_losesNoWriteThatItClaims',
+  async () => {
+    const standings = new Set<unknown>()
+    let lossless = 0
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const result = await runRecovery(seed, { bytes: nodeBytes, text: nodeText })
+      expect(result.violation, `seed ${seed}`).toBeUndefined()
+      standings.add(result.standing)
+      if (result.lossless) lossless++
+    }
+    expect([...standings].sort()).toEqual(['former', 'member', 'spare'])
+    expect(lossless).toBeGreaterThan(SEEDS / 4)
+  },
+  SEEDS * 30_000,
+)
