@@ -54,6 +54,22 @@ export class TestCa {
     return new TestCa(keys, certificate)
   }
 
+  /** A CA below this one. The chains that it issues end with itself, as those of cert-manager do. */
+  async intermediate(title = 'intermediate'): Promise<TestCa> {
+    const keys = await newKeys()
+    const certificate = await x509.X509CertificateGenerator.create({
+      subject: `CN=${title}`,
+      issuer: this.#certificate.subject,
+      publicKey: keys.publicKey,
+      signingKey: this.#keys.privateKey,
+      signingAlgorithm: ALGORITHM,
+      notBefore: this.#certificate.notBefore,
+      notAfter: this.#certificate.notAfter,
+      extensions: this.#certificate.extensions,
+    })
+    return new TestCa(keys, certificate)
+  }
+
   get fingerprint(): string {
     return fingerprintOf(certificatesIn(this.pem)[0]!)
   }

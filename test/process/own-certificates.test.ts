@@ -7,6 +7,7 @@ import { Credentials, secureDial } from '@coppice/runtime'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { TestCa } from '../conformance/tls-kit.js'
+import { runCommand } from './support/command.js'
 import { freeAddress } from './support/ports.js'
 import { COMMAND, ServerProcess } from './support/server-process.js'
 import { until } from './support/wait.js'
@@ -67,6 +68,27 @@ test('certificatesFromElsewhere_theClusterIsClosed', async () => {
   await db.kv.put('greeting', 'hello')
   expect(await db.kv.get('greeting')).toBe('hello')
   await db.close()
+})
+
+test('certificatesOfAnIntermediateCa_areTrustedByEitherFingerprint_andTheCommandMakesTheFirstToken', async () => {
+  const root = await TestCa.create()
+  const [intermediate, sibling] = [await root.intermediate(), await root.intermediate('sibling')]
+  const [c5, r5] = [await freeAddress(), await freeAddress()]
+  const own = await certificate(intermediate, 'ours/config/c5', 'c5')
+  writeFileSync(own.ca, root.pem)
+  const theirs = await certificate(intermediate, 'ours/replica/r5', 'r5')
+  await server('config', 'c5', c5, ['--peers', `c5=${c5}`, '--wanted', '1', ...flagsOf(own)]).start()
+  await server('replica', 'r5', r5, ['--config', c5, ...flagsOf({ ...theirs, ca: own.ca })]).start()
+
+  const create = ['token', 'create', '--scope', 'read,write', '--config', c5, '--data', join(dir, 'c5')]
+  const token = await until('a token', async () => (await runCommand(create)).out.trim() || undefined)
+  for (const ca of [root.fingerprint, intermediate.fingerprint, root.pem, intermediate.pem]) {
+    const db = await connect(`coppice://${c5}`, { ca, token, timeout: '30s' })
+    expect(await db.kv.put('greeting', 'hello')).toMatchObject({ version: expect.any(Number) })
+    await db.close()
+  }
+  for (const ca of [sibling.fingerprint, sibling.pem])
+    await expect(connect(`coppice://${c5}`, { ca, token })).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
 test('oneOfTheThreeFlags_isRefusedByName', async () => {

@@ -54,8 +54,7 @@ export async function leafCertificate(
   by: Signer,
   nowMs: number,
 ): Promise<X509Certificate> {
-  const names: JsonGeneralName[] = [{ type: 'url', value: name }]
-  for (const host of new Set(hosts)) names.push({ type: isIP(host) === 0 ? 'dns' : 'ip', value: host })
+  const names: JsonGeneralName[] = [{ type: 'url', value: name }, ...[...new Set(hosts)].map(nameOfHost)]
   return X509CertificateGenerator.create({
     ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)),
     extensions: [
@@ -89,6 +88,18 @@ export async function clientCertificate(
       await AuthorityKeyIdentifierExtension.create(by.publicKey),
     ],
   })
+}
+
+/** A host as a subject alternative name. */
+export function nameOfHost(host: string): JsonGeneralName {
+  return { type: isIP(host) === 0 ? 'dns' : 'ip', value: host }
+}
+
+/** Whether a client that verifies host names accepts the certificate for `host`. */
+export function namesHost(certificate: ReadCertificate, host: string): boolean {
+  return (
+    (isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host)) !== undefined
+  )
 }
 
 /** The first certificate in a text; undefined: there is none that can be read. */

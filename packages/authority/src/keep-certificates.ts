@@ -20,6 +20,8 @@ export interface CertificatesOptions {
   readonly cluster: ClusterClient
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
+  /** The host that the server advertises, which its certificate must name; undefined while that is not known. */
+  readonly host?: (() => string | undefined) | undefined
   /** Told in words what was renewed, or why not. */
   readonly log: (words: string) => void
 }
@@ -28,14 +30,16 @@ export interface CertificatesOptions {
 export interface KeptCertificates {
   /** For `secureTransport`: joining, renewing, handing over the CA. */
   readonly requests: OnRequest
+  /** Renews the certificate now if that is due, as after a change of `host`. */
+  check(): void
   close(): void
 }
 
 /** Renews the certificate of a server in time, and answers what others ask about theirs. */
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
-  const { dataDir, credentials, configServers, log } = options
+  const { dataDir, credentials, configServers, host, log } = options
   const authority = credentials.name.role === 'config' ? await Authority.open(dataDir) : undefined
-  const renewal = new Renewal({ credentials, authority, configServers, log })
+  const renewal = new Renewal({ credentials, authority, configServers, host, log })
   const handOver = authority && new HandOver(authority, credentials, configServers)
   const answers = { ...answersOfAll(options, renewal), ...(authority && answersOfConfigServers(options, authority)) }
   handOver?.start()
@@ -46,6 +50,7 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
       void answerHttp(answers, request, response, peer)
       return true
     },
+    check: () => renewal.start(),
     close: () => {
       handOver?.close()
       renewal.close()

@@ -4,9 +4,10 @@ import { verify } from 'node:crypto'
 import { nameIn } from '@coppice/runtime'
 import type { z } from 'zod'
 import type { Authority } from './authority.js'
-import { certificateOf, hostsIn } from './certificates.js'
+import { certificateOf } from './certificates.js'
 import { Refusal } from './http-answers.js'
 import type { renewedSchema, renewSchema } from './messages.js'
+import { hostsFor } from './request.js'
 
 export async function answerRenew(
   { certificate, request, signature }: z.infer<typeof renewSchema>,
@@ -24,5 +25,5 @@ export async function answerRenew(
   if (authority.leavesOut(name.id)) throw new Refusal(403, `${name.id} was left out when the CA was replaced`)
   if (!verify('sha256', Buffer.from(request), shown.publicKey, Buffer.from(signature, 'base64')))
     throw new Refusal(403, `the request is not signed with the key of ${name.id}`)
-  return { chain: await authority.issue(request, name, hostsIn(shown)), roots: authority.roots }
+  return { chain: await authority.issue(request, name, hostsFor(request, shown)), roots: authority.roots }
 }

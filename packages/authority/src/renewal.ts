@@ -1,17 +1,17 @@
-// Renews the certificate of one server at two thirds of its life. Connections that are open stay;
-// every new one shows the new certificate.
+// Renews the certificate of one server at two thirds of its life, and whenever it is not valid now for the host
+// that the server advertises. Open connections stay; new ones show the new certificate.
 import { sign } from 'node:crypto'
 import { clearTimeout, setTimeout, wallMs, type Credentials, type Timer } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
 import type { Authority } from './authority.js'
-import { certificateOf, hostsIn } from './certificates.js'
+import { certificateOf, namesHost } from './certificates.js'
 import { renewedSchema } from './messages.js'
-import { newRequest } from './request.js'
+import { hostsFor, newRequest } from './request.js'
 
 /** The wall clock is looked at so often: a timer of 20 days would not see that a machine slept. */
 const LOOK_MS = 60_000
 /** Without a valid certificate a server is of no use. */
-const ENDED_MS = 2_000
+const RETRY_MS = 2_000
 
 /** What a server is renewed with. */
 export interface RenewalOptions {
@@ -20,6 +20,8 @@ export interface RenewalOptions {
   readonly authority?: Authority | undefined
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
+  /** The host that the server advertises; undefined while that is not known. */
+  readonly host?: (() => string | undefined) | undefined
   /** Told in words what was renewed, or why not. */
   readonly log: (words: string) => void
   readonly nowMs?: (() => number) | undefined
@@ -31,6 +33,8 @@ export class Renewal {
   readonly #nowMs: () => number
   #timer: Timer | undefined
   #underWay: Promise<void> | undefined
+  /** Checks run one after the other, so that a later one sees the result of a renewal. */
+  #looking = Promise.resolve()
   #closed = false
   #said = ''
 
@@ -39,14 +43,22 @@ export class Renewal {
     this.#nowMs = options.nowMs ?? wallMs
   }
 
-  /** Whether two thirds of the certificate's life are over. */
   get isDue(): boolean {
     const { notBeforeMs, notAfterMs } = this.#options.credentials
-    return this.#nowMs() >= notBeforeMs + ((notAfterMs - notBeforeMs) * 2) / 3
+    return !this.#isValid || this.#nowMs() >= notBeforeMs + ((notAfterMs - notBeforeMs) * 2) / 3
   }
 
+  /** A certificate that was issued under a wrong clock may not have begun yet. */
+  get #isValid(): boolean {
+    const { notBeforeMs, notAfterMs, chain } = this.#options.credentials
+    const now = this.#nowMs()
+    const host = this.#options.host?.()
+    return notBeforeMs <= now && now < notAfterMs && (host === undefined || namesHost(certificateOf(chain)!, host))
+  }
+
+  /** Checks the certificate now, and periodically from then on. */
   start(): void {
-    void this.#look()
+    this.#looking = this.#looking.then(() => this.#look())
   }
 
   close(): void {
@@ -63,21 +75,30 @@ export class Renewal {
   }
 
   async #look(): Promise<void> {
-    const { credentials } = this.#options
+    if (this.#closed) return
+    clearTimeout(this.#timer)
+    let hasFailed = false
     if (this.isDue) {
       await this.renew().catch(({ message }: Error) => {
-        const ends = this.#nowMs() < credentials.notAfterMs ? 'ends' : 'ended'
-        this.#say(`the certificate ${ends} on ${dayOf(credentials.notAfterMs)} and cannot be renewed yet: ${message}`)
+        hasFailed = true
+        this.#say(`the certificate ${this.#problem} and cannot be renewed yet: ${message}`)
       })
     }
     if (this.#closed) return
-    this.#timer = setTimeout(() => void this.#look(), this.#nowMs() < credentials.notAfterMs ? LOOK_MS : ENDED_MS)
-    this.#timer.unref()
+    // A fresh certificate that is not valid either (a wrong clock here, an older config server) is not replaced at once.
+    this.#timer = setTimeout(() => this.start(), hasFailed && !this.#isValid ? RETRY_MS : LOOK_MS).unref()
+  }
+
+  get #problem(): string {
+    const { notBeforeMs, notAfterMs } = this.#options.credentials
+    if (this.#nowMs() < notBeforeMs) return `is not valid before ${dayOf(notBeforeMs)}`
+    if (this.#nowMs() >= notAfterMs) return `ended on ${dayOf(notAfterMs)}`
+    return this.#isValid ? `ends on ${dayOf(notAfterMs)}` : `does not name ${this.#options.host?.()}`
   }
 
   async #renew(): Promise<void> {
     const { credentials, authority } = this.#options
-    const { key, request } = await newRequest()
+    const { key, request } = await newRequest(this.#options.host?.())
     const renewed = authority?.ready === true ? await this.#byItself(authority, request) : await this.#asked(request)
     credentials.replace({ key, ...renewed })
     this.#say(`has a new certificate, which ends on ${dayOf(credentials.notAfterMs)}`)
@@ -85,7 +106,10 @@ export class Renewal {
 
   async #byItself(authority: Authority, request: string): Promise<{ chain: string; roots: string }> {
     const { chain, name } = this.#options.credentials
-    return { chain: await authority.issue(request, name, hostsIn(certificateOf(chain)!)), roots: authority.roots }
+    return {
+      chain: await authority.issue(request, name, hostsFor(request, certificateOf(chain)!)),
+      roots: authority.roots,
+    }
   }
 
   /** The certificate is shown as text: one that has ended could not be shown by TLS. */

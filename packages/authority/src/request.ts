@@ -1,8 +1,9 @@
 // What a server sends to get a certificate: its public key, signed with the private one, which
 // never leaves its machine.
+import { hostsIn, nameOfHost, namesHost } from './certificates.js'
 import { ALGORITHM, newKeys, pemOfKey } from './keys.js'
-import type { webcrypto } from './node-types.js'
-import { Pkcs10CertificateRequest, Pkcs10CertificateRequestGenerator } from './x509.js'
+import type { webcrypto, X509Certificate } from './node-types.js'
+import { Pkcs10CertificateRequest, Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from './x509.js'
 
 /** A new private key and the request for a certificate of its public half, both as PEM. */
 export interface CertificateRequest {
@@ -10,10 +11,14 @@ export interface CertificateRequest {
   readonly request: string
 }
 
-/** Makes a key and asks for a certificate with it: the authority decides whose name it will bear. */
-export async function newRequest(): Promise<CertificateRequest> {
+/**
+ * Makes a key and asks for a certificate with it: the authority decides whose name it will bear. `host` is
+ * the host that a renewed certificate is to name.
+ */
+export async function newRequest(host?: string): Promise<CertificateRequest> {
   const keys = await newKeys()
-  const request = await Pkcs10CertificateRequestGenerator.create({ keys, signingAlgorithm: ALGORITHM })
+  const extensions = host === undefined ? [] : [new SubjectAlternativeNameExtension([nameOfHost(host)])]
+  const request = await Pkcs10CertificateRequestGenerator.create({ keys, extensions, signingAlgorithm: ALGORITHM })
   return { key: pemOfKey(keys.privateKey), request: `${request.toString('pem')}\n` }
 }
 
@@ -23,6 +28,19 @@ export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey>
   if (parsed === undefined || !(await parsed.verify().catch(() => false)))
     throw new Error('the certificate signing request is malformed or has an invalid signature')
   return parsed.publicKey.export(ALGORITHM, ['verify'])
+}
+
+/** The hosts of the certificate that follows `previous`: the same ones, unless the server has moved. */
+export function hostsFor(request: string, previous: X509Certificate): string[] {
+  const host = hostIn(request)
+  return host === undefined || namesHost(previous, host) ? hostsIn(previous) : [host]
+}
+
+/** The host that a request asks for. Other kinds of names, such as a server's identity, are never taken from it. */
+function hostIn(request: string): string | undefined {
+  const names = readRequest(request)?.extensions.find((each) => each instanceof SubjectAlternativeNameExtension)?.names
+  const host = names?.items.find(({ type }) => type === 'dns' || type === 'ip')?.value
+  return host !== undefined && /^[\w.:-]{1,255}$/.test(host) ? host : undefined
 }
 
 function readRequest(request: string): Pkcs10CertificateRequest | undefined {

@@ -6,6 +6,8 @@ import { DEFAULT_GROUP, isName, type GroupName } from './ids.js'
 import { withoutSecrets } from './secrets.js'
 
 const SCHEME = 'coppice://'
+const PROXY_SCHEME = 'coppice+wss://'
+const PROXY_PORT = 443
 const FORM = 'coppice://host:port,host:port/group?ca=sha256:…'
 
 /** What `coppice://host:port,host:port/group?ca=sha256:…#join-…` says. */
@@ -17,6 +19,10 @@ export interface ClusterAddress {
    * such field: without.
    */
   readonly ca?: readonly string[]
+  /** For an address that a server advertises, the one to dial instead: `?map=ADVERTISED=REACHABLE,…`. */
+  readonly addressMap?: Readonly<Record<string, string>>
+  /** The addresses are those of proxies that terminate TLS: `coppice+wss://host[:port]`. */
+  readonly proxy?: true
   /** The secret with which a machine joins, `join-…`. Clients have no use for it. */
   readonly join?: string
 }
@@ -24,16 +30,18 @@ export interface ClusterAddress {
 /** Throws INVALID_ARGUMENT naming the part that is wrong. */
 export function parseClusterUrl(url: string): ClusterAddress {
   refuseUser(url)
-  if (!url.startsWith(SCHEME)) throw wrong(`a cluster URL must start with ${SCHEME}: ${FORM}`)
+  const proxy = url.startsWith(PROXY_SCHEME)
+  if (!proxy && !url.startsWith(SCHEME)) throw wrong(`a cluster URL must start with ${SCHEME}: ${FORM}`)
   const [, list = '', path = '', query, join] = /^([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?(?:#(.*))?$/s.exec(
-    url.slice(SCHEME.length),
+    url.slice((proxy ? PROXY_SCHEME : SCHEME).length),
   )!
   const group = path === '' ? DEFAULT_GROUP : path
   if (!isName(group)) throw wrong(`${quoted(group)} is not the name of a group (1–64 of a–z 0–9 . _ -)`)
-  const address = { configServers: parseAddresses(list.split(',')), group }
+  const hosts = list.split(',').map((host) => (proxy && /^[^:]+$|\]$/.test(host) ? `${host}:${PROXY_PORT}` : host))
+  const address = { configServers: parseAddresses(hosts), group, ...(proxy ? { proxy } : {}) }
   return {
     ...address,
-    ...(query === undefined || query === '' ? {} : { ca: caIn(query) }),
+    ...(query === undefined || query === '' ? {} : parametersIn(query)),
     ...(join === undefined ? {} : { join: joinSecret(join) }),
   }
 }
@@ -57,13 +65,25 @@ export function parseFingerprint(text: string): string {
   )
 }
 
-function caIn(query: string): readonly string[] {
-  const parts = query.split('&').map((part) => part.split('=', 2) as [string, string?])
-  const stranger = parts.find(([name]) => name !== 'ca')
-  // Its value may be anything.
-  if (stranger !== undefined) throw wrong(`"ca" is the only query parameter of a cluster URL: ${FORM}`)
-  const fingerprints = parts.flatMap(([, value = '']) => value.replaceAll(/%3a/gi, ':').split(/,|%2c/i))
-  return [...new Set(fingerprints.map(parseFingerprint))]
+/** @internal Checks the pairs of an address map, and writes each address as it is dialed. */
+export function parseAddressMap(pairs: readonly (readonly string[])[]): Readonly<Record<string, string>> {
+  if (pairs.some((pair) => pair.length !== 2))
+    throw wrong('map: each entry must be ADVERTISED=REACHABLE, both host:port')
+  return Object.fromEntries(pairs.map((pair) => pair.map((address) => dialable(address.trim()))))
+}
+
+function parametersIn(query: string): Pick<ClusterAddress, 'ca' | 'addressMap'> {
+  const parts = query.replaceAll(/%(?:3a|2c|3d|5b|5d)/gi, decodeURIComponent).split('&')
+  // The message does not quote the parameter, whose value may be a secret.
+  if (parts.some((part) => !/^(ca|map)(=|$)/.test(part)))
+    throw wrong(`"ca" and "map" are the only query parameters of a cluster URL: ${FORM}`)
+  const valuesOf = (name: string): string[] =>
+    parts.filter((part) => part.startsWith(name)).flatMap((part) => part.slice(name.length + 1).split(','))
+  const [ca, map] = [valuesOf('ca'), valuesOf('map')]
+  return {
+    ...(ca.length === 0 ? {} : { ca: [...new Set(ca.map(parseFingerprint))] }),
+    ...(map.length === 0 ? {} : { addressMap: parseAddressMap(map.map((entry) => entry.split('='))) }),
+  }
 }
 
 function joinSecret(text: string): string {

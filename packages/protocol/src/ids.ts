@@ -49,3 +49,6 @@ export function firstStoreOf(storeId: StoreId): StoreId {
 export function isName(name: string): boolean {
   return NAME.test(name)
 }
+
+/** @internal In place of a server's id in `Dialer.dial`: any server of the dialer's role will do. */
+export const ANY_SERVER = '*'

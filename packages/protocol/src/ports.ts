@@ -95,9 +95,10 @@ export interface ClientLink<Out, In> {
 export interface Dialer<Out, In> {
   /**
    * Begins to connect; failures come as `onClose`. Reconnecting is the caller's affair (with
-   * jitter).
+   * jitter). `id` names the server that is meant; `*` lets a replica at that address relay to any config
+   * server.
    */
-  dial(address: string): ClientLink<Out, In>
+  dial(address: string, id?: string): ClientLink<Out, In>
 }
 
 /** UTF-8 conversion, injected by the runtime because pure code has no TextEncoder. */

@@ -7,7 +7,8 @@ export { wsDialer } from './link/dialer.js'
 export { nodeText } from './browser/bytes.js'
 export { randomId, randomSecret, systemRandom } from './browser/random.js'
 export { environment, processName } from './browser/this-process.js'
-export { secureDial } from './browser/web-socket.js'
+export { Routes } from './link/routes.js'
+export { secureDial, secureDial as proxyDial } from './browser/web-socket.js'
 
 /** Only whether there are any: the browser judges certificates by itself. */
 export function certificatesIn(pem: string): readonly string[] {

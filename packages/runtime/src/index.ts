@@ -26,7 +26,16 @@ export {
 } from './http/client.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
-export type { Channel, ChannelOwner, Dial, Doorkeeper, Listener, OnRefused, Transport } from './link/channel.js'
+export type {
+  Channel,
+  ChannelOwner,
+  Dial,
+  Doorkeeper,
+  Listener,
+  OnRefused,
+  RelayTargets,
+  Transport,
+} from './link/channel.js'
 export type { Knock } from './websocket/probe-port.js'
 export { wsDialer, type WsDialerOptions } from './link/dialer.js'
 export { makeDirectory } from './process/make-directory.js'
@@ -37,3 +46,6 @@ export { certificateFrom } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'
 export { certificateToken, isCertificateToken } from './tls/certificate-token.js'
+export { relayPath } from './http/relay-path.js'
+export { Routes } from './link/routes.js'
+export { proxyConnect, proxyDial } from './websocket/proxy-dial.js'

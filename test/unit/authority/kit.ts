@@ -63,13 +63,14 @@ export class TestCluster implements ClusterClient {
   }
 
   /** Runs what a data directory has credentials for. `listed`: whether the register knows it. */
-  async run(dataDir: string, listed = true): Promise<Server> {
+  async run(dataDir: string, listed = true, host?: string): Promise<Server> {
     const credentials = Credentials.open(dataDir)!
     const { role, id } = credentials.name
     const kept = await keepCertificates({
       dataDir,
       credentials,
       cluster: this,
+      host: () => host,
       configServers: () => this.addresses,
       log: (words) => {
         this.logged.push(`${id} ${words}`)

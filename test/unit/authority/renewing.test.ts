@@ -1,6 +1,6 @@
 // How certificates are followed by others, in time and by command, and how the CA itself is.
 import { askServer, Authority, enrol, renewIdle, replaceAuthority, shownCertificate } from '@coppice/authority'
-import { Credentials } from '@coppice/runtime'
+import { certificatesIn, Credentials } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
@@ -34,6 +34,27 @@ test('certificate_afterTwoThirdsOfItsLife_isRenewed', async () => {
   expect(server.credentials.notAfterMs).toBeGreaterThan(Date.now() + 29 * DAY_MS)
   expect(await serialOf(server.listener.address, replica.credentials)).toBe(server.credentials.serial)
   expect(cluster.logged.filter((words) => words.startsWith('r2'))).toEqual([])
+})
+
+test.each(['replica', 'config'] as const)('certificateOfA_%s_thatHasNotBegun_isRenewed', async (role) => {
+  const cluster = await TestCluster.start()
+  const authority = await Authority.open(cluster.configServers[0]!.dataDir, () => Date.now() + 365 * DAY_MS)
+  const { credentials } = await cluster.run(await equip(authority, { role, id: 's9' }), false)
+  await cluster.said('s9 has a new certificate')
+  expect(credentials.notBeforeMs).toBeLessThan(Date.now())
+})
+
+test.each([
+  ['127.0.0.2', 'IP Address:127.0.0.2'],
+  ['::1', 'IP Address:0:0:0:0:0:0:0:1'],
+  ['Moved.example', 'DNS:Moved.example'],
+])('certificate_ofAServerThatMovedTo_%s_namesThatHostOnly', async (host, name) => {
+  const cluster = await TestCluster.start()
+  const authority = await Authority.open(cluster.configServers[0]!.dataDir)
+  const { credentials, kept } = await cluster.run(await equip(authority, { role: 'replica', id: 'r9' }), false, host)
+  kept.check()
+  await cluster.said('r9 has a new certificate')
+  expect(certificatesIn(credentials.chain)[0]!.subjectAltName).toBe(`URI:coppice://shop/replica/r9, ${name}`)
 })
 
 test('certificate_thatHasEnded_isRenewed', async () => {

@@ -41,7 +41,9 @@ test.each([
   ['coppice://a:1/Not Good', '"Not Good" is not the name of a group'],
   ['coppice://a:1?ca=sha256:12', '"sha256:12" is not a CA fingerprint'],
   ['coppice://a:1?ca=', 'is not a CA fingerprint'],
-  ['coppice://a:1?tls=1', '"ca" is the only query parameter'],
+  ['coppice://a:1?tls=1', '"ca" and "map" are the only query parameters'],
+  ['coppice://a:1?map=a:1', 'ADVERTISED=REACHABLE'],
+  ['coppice://a:1?map=a:1=b', '"b" is not host:port'],
   ['coppice://a:1#x', 'which starts with join-'],
 ])('parseClusterUrl_names_what_is_wrong_in_%s', (url, words) => {
   expect(() => parseClusterUrl(url)).toThrow(words)
@@ -71,9 +73,19 @@ test.each([
   expect(inspect(error, { depth: 9 }).replaceAll(/^ +at .*$/gm, '')).not.toContain(SECRET)
 })
 
+test('parseClusterUrl_proxyAndMap', () => {
+  expect(parseClusterUrl('coppice+wss://a,[::1],b:8443/orders')).toEqual({
+    configServers: ['a:443', '[::1]:443', 'b:8443'],
+    group: 'orders',
+    proxy: true,
+  })
+  expect(parseClusterUrl('coppice://a:1?map=a:1=b:2,a%3A2%3Db%3A3').addressMap).toEqual({ 'a:1': 'b:2', 'a:2': 'b:3' })
+  expect(() => targetOf(`coppice+wss://a?ca=sha256:${HEX}`, {}, undefined, {})).toThrow('verified by its host name')
+})
+
 test('targetOf_environment_namesTheCluster_andItsTokenIsForNoOther', () => {
   const env = { COPPICE_URL: 'coppice://a:1/orders', COPPICE_TOKEN: 'mine' }
-  const target = { configServers: ['a:1'], group: 'orders', token: 'mine', dial: undefined }
+  const target = { configServers: ['a:1'], routes: expect.anything(), group: 'orders', token: 'mine', dial: undefined }
   expect(targetOf(undefined, {}, undefined, env)).toEqual(target)
   expect(targetOf(env.COPPICE_URL, {}, undefined, env)).toEqual(target)
   expect(targetOf(undefined, { token: 'other', group: 'g' }, undefined, env)).toMatchObject({

@@ -9,7 +9,16 @@ import type {
   ReplicaToClient,
 } from '@coppice/protocol'
 import { positiveDuration } from '@coppice/protocol'
-import { holdProcess, randomSecret, systemClock, systemRandom, tokenHash, wsDialer, type Dial } from '@coppice/runtime'
+import {
+  holdProcess,
+  randomSecret,
+  systemClock,
+  systemRandom,
+  tokenHash,
+  wsDialer,
+  type Dial,
+  type Routes,
+} from '@coppice/runtime'
 import { AdminClient } from '../client/admin/admin.js'
 import { Clerk } from '../client/clerk.js'
 import type { ConnectOptions } from './options.js'
@@ -39,7 +48,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
   // A released replica serves requests even if it learns after its hello that it is of another cluster.
-  const dialers = dialersFor(group, target.token, target.dial, true)
+  const dialers = dialersFor(group, target.token, target.dial, true, target.routes)
   return new Clerk(
     {
       configServers,
@@ -60,7 +69,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
 export function connectAdmin(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): AdminClient {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
-  const dialers = clientDialers(group, target.token, target.dial)
+  const dialers = dialersFor(group, target.token, target.dial, false, target.routes)
   const ports = { clock: systemClock, random: systemRandom, hold: newHold(), secrets, ...dialers }
   return new AdminClient({ configServers, group, timeoutMs: optionalMs(options.timeout) }, ports)
 }
@@ -87,6 +96,7 @@ function dialersFor(
   token: string | undefined,
   dial: Dial | undefined,
   joinedOnly: boolean,
+  routes?: Routes,
 ): ClientDialers {
   let known: ClusterId = ''
   const common = {
@@ -98,6 +108,7 @@ function dialersFor(
     group,
     ...(token === undefined ? {} : { token }),
     dial,
+    routes,
   }
   return {
     configDialer: wsDialer<ClientToConfig, ConfigToClient>({ ...common, linkKind: 'client-config' }),

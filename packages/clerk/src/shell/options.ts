@@ -29,6 +29,8 @@ const optionsSchema = z.strictObject({
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
   token: z.string().max(255).optional(),
   ca: z.union([z.string().min(1), z.array(z.string()).min(1)], 'must be sha256:… or the PEM of a CA').optional(),
+  addressMap: z.record(z.string(), z.string()).optional(),
+  proxy: z.boolean().optional(),
   signal: z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal').optional(),
 })
 
@@ -72,6 +74,16 @@ export interface ConnectOptions {
    * reached by TLS. Overrides `ca` of the URL.
    */
   readonly ca?: string | readonly string[] | undefined
+  /**
+   * For an address that a server advertises, the one to dial instead: `{ '10.0.0.1:7111': '127.0.0.1:8111' }`.
+   * Overrides `map` of the URL.
+   */
+  readonly addressMap?: Readonly<Record<string, string>> | undefined
+  /**
+   * True: the addresses are those of proxies that terminate TLS, as in a `coppice+wss://` URL. Their certificates
+   * are verified by host name, against `ca` (PEM) or else the CAs that Node trusts.
+   */
+  readonly proxy?: boolean | undefined
   /**
    * Ends the attempt to connect with an AbortError; afterwards it says nothing to the connection.
    */

@@ -34,7 +34,7 @@ export function configAddresses(settings: Settings): readonly string[] {
 
 /** What a client is connected with. */
 interface Way {
-  readonly options: Pick<ConnectOptions, 'group' | 'token' | 'ca'>
+  readonly options: Pick<ConnectOptions, 'group' | 'token' | 'ca' | 'addressMap' | 'proxy'>
   /** With the certificate of a server on this machine. */
   readonly dial: Dial | undefined
 }
@@ -44,10 +44,11 @@ interface Way {
  * certificate there.
  */
 export async function wayTo(settings: Settings): Promise<Way> {
-  const { group, token, ca } = settings
+  const { group, token, ca, addressMap, proxy } = settings
+  if (proxy === true) return { options: { group, token, ca, addressMap, proxy }, dial: undefined }
   const { credentialsIn } = await import('../host/own-credentials.js')
   const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(settings.data) : undefined
-  const options = { group, token, ca: ca ?? credentials?.roots }
+  const options = { group, token, ca: ca ?? credentials?.roots, addressMap }
   if (credentials === undefined || token !== undefined) return { options, dial: undefined }
   const { secureDial } = await import('@coppice/runtime')
   return { options, dial: secureDial({ credentials }) }

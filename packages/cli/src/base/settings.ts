@@ -38,6 +38,8 @@ interface Cluster {
   readonly addresses: readonly string[]
   readonly group?: string
   readonly ca?: readonly string[]
+  readonly addressMap?: Readonly<Record<string, string>>
+  readonly proxy?: true
 }
 const clusterSchema = z.union([z.string(), z.array(z.string())]).transform((value, context): Cluster => {
   try {
@@ -90,6 +92,10 @@ export interface Settings {
   readonly config: readonly string[] | undefined
   /** Fingerprints of the cluster's CAs; undefined: it is reached without TLS. */
   readonly ca: readonly string[] | undefined
+  /** From the cluster's URL: for an advertised address, the one to dial instead. */
+  readonly addressMap?: Readonly<Record<string, string>> | undefined
+  /** From the cluster's URL: its addresses are those of proxies that terminate TLS. */
+  readonly proxy?: boolean | undefined
   readonly data: string
   /** Whether `data` was given, rather than the default. */
   readonly dataGiven: boolean
@@ -150,6 +156,8 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     timeoutMs: merged.timeout,
     config: merged.config?.addresses,
     ca: merged.config?.ca,
+    addressMap: merged.config?.addressMap,
+    proxy: merged.config?.proxy,
     data: merged.data ?? DEFAULT_DATA_DIR,
     dataGiven: merged.data !== undefined,
     group: merged.group ?? merged.config?.group ?? 'main',
@@ -176,9 +184,9 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
 }
 
 function inUrl(url: string): Cluster {
-  const { configServers, group, ca, join } = parseClusterUrl(url)
+  const { configServers, join, ...rest } = parseClusterUrl(url)
   if (join !== undefined) throw new Error('what stands behind "#" is for "coppice join" alone; leave it out')
-  return { addresses: configServers, group, ...(ca === undefined ? {} : { ca }) }
+  return { addresses: configServers, ...rest }
 }
 
 /** That of the last source that has one; a file is read only if it decides. */

@@ -19,7 +19,7 @@ export async function admission(settings: Settings, { servers }: View): Promise<
     Promise.all(
       answering.map(async ({ id, address, status }) => {
         const lacking = Math.max((status?.lacking ?? 0) - own, 0)
-        return { id, address, door: await doorAt(address, ca === undefined ? undefined : { ca }), lacking }
+        return { id, address, door: await doorAt(address, ca === undefined ? undefined : { ca }, settings), lacking }
       }),
     ),
     trust === undefined ? [] : certificateFindings(servers, trust),

@@ -48,6 +48,25 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
   return [...byAddress.values()].sort((x, y) => order(x) - order(y) || (x.id < y.id ? -1 : 1))
 }
 
+/**
+ * Removes answers that came from an address which the cluster does not know, when the same process has also answered
+ * at its registered address. The first address is then a forwarded port or a load balancer.
+ */
+export function withoutAliases<T>(
+  answers: readonly T[],
+  state: ConfigState | undefined,
+  sourceOf: (answer: T) => { readonly address: string; readonly id?: string; readonly pid?: number | null },
+): T[] {
+  const registered = new Set(state?.configServers.map(({ address }) => address))
+  const originals = answers
+    .map(sourceOf)
+    .filter(({ address, pid }) => registered.has(address) && typeof pid === 'number')
+  return answers.filter((answer) => {
+    const { address, id, pid } = sourceOf(answer)
+    return registered.has(address) || !originals.some((each) => each.id === id && each.pid === pid)
+  })
+}
+
 function order({ kind }: KnownServer): number {
   return kind === 'config' ? 0 : 1
 }

@@ -8,7 +8,7 @@ import { serversHere, type ServerHere } from './here.js'
 import { Interview, type Said } from './interview.js'
 import { disagrees, settledLiveness, type Probed } from './liveness.js'
 import { lookAtOtherGroups } from './other-groups.js'
-import { knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
+import { withoutAliases, knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
 
 /** All that could be seen, and what could not. */
 export interface View extends LookedAt {
@@ -51,7 +51,11 @@ async function lookOnce(settings: Settings): Promise<View> {
   )
   // An address in --config that the register does not know and that is silent: of a config server that
   // was removed, or nobody's.
-  const some = all.filter(({ server, said }) => state === undefined || server.id !== UNKNOWN || 'status' in said)
+  const distinct = withoutAliases(all, state, ({ server, said }) => ({
+    ...('status' in said && said.status),
+    address: server.address,
+  }))
+  const some = distinct.filter(({ server, said }) => state === undefined || server.id !== UNKNOWN || 'status' in said)
   const servers = await Promise.all(some.map(({ server, said }) => lookedAt(server, said, here, state)))
   const refusal = state === undefined ? groups.find((said) => said.refusal !== undefined)?.refusal : undefined
   if (state === undefined) return { state, servers, refusal, unseen: unseen(servers), here }

@@ -1,8 +1,9 @@
 // The certificate with which an operator acts on a machine of the cluster: that of a server there,
 // by the data directory that --data names.
 import { join } from 'node:path'
-import { Credentials } from '@coppice/runtime'
+import type { Credentials } from '@coppice/runtime'
 import { readMachine, serverDirs } from '@coppice/server/internal/host'
+import { serverCredentials } from '@coppice/server/internal/security'
 import { readClusterFile } from '../dev/cluster-file.js'
 
 /** undefined: no server with a certificate has its data there. */
@@ -15,7 +16,7 @@ export function credentialsIn(dataDir: string): Credentials | undefined {
     ...(dev === undefined ? [] : dev.configServers.map(({ id }) => join(dataDir, id))),
   ]
   for (const dir of dirs) {
-    const credentials = Credentials.open(dir)
+    const credentials = serverCredentials(dir)
     if (credentials !== undefined) return credentials
   }
   return undefined

@@ -5,6 +5,7 @@ import { ASK_MS, CliError, EXIT } from '@coppice/server/internal/base'
 import { doorSchema, type DoorAnswer } from '@coppice/server/internal/security'
 import type { z } from 'zod'
 import { askHttp, type HttpAnswer } from '../base/ask-http.js'
+import type { Reach } from '../base/http-route.js'
 
 /** A busy server makes its key, too. */
 const CHANGE_MS = 30_000
@@ -15,11 +16,12 @@ const NO_PAGE = 426
 export type DoorState = Pick<DoorAnswer, 'door' | 'ca'> | 'released' | 'silent'
 
 /** `trust`: of a cluster that may be closed, where plain questions are refused and logged. */
-export async function askDoor(address: string, trust?: Trust): Promise<DoorState> {
+export async function askDoor(address: string, trust?: Trust, reach?: Reach): Promise<DoorState> {
   const asked = { question: {}, withinMs: ASK_MS }
-  const plainly = (): Promise<HttpAnswer> => askHttp(address, '/door', {}, asked).catch(() => ({ status: 0, body: '' }))
+  const plainly = (): Promise<HttpAnswer> =>
+    askHttp(address, '/door', { reach }, asked).catch(() => ({ status: 0, body: '' }))
   const { status, body } =
-    trust === undefined ? await plainly() : await askHttp(address, '/door', { trust }, asked).catch(plainly)
+    trust === undefined ? await plainly() : await askHttp(address, '/door', { trust, reach }, asked).catch(plainly)
   // Whoever comes without TLS is not heard.
   if (status === FORBIDDEN) return { door: 'closed', ca: [] }
   if (status === NO_PAGE) return 'released'
@@ -27,8 +29,8 @@ export async function askDoor(address: string, trust?: Trust): Promise<DoorState
 }
 
 /** Whom a server admits; null: it does not answer. */
-export async function doorAt(address: string, trust?: Trust): Promise<DoorAnswer['door'] | null> {
-  const state = await askDoor(address, trust)
+export async function doorAt(address: string, trust?: Trust, reach?: Reach): Promise<DoorAnswer['door'] | null> {
+  const state = await askDoor(address, trust, reach)
   if (state === 'silent') return null
   return state === 'released' ? 'open' : state.door
 }

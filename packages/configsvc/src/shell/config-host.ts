@@ -189,6 +189,10 @@ class ConfigHost implements LivingServer {
     if (dataDir !== undefined) refuseFenced(dataDir)
   }
 
+  get advertised(): string | undefined {
+    return this.#reached
+  }
+
   leave(): boolean {
     this.#driver?.input({ kind: 'leave' })
     return this.#driver !== undefined

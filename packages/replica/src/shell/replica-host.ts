@@ -254,6 +254,10 @@ export class ReplicaHost implements LivingServer {
     return [...new Set(known.map(({ address }) => address))]
   }
 
+  get advertised(): string | undefined {
+    return this.#reached
+  }
+
   leave(): boolean {
     // A core that is being loaded has no part in any epoch that waits for it.
     if (this.#driver === undefined || this.#loading !== undefined) return false

@@ -37,9 +37,9 @@ class PageChannel implements Channel {
   #look: Timer | undefined
   #isOver = false
 
-  constructor(address: string, secure: boolean) {
+  constructor(address: string, path: string, secure: boolean) {
     this.secure = secure
-    const socket = new page.WebSocket(`${secure ? 'wss' : 'ws'}://${address}/`)
+    const socket = new page.WebSocket(`${secure ? 'wss' : 'ws'}://${address}${path}`)
     this.#socket = socket
     socket.binaryType = 'arraybuffer'
     socket.onopen = () => this.owner.onOpen()
@@ -104,13 +104,13 @@ function wayIn(secure: boolean): string {
   return secure ? `${origin}, and certificates that this browser trusts` : origin
 }
 
-function channelTo(address: string, secure: boolean): Channel {
+function channelTo(address: string, secure: boolean, path = '/'): Channel {
   const at = parseHostPort(address)
-  return new PageChannel(at === undefined ? address : textOfHostPort(at), secure)
+  return new PageChannel(at === undefined ? address : textOfHostPort(at), path, secure)
 }
 
 /** Connects without TLS. */
-export const dialWs = (address: string): Channel => channelTo(address, false)
+export const dialWs = (address: string, path?: string): Channel => channelTo(address, false, path)
 
 /**
  * Connects by TLS. The browser alone judges the certificate, by the CAs that it knows: no page can
@@ -118,4 +118,4 @@ export const dialWs = (address: string): Channel => channelTo(address, false)
  */
 export const secureDial = () => dialSecure
 
-const dialSecure = (address: string): Channel => channelTo(address, true)
+const dialSecure = (address: string, path?: string): Channel => channelTo(address, true, path)

@@ -5,9 +5,20 @@
 // So the file is checked here, and a second place beside it (`-written`) knows the last
 // transaction that was durable: a store that has forgotten some is refused, and a missing one is
 // not taken for new. Other versions of this package pass that file by.
-import { closeSync, existsSync, fdatasyncSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  fdatasync,
+  fdatasyncSync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readSync,
+  writeSync,
+} from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { extname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { treeProblem } from './lmdb-tree.js'
 
@@ -121,6 +132,11 @@ export class WrittenMark {
     this.#data = openSync(data, 'r')
     this.#pageSize = readMeta(this.#data, 0).bytes.readUInt32LE(PAGE_SIZE_AT)
     this.#path = written
+  }
+
+  /** Flushes the data file, including the drive's cache. */
+  flushData(): Promise<void> {
+    return promisify(fdatasync)(this.#data)
   }
 
   /** All that was committed is durable, and nothing more is under way. */

@@ -171,7 +171,10 @@ class LmdbEnvironment implements Lmdb {
       for (const { writes } of group) writes()
     }
     // What is put outside the batch callback could fall into another transaction.
-    this.#root.batch(run).then(
+    const committed: Promise<unknown> = this.#root.batch(run)
+    // lmdb writes a commit's header with O_DSYNC, which on macOS leaves it in the drive's cache.
+    const flushed = process.platform === 'darwin' ? committed.then(() => this.#written.flushData()) : committed
+    flushed.then(
       () => this.#onDurable(group),
       (error: unknown) => this.#onFailed(error),
     )

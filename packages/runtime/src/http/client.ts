@@ -4,6 +4,7 @@ import { connect as connectPlain } from 'node:net'
 import { readBody } from './body.js'
 import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
+import { lookup } from '../dns/lookup.js'
 
 /** Makes a connection for something else than links. Rejects in words. */
 export type Connect = (address: string) => Promise<Socket>
@@ -27,7 +28,7 @@ export const plainConnect: Connect = (address) => {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.reject(new Error(`'${address}' is not an address`))
   return new Promise((resolve, reject) => {
-    const socket = connectPlain(at)
+    const socket = connectPlain({ ...at, lookup })
     socket.once('error', reject)
     socket.once('connect', () => {
       // Whoever takes it over hears of its errors a little later.

@@ -53,9 +53,15 @@ export interface ChannelOwner {
 
 /**
  * Begins to connect; what goes wrong comes as `onError` and `onClose`. Throws for what is not an
- * address.
+ * address. `path` is that of the WebSocket's URL; default `/`.
  */
-export type Dial = (address: string) => Channel
+export type Dial = (address: string, path?: string) => Channel
+
+/**
+ * For an address that a client asks a server to relay to: the addresses to try, or `self` if it is the server's
+ * own. An address that belongs to no server of the cluster has none.
+ */
+export type RelayTargets = (address: string) => readonly string[] | 'self'
 
 /** Hears who was refused before any hello, and why. */
 export type OnRefused = (from: string, reason: string) => void
@@ -101,5 +107,6 @@ export interface Transport {
     onChannel: (channel: Channel, from: string) => void,
     onRefused?: OnRefused,
     onRequest?: OnRequest,
+    relayTargets?: RelayTargets,
   ): Promise<Listener>
 }

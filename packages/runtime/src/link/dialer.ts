@@ -1,6 +1,8 @@
 // A client's door to the servers: the Dialer port over links.
 import {
   DEFAULT_GROUP,
+  encodeMessage,
+  MAX_SEND_QUEUE_BYTES,
   NEWEST_PROTOCOL,
   PROTOCOL_VERSION,
   type ClientLink,
@@ -12,10 +14,17 @@ import {
 import type { Dial } from './channel.js'
 import { NOT_JOINED } from './cluster-agreement.js'
 import type { Hello, Refusal } from './hello.js'
-import { Link, type LinkOwner } from './link.js'
+import type { Link, LinkOwner } from './link.js'
 import { randomId } from '../process/random.js'
-import { setImmediate } from '../time/timers.js'
+import { RouteRace, type RaceOptions } from './route-race.js'
+import { Routes } from './routes.js'
+import { nodeText } from '../process/node-bytes.js'
+import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 import { dialWs } from '../websocket/ws-channel.js'
+
+/** A relayed link tries the direct route again after this long, then at doubling intervals. */
+const FIRST_RECHECK_MS = 5_000
+const MAX_RECHECK_MS = 300_000
 
 /** How a client introduces itself. */
 export interface WsDialerOptions {
@@ -32,6 +41,8 @@ export interface WsDialerOptions {
   readonly speaks?: number | undefined
   /** Default: WebSockets over TCP. */
   readonly dial?: Dial | undefined
+  /** @internal Other ways to the servers than their advertised addresses. Default: none. */
+  readonly routes?: Routes | undefined
 }
 
 /**
@@ -51,36 +62,52 @@ export function wsDialer<Out extends Message, In extends Message>(options: WsDia
     group: options.group ?? DEFAULT_GROUP,
     token: options.token ?? '',
   })
-  return { dial: (address) => new DialedLink<Out, In>(address, options, hello) }
+  const role = options.linkKind === 'client-config' ? 'config' : 'replica'
+  const { routes = new Routes({ entries: [] }), dial = dialWs } = options
+  return {
+    dial: (address, id) => new DialedLink<Out, In>({ target: { address, role, id }, routes, dial }, options, hello),
+  }
 }
 
 class DialedLink<Out extends Message, In extends Message> implements ClientLink<Out, In> {
   onOpen: (() => void) | undefined
   onMessage: ((message: In) => void) | undefined
   onClose: ((reason: string, refusal?: string) => void) | undefined
-  readonly #link: Link | undefined
+  readonly #way: Omit<RaceOptions, 'owner'>
+  readonly #greeting: Pick<LinkOwner, 'hello' | 'refuse' | 'onClusterId'>
+  #race: RouteRace
+  /** Undefined until a route has led to the server. */
+  #link: Link | undefined
+  /** The messages that wait for that, encoded. */
+  #pending: Uint8Array[] = []
+  #pendingBytes = 0
+  #recheck: Timer | undefined
 
-  constructor(address: string, options: WsDialerOptions, hello: () => Hello) {
-    const role = options.linkKind === 'client-config' ? 'config' : 'replica'
-    const owner: LinkOwner = {
+  constructor(way: Omit<RaceOptions, 'owner'>, options: WsDialerOptions, hello: () => Hello) {
+    this.#way = way
+    this.#greeting = {
       hello,
       refuse: (theirs) => {
-        if (theirs.role !== role)
-          return { code: 'WRONG_SERVER', reason: `${address} is a ${theirs.role} server, not a ${role} server` }
         const isEarly = options.joinedOnly === true && theirs.clusterId === ''
         return isEarly ? { code: 'NOT_JOINED', reason: NOT_JOINED } : undefined
       },
-      onOpen: () => this.onOpen?.(),
-      onMessage: (_, message) => this.onMessage?.(message as In),
-      onClose: (_, reason, refusal) => this.#closed(reason, refusal),
       ...(options.onClusterId === undefined ? {} : { onClusterId: options.onClusterId }),
     }
-    try {
-      this.#link = new Link((options.dial ?? dialWs)(address), true, owner)
-    } catch (error) {
-      // Not an address; said like any other failure, when the caller listens.
-      setImmediate(() => this.#closed(`${address}: ${(error as Error).message}`, undefined))
+    const wasDetoured = way.routes.isDetoured(way.target)
+    const owner: RaceOptions['owner'] = {
+      ...this.#greeting,
+      onOpen: (link, route) => {
+        this.#link = link
+        // The direct route may have failed only because the server was starting.
+        if (route.kind === 'relay') this.#recheckAfter(wasDetoured ? FIRST_RECHECK_MS : 0)
+        this.onOpen?.()
+        link.sendPending(this.#takePending())
+      },
+      onMessage: (_, message) => this.onMessage?.(message as In),
+      onClose: (_, reason, refusal) => this.#closed(reason, refusal),
+      onFailed: (reason, refusal) => this.#closed(reason, refusal),
     }
+    this.#race = new RouteRace({ ...way, owner })
   }
 
   get open(): boolean {
@@ -92,7 +119,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   }
 
   get queuedBytes(): number {
-    return this.#link?.queuedBytes ?? 0
+    return this.#link?.queuedBytes ?? this.#pendingBytes
   }
 
   get receivedBytes(): number {
@@ -100,17 +127,47 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   }
 
   send(message: Out): void {
-    this.#link?.send(message)
+    if (this.#link !== undefined) return this.#link.send(message)
+    const bytes = encodeMessage(message, nodeText)
+    if (this.#pendingBytes + bytes.length > MAX_SEND_QUEUE_BYTES) return
+    this.#pending.push(bytes)
+    this.#pendingBytes += bytes.length
   }
 
   /** After it the owner hears nothing more of this link. */
   close(): void {
     this.onMessage = undefined
     this.onClose = undefined
+    this.#race.cancel()
     this.#link?.close('closed by this client')
   }
 
   #closed(reason: string, refusal: Refusal | undefined): void {
+    clearTimeout(this.#recheck)
+    this.#race.cancel()
+    this.#takePending()
     this.onClose?.(reason, refusal?.code)
+  }
+
+  #takePending(): Uint8Array[] {
+    this.#pendingBytes = 0
+    return this.#pending.splice(0)
+  }
+
+  /** Ends a relayed link as soon as the direct route works, so that the owner dials again without the extra hop. */
+  #recheckAfter(delayMs: number): void {
+    const only = this.#way.routes.direct(this.#way.target)
+    if (only === undefined) return
+    const owner: RaceOptions['owner'] = {
+      ...this.#greeting,
+      onOpen: (probe) => {
+        probe.close('closed by this client')
+        this.#link?.close('the server can be reached without a relay')
+      },
+      onMessage: () => undefined,
+      onClose: () => undefined,
+      onFailed: () => this.#recheckAfter(Math.min(Math.max(2 * delayMs, FIRST_RECHECK_MS), MAX_RECHECK_MS)),
+    }
+    this.#recheck = setTimeout(() => (this.#race = new RouteRace({ ...this.#way, only, owner })), delayMs).unref()
   }
 }

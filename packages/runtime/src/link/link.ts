@@ -46,6 +46,8 @@ import type { CertificateName } from '../tls/certificate-name.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 
 export interface LinkOwner {
+  /** A client dials through a relay: the certificate is that of the relay, which has verified the server's. */
+  readonly isRelayed?: boolean
   /** What this end says of itself, read when it is said. `theirs`: to whom, where that is known. */
   hello(theirs?: Hello): Hello
   /** A further reason of the owner against the other end, beyond those of hello.ts. */
@@ -305,7 +307,10 @@ export class Link {
     const theirs = decodeHello(body)
     const own = this.#owner.hello(theirs)
     const linkKind = linkKindOf(own.role, theirs.role)
-    const refusal = refusalOf(own, theirs) ?? certificateRefusal(this.peer, theirs) ?? this.#owner.refuse(theirs)
+    const refusal =
+      refusalOf(own, theirs) ??
+      certificateRefusal(this.#owner.isRelayed === true ? undefined : this.peer, theirs) ??
+      this.#owner.refuse(theirs)
     if (refusal !== undefined || linkKind === undefined) return this.#refuseHello(refusal ?? NOTHING_TO_SAY)
     this.theirs = theirs
     this.#cluster.theirs = theirs.clusterId

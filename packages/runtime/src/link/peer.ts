@@ -6,6 +6,7 @@ import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
 import { systemRandom } from '../process/random.js'
 import { monotonicMs } from '../time/timers.js'
+import type { LinkRole } from './hello.js'
 
 const FIRST_BACKOFF_MS = 20
 const LONGEST_BACKOFF_MS = 500
@@ -58,6 +59,16 @@ export class Peer {
   /** The peer is known by nothing but links, and has none. */
   get forgettable(): boolean {
     return this.#addresses.length === 0 && this.#outbound === undefined && this.#inbound === undefined
+  }
+
+  /** The addresses that the cluster has recorded for this server, the likeliest first. */
+  get addresses(): readonly string[] {
+    return this.#addresses
+  }
+
+  /** The role in the hello of the open link; undefined without one. */
+  get role(): LinkRole | undefined {
+    return this.#openLink()?.theirs?.role
   }
 
   get state(): PeerLink {

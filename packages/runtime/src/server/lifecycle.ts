@@ -15,6 +15,8 @@ export interface ServerStopped {
 export interface RunningServer {
   /** host:port it listens on. */
   readonly address: string
+  /** The host:port that it advertises to clients and other servers. */
+  readonly advertised?: string | undefined
   /**
    * Asks the others to go on without this server, and resolves when they do, when nobody needs to,
    * or after `withinMs`. Then `stop`: whoever ends without a word is waited for until it is missed.
@@ -51,6 +53,8 @@ export interface LivingServer {
   /** Where its store is; undefined: nowhere on a disk. */
   readonly dataDir: string | undefined
   readonly store: { close(): Promise<void>; abandon(): Promise<void> }
+  /** The address that it advertises, once it has started. */
+  readonly advertised?: string | undefined
   /** Begins to listen and to take part; resolves to the address. */
   start(): Promise<string>
   /**
@@ -128,6 +132,7 @@ export class ServerLife {
   #hosted(address: string): HostedServer {
     return {
       address,
+      advertised: this.#server.advertised,
       stopped: this.stopped,
       leave: (withinMs) => this.#leave(withinMs),
       stop: () => this.stop(),

@@ -25,6 +25,7 @@ import { ServerDoors } from './port-prober.js'
 import type { Door } from '../tls/credentials.js'
 import { Voice } from './group-encoder.js'
 import type { GroupOnWire, HostWire, InboundRole, ServerRole, ServerWireOptions, WireMessages } from './wire-types.js'
+import { ANY_CONFIG_SERVER } from '../http/relay-path.js'
 
 /**
  * All connections of one server process. What cannot be sent now is dropped, as a network would.
@@ -71,6 +72,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       (channel, from) => this.#onAccepted(channel, from),
       (from, reason) => this.#noteRefused(from, reason, { code: 'NOT_PROVED', reason }),
       this.#seats.onRequest,
+      (address) => this.#relayTargets(address),
     )
     return this.#listener.address
   }
@@ -151,6 +153,15 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     for (const { clients } of this.#seats.all) clients.close(STOPPING, CLOSE_GOING_AWAY)
     for (const link of this.#strangers) link.close(STOPPING, CLOSE_GOING_AWAY)
     await this.#listener?.close()
+  }
+
+  /** Only servers of the cluster are relayed to, so a client cannot use this server to reach anything else. */
+  #relayTargets(address: string): readonly string[] | 'self' {
+    const peers = [...this.#peers.values()]
+    if (address === this.#options.address?.()) return 'self'
+    if (address !== ANY_CONFIG_SERVER) return peers.some((peer) => peer.addresses.includes(address)) ? [address] : []
+    if (this.#options.role === 'config') return 'self'
+    return peers.filter((peer) => peer.role === 'config').flatMap((peer) => peer.addresses.slice(0, 1))
   }
 
   #say(to: NodeId, message: Message, voice: Voice): void {

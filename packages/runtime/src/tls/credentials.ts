@@ -6,7 +6,7 @@ import type { SecureContext, SecureContextOptions } from '../process/node-types.
 import { StartupError } from '../process/startup-error.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { CredentialFiles, filesBelow, type CredentialPaths, type CredentialTexts } from './credential-files.js'
-import { certificatesIn, fingerprintOf, keyFor } from './pem.js'
+import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.js'
 
 /**
  * Whom a server admits. `open`: everybody. `both`: everybody, and it counts whom a closed door
@@ -182,7 +182,8 @@ export class Credentials {
 }
 
 function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
-  const [leaf] = inWords(paths.chain, () => certificatesIn(texts.chain))
+  const chain = inWords(paths.chain, () => certificatesIn(texts.chain))
+  const [leaf] = chain
   const roots = inWords(paths.roots, () => certificatesIn(texts.roots))
   if (leaf === undefined) throw unusable(`${paths.chain} has no certificate`)
   if (roots.length === 0) throw unusable(`${paths.roots} has no certificate`)
@@ -192,7 +193,10 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
   const key = inWords(paths.key, () => keyFor(leaf, texts.key))
   if (key === undefined) throw unusable(`${paths.key} has no key for the certificate in ${paths.chain}`)
   if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)
-  const contextOptions = { key, cert: texts.chain, ca: texts.roots, minVersion: 'TLSv1.3' } as const
+  const ca = trustAnchors(roots)
+  // The cluster's own CA issues complete chains; an external one often leaves out its root.
+  const cert = paths.door === undefined ? completeChain(chain, roots) : texts.chain
+  const contextOptions = { key, cert, ca, minVersion: 'TLSv1.3' } as const
   return {
     texts,
     door: texts.door === '' ? 'open' : (texts.door as Door),
@@ -203,7 +207,7 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
     rootFingerprints: roots.map(fingerprintOf),
     contextOptions,
     context: createSecureContext(contextOptions),
-    callerContext: createSecureContext({ ca: texts.roots, minVersion: 'TLSv1.3' }),
+    callerContext: createSecureContext({ ca, minVersion: 'TLSv1.3' }),
   }
 }
 

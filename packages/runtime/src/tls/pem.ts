@@ -23,3 +23,32 @@ function keyOf(pem: string): KeyObject {
 export function fingerprintOf(certificate: X509Certificate): string {
   return `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`
 }
+
+/** OpenSSL's trust settings in DER: trusted for TLS servers and TLS clients. */
+const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
+
+/**
+ * CAs in the form that the `ca` option of TLS takes. OpenSSL ends a chain at an intermediate CA only if that is
+ * marked as trusted; Node's `allowPartialTrustChain` is missing before 20.18.
+ */
+export function trustAnchors(cas: readonly X509Certificate[]): string[] {
+  return cas.map((ca) => {
+    if (!ca.ca || ca.checkIssued(ca)) return ca.toString()
+    const lines = Buffer.concat([ca.raw, TRUSTED_FOR_TLS])
+      .toString('base64')
+      .replace(/.{1,64}/g, '$&\n')
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`
+  })
+}
+
+/** A chain, continued with those of `cas` that issued it. A client that knows only a fingerprint needs the CA itself. */
+export function completeChain(chain: readonly X509Certificate[], cas: readonly X509Certificate[]): string {
+  const complete = [...chain]
+  for (;;) {
+    const last = complete.at(-1)!
+    const isNew = (ca: X509Certificate): boolean => !complete.some((each) => each.raw.equals(ca.raw))
+    const issuer = cas.find((ca) => isNew(ca) && last.checkIssued(ca) && last.verify(ca.publicKey))
+    if (issuer === undefined) return complete.join('')
+    complete.push(issuer)
+  }
+}

@@ -3,7 +3,7 @@
 // from there on OpenSSL judges each connection by it.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type DetailedPeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import { fingerprintOf } from './pem.js'
+import { fingerprintOf, trustAnchors } from './pem.js'
 import { certificateFrom } from './proof.js'
 
 const FINGERPRINT = /^sha256:[0-9a-f]{64}$/
@@ -25,7 +25,7 @@ export class PinnedCas {
   learn(socket: TLSSocket): boolean {
     const before = this.#pems.length
     for (const certificate of chainOf(socket)) {
-      const pem = certificate.toString()
+      const pem = trustAnchors([certificate])[0]!
       const isWanted = certificate.ca && this.#wanted.has(fingerprintOf(certificate))
       if (isWanted && !this.#pems.includes(pem)) this.#pems.push(pem)
     }

@@ -16,6 +16,7 @@ import { StartupError } from '../process/startup-error.js'
 import { strangers } from './unauthenticated.js'
 import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
+import { Relay } from './relay.js'
 
 /** A request that is not complete after this ends its connection; Node looks every so often. */
 const REQUEST_MS = 5_000
@@ -50,6 +51,7 @@ export async function listenOn(
   { requests = nobody, allowOrigins }: ListenOptions = {},
   onRequest: OnRequest = nobody,
   entranceOf = itself,
+  relay = new Relay(),
 ): Promise<Listener> {
   const at = parseHostPort(address)
   if (at === undefined) throw new StartupError('ADDRESS_UNUSABLE', `'${address}' is not an address; write host:port`)
@@ -83,6 +85,7 @@ export async function listenOn(
     response.setHeader('connection', 'close')
     const refusal = refusalOf(request)
     if (refusal !== undefined) return void response.writeHead(403, refusal).end(`${refusal}\n`)
+    if (relay.takeRequest(request, response)) return
     const proof = proofOf(socket)
     const asker = {
       peer: proof?.name,
@@ -95,6 +98,7 @@ export async function listenOn(
     const { socket } = request
     const refusal = refusalOf(request)
     if (refusal !== undefined) return turnAway(socket, 403, refusal)
+    if (relay.takeUpgrade(request, head, (status, reason) => turnAway(socket, status, reason))) return
     upgrader.handleUpgrade(request, socket, head, (ws) => onChannel(new WsChannel(ws, socket), nameOf(socket)))
   })
   await bound(server, host, port)
@@ -169,7 +173,8 @@ export function plainTransport(options: ListenOptions = {}): Transport {
     dialForCallers: dialWs,
     connect: plainConnect,
     knock: knockAt,
-    listen: (address, onChannel, onRefused, onRequest) => listenOn(address, onChannel, onRefused, options, onRequest),
+    listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
+      listenOn(address, onChannel, onRefused, options, onRequest, itself, new Relay(relayTargets)),
   }
 }
 

@@ -2,6 +2,7 @@
 // that is overloaded, stopped or cut off does not.
 import { parseHostPort } from '@coppice/protocol'
 import { connect } from 'node:net'
+import { lookup } from '../dns/lookup.js'
 
 const PATIENCE_MS = 200
 
@@ -13,7 +14,7 @@ export function knockAt(address: string): Promise<Knock> {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.resolve('silent')
   return new Promise((resolve) => {
-    const socket = connect(at)
+    const socket = connect({ ...at, lookup })
     const end = (found: Knock): void => {
       socket.destroy()
       resolve(found)

@@ -8,9 +8,11 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 import { dialWs } from './ws-channel.js'
 import type { Credentials } from '../tls/credentials.js'
 import { MAX_TRUSTED_CAS } from '../link/hello.js'
-import { certificatesIn, fingerprintOf } from '../tls/pem.js'
+import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
 import { NotProved, proofOf, prove } from '../tls/proof.js'
+import { lookup } from '../dns/lookup.js'
+import type { Connect } from '../http/client.js'
 
 /**
  * Whom a dialling end believes, and what it shows. `ca`: fingerprints `sha256:…` of CAs, or the PEM
@@ -35,9 +37,9 @@ const PATIENCE_MS = 3_000
 export function secureDial(trust: Trust): Dial {
   const belief = beliefIn(trust)
   const trusts = 'ca' in trust ? fingerprintsOf(trust.ca) : undefined
-  return (address) =>
+  return (address, path) =>
     Object.assign(
-      dialWs(address, (at) => secureSocket(at, belief)),
+      dialWs(address, path, (at) => secureSocket(at, belief)),
       { trusts },
     )
 }
@@ -53,8 +55,14 @@ function fingerprintsOf(ca: string | readonly string[]): readonly string[] | und
  * token counts.
  */
 export function secureDialForCallers(credentials: Credentials): Dial {
+  const connect = secureConnectForCallers(credentials)
+  return (address, path) => dialWs(address, path, connect)
+}
+
+/** The connections below those of `secureDialForCallers`. */
+export function secureConnectForCallers(credentials: Credentials): Connect {
   const belief = (): Belief => ({ ...beliefOf(credentials), context: credentials.callerContext })
-  return (address) => dialWs(address, (at) => secureSocket(at, belief))
+  return (address) => secureSocket(address, belief)
 }
 
 /** A connection for something else than links. Rejects in words, as `secureDial` does. */
@@ -70,7 +78,7 @@ async function secureSocket(address: string, belief: () => Belief): Promise<Sock
     const { context, cluster, alsoPlain, learn } = belief()
     const socket = await shakeHands(at, context)
     if (socket === undefined) {
-      if (alsoPlain === true) return connectPlain(at).on('error', () => undefined)
+      if (alsoPlain === true) return connectPlain({ ...at, lookup }).on('error', () => undefined)
       throw new NotProved(`${address} does not use TLS: omit ca, or secure the cluster`)
     }
     if (!socket.authorized && learn?.(socket) === true) {
@@ -97,6 +105,7 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
     const socket = connectTls({
       host,
       port,
+      lookup,
       secureContext,
       servername: isIP(host) === 0 ? host : '',
       // Judged by `prove`, with words; names of hosts do not matter.
@@ -126,7 +135,7 @@ function beliefIn(trust: Trust): () => Belief {
     return () => beliefOf(credentials)
   }
   if (typeof trust.ca === 'string') {
-    const context = createSecureContext({ ca: trust.ca, minVersion: 'TLSv1.3' })
+    const context = createSecureContext({ ca: trustAnchors(certificatesIn(trust.ca)), minVersion: 'TLSv1.3' })
     return () => ({ context })
   }
   const pinned = new PinnedCas(trust.ca)

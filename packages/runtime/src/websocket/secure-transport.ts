@@ -8,7 +8,8 @@ import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
 import type { Credentials } from '../tls/credentials.js'
 import { proofOf, proveClient } from '../tls/proof.js'
-import { secureConnect, secureDial, secureDialForCallers } from './secure-dial.js'
+import { secureConnect, secureConnectForCallers, secureDial, secureDialForCallers } from './secure-dial.js'
+import { Relay } from './relay.js'
 
 /** First byte of a TLS handshake; HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16
@@ -21,8 +22,16 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
     connect: (address) => secureConnect(address, { credentials }),
     knock: knockAt,
     doorkeeper: credentials,
-    listen: (address, onChannel, onRefused, onRequest) =>
-      listenOn(address, onChannel, onRefused, options, onRequest, (http) => entranceTo(http, credentials, onRefused)),
+    listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
+      listenOn(
+        address,
+        onChannel,
+        onRefused,
+        options,
+        onRequest,
+        (http) => entranceTo(http, credentials, onRefused),
+        new Relay(relayTargets, secureConnectForCallers(credentials)),
+      ),
   }
 }
 

@@ -2,6 +2,7 @@
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { WebSocket, type ClientOptions } from './ws.js'
 import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
+import { lookup } from '../dns/lookup.js'
 
 /** Says in words what ws closes with a bare code: what its own receiver refused. */
 export class CoppiceSocket extends WebSocket {
@@ -30,6 +31,7 @@ const HANDSHAKE_MS = 3_000
 
 export const CLIENT_OPTIONS: ClientOptions = {
   ...SOCKET_LIMITS,
+  ...{ lookup },
   handshakeTimeout: HANDSHAKE_MS,
   // A zero mask lets ws skip masking at both ends. Masks protect proxies from hostile scripts in
   // browsers; this is neither.

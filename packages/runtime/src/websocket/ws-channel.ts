@@ -109,9 +109,9 @@ export class WsChannel implements Channel {
 }
 
 /** Connects over TCP; `connect` makes another connection than a plain one. */
-export function dialWs(address: string, connect?: (address: string) => Promise<Socket>): WsChannel {
+export function dialWs(address: string, path = '/', connect?: (address: string) => Promise<Socket>): WsChannel {
   const at = parseHostPort(address)
-  const url = `ws://${at === undefined ? address : textOfHostPort(at)}/`
+  const url = `ws://${at === undefined ? address : textOfHostPort(at)}${path}`
   return new WsChannel(
     new CoppiceSocket(url, connect === undefined ? CLIENT_OPTIONS : by(() => connect(address))),
     undefined,

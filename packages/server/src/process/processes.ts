@@ -2,6 +2,7 @@
 // it names one process.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import { windowsProcesses, windowsStartTimeOf } from './windows-processes.js'
 
 /**
  * When the process began, in whatever form the system has; undefined when there is no such process
@@ -9,6 +10,7 @@ import { readdirSync, readFileSync } from 'node:fs'
  */
 export function startTimeOf(pid: number): string | undefined {
   if (pid <= 0) return undefined
+  if (process.platform === 'win32') return windowsStartTimeOf(pid)
   return process.platform === 'linux' ? fromProc(pid) : fromPs(pid)
 }
 
@@ -84,6 +86,7 @@ export interface ProcessLine {
  * none.
  */
 export function allProcesses(): ProcessLine[] {
+  if (process.platform === 'win32') return windowsProcesses()
   return process.platform === 'linux' ? allFromProc() : allFromPs()
 }
 

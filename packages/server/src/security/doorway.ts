@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { finished } from 'node:stream/promises'
 import { wordsOfFinding } from '@coppice/lookout/words'
 import type { KeptCertificates } from '@coppice/authority'
+import { parseHostPort } from '@coppice/protocol'
 import { Credentials, type CertificateName, type Transport } from '@coppice/runtime'
 import {
   plainTransport,
@@ -18,6 +19,7 @@ import { certificateSchema, closeSchema, type DoorAnswer } from './messages.js'
 import { isReachable, openTo } from './open-doors.js'
 import { OwnCluster } from './own-cluster.js'
 import { PendingRequest } from './pending-request.js'
+import { recordExternalCertificates } from './external-certificates.js'
 
 const OWN_PATHS = new Set(['/request', '/certificate', '/close'])
 
@@ -34,6 +36,7 @@ export interface DoorwayOptions {
 /** A server that runs, as far as its door is concerned. */
 interface Running {
   readonly address: string
+  readonly advertised?: string | undefined
   readonly stopped: Promise<unknown>
 }
 
@@ -46,6 +49,8 @@ export class Doorway {
   #pending: Promise<PendingRequest> | undefined
   #kept: KeptCertificates | undefined
   #cluster: OwnCluster | undefined
+  /** The host of the address that the server advertises; undefined until it runs. */
+  #host: string | undefined
 
   private constructor(options: DoorwayOptions) {
     this.#options = options
@@ -66,6 +71,10 @@ export class Doorway {
   /** Starts a server that others reach through here, until it has stopped. */
   async through<T extends Running>(start: (transport: Transport) => Promise<T>): Promise<T> {
     const running = await start(this.#transport)
+    // The server has locked its data directory by now.
+    recordExternalCertificates(this.#options.dataDir, this.#options.certificates)
+    this.#host = parseHostPort(running.advertised ?? '')?.host
+    this.#kept?.check()
     void running.stopped.then(() => {
       this.#kept?.close()
       this.#cluster?.close()
@@ -94,6 +103,7 @@ export class Doorway {
       credentials,
       cluster,
       configServers: () => cluster.configServers,
+      host: () => this.#host,
       log: (words) => logger.warn(words),
     })
   }

@@ -122,9 +122,10 @@ export class AdminCall {
     address: string,
     question: Q & { readonly requestId: number },
     patienceMs: number,
+    id?: string,
   ): Promise<AnswerOf<A> | Silence> {
     return new Promise((resolve) => {
-      const link: ClientLink<Q, A> = dialer.dial(address)
+      const link: ClientLink<Q, A> = dialer.dial(address, id)
       const settle = (answer: AnswerOf<A> | Silence): void => {
         this.#wake = () => undefined
         cancel()

@@ -1,7 +1,7 @@
 // The operator's client: asks config servers and replicas questions, and asks for changes of
 // members. It follows the leader. A repeated change keeps its adminId and gets the first one's
 // answer.
-import { backoffMs } from '@coppice/protocol'
+import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   AdminResult,
   Affinity,
@@ -151,7 +151,7 @@ export class AdminClient {
         }
         const { id, address } = primary
         const question: ReplicaQuestion = { kind: 'tokens', requestId: ++this.#requestId, change }
-        const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_PATIENCE_MS)
+        const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_PATIENCE_MS, id)
         const answered = 'kind' in answer && answer.kind === 'tokensAnswer'
         if (answered && answer.result !== null) return answer.result
         const silence = answered ? { ...ANSWERED, said: 'does not lead the group' } : silenceOf(answer)
@@ -337,7 +337,7 @@ export class AdminClient {
     let at = 0
     for (let tries = 0; !call.over; tries++) {
       const address = this.#addresses[at % this.#addresses.length]!
-      const answer = await call.ask(configDialer, address, question(++this.#requestId), patienceMs)
+      const answer = await call.ask(configDialer, address, question(++this.#requestId), patienceMs, ANY_SERVER)
       const taken = 'kind' in answer ? read(answer, address) : undefined
       if (taken !== undefined && 'value' in taken) return taken.value
       silenceByAddress.set(address, taken === undefined ? silenceOf(answer) : { ...ANSWERED, said: taken.said })

@@ -1,6 +1,6 @@
 // Finds the configuration of a group. It asks one config server after the other (P6) until one
 // knows a newer configuration than the clerk, and follows hints to the leader.
-import { backoffMs } from '@coppice/protocol'
+import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
   ClientToConfig,
@@ -154,7 +154,7 @@ export class ConfigurationFinder {
   }
 
   #dial(server: Server): ClientLink<ClientToConfig, ConfigToClient> {
-    const link = this.#ports.dialer.dial(server.address)
+    const link = this.#ports.dialer.dial(server.address, ANY_SERVER)
     server.link = link
     server.askedAt = undefined
     let opened = false

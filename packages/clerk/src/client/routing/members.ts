@@ -133,7 +133,7 @@ export class Members {
   }
 
   #dial(member: Member): void {
-    const link = this.#ports.dialer.dial(member.address)
+    const link = this.#ports.dialer.dial(member.address, member.id)
     member.link = link
     member.receivedBytes = 0
     member.heardAt = this.#ports.clock.now()

@@ -6,7 +6,7 @@ import { settingsFor, withAdmin } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, note, onOneLine, paint, print } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { knownServers, type KnownServer } from '../../doctor/known-servers.js'
+import { UNKNOWN, knownServers, type KnownServer } from '../../doctor/known-servers.js'
 import { Follower } from '../../events/follow.js'
 import type { SeenEvent } from '../../events/server-events.js'
 
@@ -56,7 +56,11 @@ async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
     if (exitCodeOf(error) === EXIT.auth) throw error
     return undefined
   })
-  return knownServers(settings, view?.state)
+  const servers = knownServers(settings, view?.state)
+  // When none of the given addresses is a registered one, they lead to servers that are listed anyway.
+  const isForwarded =
+    view !== undefined && servers.filter(({ id }) => id === UNKNOWN).length === settings.config?.length
+  return isForwarded ? servers.filter(({ id }) => id !== UNKNOWN) : servers
 }
 
 function jsonLine({ atMs, server, name, words, fields }: SeenEvent): string {

@@ -19,12 +19,13 @@ import { settledLiveness } from '../../doctor/liveness.js'
 import { settingsFor, wayTo, withAdmin } from '../../base/context.js'
 import { endWithReader, note, paint, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { knownServers, startedBy, UNKNOWN, type KnownServer } from '../../doctor/known-servers.js'
+import { withoutAliases, knownServers, startedBy, UNKNOWN, type KnownServer } from '../../doctor/known-servers.js'
 import { certificateFindings } from '../../security/certificate-problems.js'
 import { doorAt } from '../../security/ask-door.js'
 import { trustOf } from '../../security/trust.js'
 import { allGroups } from '../../groups/ask-groups.js'
 import { groupsTable } from '../../groups/groups-table.js'
+import type { Reach } from '../../base/http-route.js'
 
 const DEFAULT_TIMEOUT_MS = 5_000
 const WATCH_MS = 1_000
@@ -140,7 +141,9 @@ async function statusOf(settings: Settings, options: string): Promise<{ status: 
     ])
     // An address in --config that the register does not know is of a config server that was
     // removed, or waits to be added, or it is nobody's.
-    const lines = asked.filter(({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable')
+    const lines = withoutAliases(asked, view?.state, (line) => line).filter(
+      ({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable',
+    )
     const trust = trustOf(settings)
     const certificates = trust === undefined ? [] : await certificateFindings(lines, trust)
     const liveness =
@@ -178,6 +181,7 @@ function named(line: Line): Line {
 interface Own {
   /** Whom it believes; undefined: it comes without TLS. */
   readonly trust: Trust | undefined
+  readonly reach: Reach
   /** 1 when a closed cluster would refuse it: each server counts it. */
   readonly lacking: 0 | 1
 }
@@ -186,12 +190,12 @@ async function ownOf(settings: Settings): Promise<Own> {
   const { options, dial } = await wayTo(settings)
   const { ca, token } = options
   const isComplete = dial !== undefined || (ca !== undefined && token !== undefined)
-  return { trust: ca === undefined ? undefined : { ca }, lacking: isComplete ? 0 : 1 }
+  return { trust: ca === undefined ? undefined : { ca }, reach: settings, lacking: isComplete ? 0 : 1 }
 }
 
 async function ask(admin: AdminClient, group: string, known: KnownServer, own: Own): Promise<Line> {
   const { id, address, kind, zone } = known
-  const [answer, door] = await Promise.all([askServer(admin, kind, address), doorAt(address, own.trust)])
+  const [answer, door] = await Promise.all([askServer(admin, kind, address), doorAt(address, own.trust, own.reach)])
   if ('silence' in answer) {
     const unknown = {
       pid: null,

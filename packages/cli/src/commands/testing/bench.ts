@@ -122,10 +122,10 @@ async function specOf(settings: Settings, name: MixName, flags: BenchFlags): Pro
     throw new CliError(EXIT.usage, `--callers: ${callers} cannot be shared by ${clients} client processes`)
   if (rate === undefined && poisson) throw new CliError(EXIT.usage, '--poisson needs --rate')
   const addresses = configAddresses(settings)
-  const { group, token, ca } = (await wayTo(settings)).options
+  const { group, token, ca, addressMap, proxy } = (await wayTo(settings)).options
   const { timeoutMs: timeout, zone } = settings
   // The SDK to measure may be older.
-  const secure = ca === undefined ? {} : { ca }
+  const secure = { ...(ca && { ca }), ...(addressMap && { addressMap }), ...(proxy && { proxy }) }
   const options: CoppiceOptions = { addresses, connect: { group, token, timeout, zone, ...secure } }
   const mix = MIXES[name]
   return {

@@ -18,6 +18,7 @@ export class GroupRefused extends Error {}
 
 export class ReplicaProcess implements RunningServer {
   readonly address: string
+  readonly advertised: string | undefined
   readonly stopped: Promise<ServerStopped>
   readonly #options: StartReplicaOptions
   readonly #make: MakeGroup
@@ -39,6 +40,7 @@ export class ReplicaProcess implements RunningServer {
     this.#host = host
     this.#first = first
     this.address = first.address
+    this.advertised = first.advertised
     this.stopped = first.stopped
     this.#specs = new Map(groupsIn(options.dataDir).map((group) => [group, undefined]))
     // Without its port and its links nothing here is reached.

@@ -12,9 +12,10 @@ const NO_BYTES = new Uint8Array(0)
 const ZEROS = new Uint8Array(WINDOW_BYTES)
 
 /**
- * Durable when the call returns; where the platform has no such flag, the writer flushes by itself.
+ * The flag that makes a write durable when it returns, or 0 where the writer must call `fdatasync`. On macOS
+ * O_DSYNC leaves the data in the drive's cache, and Node's `fdatasync` (F_FULLFSYNC) does not.
  */
-export const O_DSYNC = (constants as { O_DSYNC?: number }).O_DSYNC ?? 0
+export const O_DSYNC = process.platform === 'linux' ? constants.O_DSYNC : 0
 
 export interface StoredFrame {
   /** Where its head begins in the file. */

@@ -1,0 +1,52 @@
+// Finds a connection for an HTTP request to a server whose advertised address may not be reachable from here.
+// Links find their routes by the servers' hellos (runtime/src/link/routes.ts); HTTP has none.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { askHttp, relayPath, type Connect } from '@coppice/runtime'
+import type { Settings } from './settings.js'
+
+/** A firewall that drops packets gives no error, so a relay is tried after this long. */
+const RELAY_AFTER_MS = 1_000
+const PROBE_TIMEOUT_MS = 2_000
+const LOOPBACK = /^(127\.|localhost:|\[::1\])/
+
+/** The addresses by which the operator has named the cluster. */
+export type Reach = Pick<Settings, 'config' | 'addressMap' | 'proxy'>
+
+export interface HttpRoute {
+  readonly path: string
+  readonly connect: Connect
+}
+
+/** Returns how to request `path` of the server that advertises `address`. Rejects when nothing leads there. */
+export async function routeTo(address: string, path: string, reach: Reach, connect: Connect): Promise<HttpRoute> {
+  const { config = [], addressMap = {}, proxy = false } = reach
+  const entries = config.map((entry) => entry.slice(entry.indexOf('=') + 1)).map((entry) => addressMap[entry] ?? entry)
+  const mapped = addressMap[address] ?? address
+  if (entries.length === 0 || entries.includes(mapped) || mapped !== address)
+    return { path, connect: () => connect(mapped) }
+  const ask = async (entry: string, of: string): Promise<number> =>
+    (await askHttp(entry, relayPath(of, '/livez'), connect, { withinMs: PROBE_TIMEOUT_MS })).status
+  const relayed = async (): Promise<HttpRoute> => {
+    const relays = entries.map(async (entry) => {
+      const status = await ask(entry, address)
+      if (status !== 200) throw new Error(`${entry} does not relay to ${address} (HTTP status ${status})`)
+      return { path: relayPath(address, path), connect: () => connect(entry) }
+    })
+    return Promise.any(relays).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
+  }
+  // Through a forwarded port, a loopback address of the cluster could lead to another cluster on this host.
+  // An entry is a forwarded port if its server does not know that address.
+  const isForwarded = (): Promise<boolean> =>
+    Promise.any(entries.map(async (entry) => (await ask(entry, entry)) === 404)).catch(() => false)
+  if (proxy || (LOOPBACK.test(address) && (await isForwarded()))) return relayed()
+  const socket = connect(address)
+  const direct = { path, connect: () => socket }
+  const connected = socket.then(() => direct)
+  const first = await Promise.race([connected.catch(() => undefined), sleep(RELAY_AFTER_MS, undefined, { ref: false })])
+  if (first !== undefined) return first
+  // When no relay helps either, the caller waits for the direct connection and reports its error.
+  const detour = relayed().catch(() => direct)
+  const route = await Promise.race([connected.catch(() => detour), detour])
+  if (route !== direct) socket.then((late) => late.destroy()).catch(() => undefined)
+  return route
+}

@@ -1,0 +1,51 @@
+// Resolves a name without a thread: from the hosts file, then from the name servers, with the search domains of
+// resolv.conf. It knows no other source of the system's resolver, so only its positive answers are used.
+import dns, { type LookupAddress } from 'node:dns'
+import { readFileSync } from 'node:fs'
+import { isIP } from 'node:net'
+
+const QUERY_TIMEOUT_MS = 1_000
+
+/** Returns no address when the name is not found in time. */
+export async function queryDirectly(name: string): Promise<LookupAddress[]> {
+  const listed = linesOf('/etc/hosts').filter(([address, ...names]) => isIP(address!) !== 0 && names.includes(name))
+  if (listed.length > 0) return listed.map(([address]) => withFamily(address!))
+  const resolver = new dns.promises.Resolver({ timeout: QUERY_TIMEOUT_MS, tries: 1 })
+  resolver.setServers(dns.getServers())
+  for (const candidate of candidatesFor(name)) {
+    const answers = await Promise.allSettled([resolver.resolve4(candidate), resolver.resolve6(candidate)])
+    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    if (found.length > 0) return found.map(withFamily)
+    // Without an answer for this candidate, a later one could be a different host.
+    if (answers.some((answer) => answer.status === 'rejected' && answer.reason.code === dns.TIMEOUT)) break
+  }
+  return []
+}
+
+/** The full names that a name may stand for, in the order of resolv.conf(5). */
+function candidatesFor(name: string): string[] {
+  if (name.endsWith('.')) return [name]
+  const lines = linesOf('/etc/resolv.conf')
+  const domains = lines.findLast(([keyword]) => keyword === 'search' || keyword === 'domain')?.slice(1) ?? []
+  const ndots = Number(
+    lines
+      .flat()
+      .findLast((word) => word.startsWith('ndots:'))
+      ?.slice('ndots:'.length) ?? 1,
+  )
+  const searched = domains.map((domain) => `${name}.${domain}`)
+  return name.split('.').length > ndots ? [name, ...searched] : [...searched, name]
+}
+
+const withFamily = (address: string): LookupAddress => ({ address, family: isIP(address) })
+
+/** The words of each line, without comments. A system that lacks the file, as Windows does, has no lines. */
+function linesOf(file: string): string[][] {
+  try {
+    return readFileSync(file, 'utf8')
+      .split('\n')
+      .map((line) => line.replace(/#.*/, '').trim().split(/\s+/))
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,67 @@
+// Resolves host names for every connection that Coppice makes. The system's resolver runs on two threads of Node's
+// pool and cannot be cancelled, so names whose servers do not answer could occupy both and delay all others.
+//
+// - A name has at most one look-up open, which all its callers share.
+// - Names whose last look-up timed out take turns on one thread.
+// - A name that has to wait for a thread is also resolved without one (direct-query.ts).
+import dns, { type LookupAddress } from 'node:dns'
+import type { LookupFunction } from 'node:net'
+import { clearTimeout, monotonicMs, setTimeout } from '../time/timers.js'
+import { queryDirectly } from './direct-query.js'
+
+/** libuv gives look-ups half of its four threads. */
+const THREADS = 2
+/** A look-up that fails after this long has timed out. */
+const TIMED_OUT_MS = 1_000
+/** The time that a name waits for a thread before it is queried directly. */
+const MAX_WAIT_MS = 100
+
+const open = new Map<string, Promise<LookupAddress[]>>()
+const timedOut = new Set<string>()
+/** The number of look-ups that the system's resolver has been given and has not finished. */
+let running = 0
+/** Settles when the last look-up in the queue of timed-out names has ended. */
+let slowQueue: Promise<unknown> = Promise.resolve()
+
+/** The `lookup` option of `net.connect` and `tls.connect`. */
+export const lookup: LookupFunction = (name, { all, hints }, done) => {
+  const addresses = open.get(name) ?? begin(name, hints ?? 0)
+  addresses.then(
+    (found) => (all === true ? done(null, found) : done(null, found[0]!.address, found[0]!.family)),
+    (error: NodeJS.ErrnoException) => done(error, ''),
+  )
+}
+
+function begin(name: string, hints: number): Promise<LookupAddress[]> {
+  const isSlow = timedOut.has(name)
+  const mayWait = isSlow || running >= THREADS
+  const system = isSlow ? slowQueue.then(() => askSystem(name, hints)) : askSystem(name, hints)
+  if (isSlow) slowQueue = system.catch(() => undefined)
+  const addresses = new Promise<LookupAddress[]>((resolve, reject) => {
+    const query = async (): Promise<void> => {
+      const found = await queryDirectly(name)
+      if (found.length > 0) resolve(found)
+    }
+    const timer = mayWait ? setTimeout(() => void query(), MAX_WAIT_MS) : undefined
+    const end = (): void => {
+      clearTimeout(timer)
+      open.delete(name)
+    }
+    system.finally(end).then(resolve, reject)
+  })
+  open.set(name, addresses)
+  return addresses
+}
+
+function askSystem(name: string, hints: number): Promise<LookupAddress[]> {
+  const begunMs = monotonicMs()
+  running++
+  return new Promise<LookupAddress[]>((resolve, reject) => {
+    dns.lookup(name, { all: true, hints }, (error, found) => {
+      if (error !== null && monotonicMs() - begunMs >= TIMED_OUT_MS) timedOut.add(name)
+      else timedOut.delete(name)
+      if (error === null) resolve(found)
+      else reject(error)
+    })
+  }).finally(() => running--)
+}

@@ -1,0 +1,126 @@
+// Opens a link over the first route that leads to its target. The next route is tried when those before it have
+// failed or are slow, because a firewall that drops packets gives no error.
+import { clearTimeout, setImmediate, setTimeout, type Timer } from '../time/timers.js'
+import { RELAY_PROTOCOL } from '../http/relay-path.js'
+import type { Dial } from './channel.js'
+import type { Hello, Refusal } from './hello.js'
+import { Link, type LinkOwner } from './link.js'
+import { keyOfRoute, type Route, type Routes, type Target } from './routes.js'
+
+const STAGGER_MS = 300
+
+interface Failure {
+  readonly route: Route
+  readonly reason: string
+  readonly refusal: Refusal | undefined
+}
+
+export interface RaceOptions {
+  readonly target: Target
+  readonly routes: Routes
+  readonly dial: Dial
+  /** The only route to try. Default: all that `routes` knows. */
+  readonly only?: Route
+  /** Hears the winning link. When no route leads to the target, it hears `onFailed` instead. */
+  readonly owner: Omit<LinkOwner, 'onOpen'> & {
+    onOpen(link: Link, route: Route): void
+    onFailed(reason: string, refusal: Refusal | undefined): void
+  }
+}
+
+export class RouteRace {
+  readonly #options: RaceOptions
+  readonly #tried = new Set<string>()
+  readonly #running = new Set<Link>()
+  readonly #failures: Failure[] = []
+  /** An entry that was asked to relay, and whose release cannot. */
+  #tooOld: string | undefined
+  #timer: Timer | undefined
+  #isOver = false
+
+  constructor(options: RaceOptions) {
+    this.#options = options
+    this.#advance()
+  }
+
+  /** Ends the attempts that have not won. */
+  cancel(): void {
+    this.#isOver = true
+    clearTimeout(this.#timer)
+    for (const link of this.#running) link.close('closed by this client')
+  }
+
+  readonly #advance = (): void => {
+    if (this.#isOver) return
+    clearTimeout(this.#timer)
+    const { target, routes, only } = this.#options
+    const batch = only === undefined ? routes.next(target, this.#tried) : this.#tried.size === 0 ? [only] : []
+    const isFirst = this.#tried.size === 0
+    for (const route of batch) this.#try(route)
+    if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#advance, STAGGER_MS) : undefined
+    // The owner sets its callbacks after the constructor has returned.
+    else if (batch.length > 0) setImmediate(this.#advance)
+    else if (isFirst) setImmediate(() => this.#fail())
+    else this.#fail()
+  }
+
+  #try(route: Route): void {
+    const { target, routes, dial, owner } = this.#options
+    this.#tried.add(keyOfRoute(route))
+    let hasWon = false
+    const attempt: LinkOwner = {
+      ...owner,
+      isRelayed: route.kind === 'relay',
+      refuse: (theirs) => (routes.leadsTo(target, route, theirs) ? owner.refuse(theirs) : this.#other(route, theirs)),
+      onOpen: (link) => {
+        hasWon = true
+        this.#running.delete(link)
+        this.cancel()
+        routes.onOpen(target, route)
+        owner.onOpen(link, route)
+      },
+      onClose: (link, reason, refusal) => {
+        if (hasWon) return owner.onClose(link, reason, refusal)
+        this.#running.delete(link)
+        if (this.#isOver) return
+        if (refusal === undefined) routes.onUnreachable(target, route)
+        this.#failures.push({ route, reason, refusal })
+        if (this.#running.size === 0 || this.#timer === undefined) this.#advance()
+      },
+    }
+    try {
+      this.#running.add(
+        new Link(route.path === '/' ? dial(route.address) : dial(route.address, route.path), true, attempt),
+      )
+    } catch (error) {
+      // The address is not valid.
+      this.#failures.push({ route, reason: `${route.address}: ${(error as Error).message}`, refusal: undefined })
+    }
+  }
+
+  #other(route: Route, theirs: Hello): Refusal {
+    const { role, id } = this.#options.target
+    if (route.kind === 'relay' && theirs.speaks < RELAY_PROTOCOL) this.#tooOld = route.address
+    const what =
+      theirs.role === role
+        ? `${theirs.id}, not ${id ?? 'the server that was meant'}`
+        : `a ${theirs.role} server, not a ${role} server`
+    return { code: 'WRONG_SERVER', reason: `${route.address} is ${what}` }
+  }
+
+  #fail(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    const { target, routes, owner } = this.#options
+    // Where the advertised address leads elsewhere, such as to a local cluster, its refusal says nothing about the target.
+    const isDetoured = routes.isDetoured(target)
+    const failures = this.#failures.filter(({ route }) => !isDetoured || route.kind !== 'direct')
+    const refused = failures.find(
+      ({ route, refusal }) =>
+        refusal !== undefined && refusal.code !== 'WRONG_SERVER' && (isDetoured || route.kind !== 'entry'),
+    )
+    const failure = refused ?? failures.find(({ route }) => route.kind === 'direct') ?? failures.at(-1)
+    const hint = this.#tooOld === undefined ? '' : ` (and ${this.#tooOld} runs a release that cannot relay)`
+    owner.onFailed((failure?.reason ?? 'no address of the URL can be reached') + hint, failure?.refusal)
+  }
+}

@@ -1,0 +1,140 @@
+// Decides how a client reaches a server whose advertised address may not be reachable from the client's network.
+// In order of preference: that address (or the one it is mapped to), an address of the client's URL that leads
+// to the same server, and a relay by any server of the URL (docs/design/addresses.md).
+import { ANY_SERVER, type NodeId } from '@coppice/protocol'
+import { ANY_CONFIG_SERVER, RELAY_PROTOCOL, relayPath } from '../http/relay-path.js'
+import { monotonicMs } from '../time/timers.js'
+import type { Hello } from './hello.js'
+
+/** A server that was reached directly is probably restarting. Other routes are tried after this long. */
+const DIRECT_GRACE_MS = 3_000
+/** An entry that could not be reached is left out of detours for this long. */
+const ENTRY_BACKOFF_MS = 1_000
+
+/** The addresses that a client knows apart from those that servers advertise. */
+export interface RoutesOptions {
+  /** The addresses of the client's URL. */
+  readonly entries: readonly string[]
+  /** For an advertised address, the one to dial instead. */
+  readonly addressMap?: Readonly<Record<string, string>> | undefined
+  /** True: advertised addresses are never dialed, because only the entries are known to be safe. */
+  readonly entriesOnly?: boolean | undefined
+}
+
+/** The server that a link is meant to reach. */
+export interface Target {
+  readonly address: string
+  readonly role: 'config' | 'replica'
+  /** Undefined: whichever server has the address. */
+  readonly id: NodeId | undefined
+}
+
+export interface Route {
+  readonly kind: 'direct' | 'entry' | 'relay'
+  /** The address to dial. */
+  readonly address: string
+  readonly path: string
+}
+
+interface Entry {
+  /** The hello of the server that this entry led to last. Behind a load balancer it varies. */
+  hello?: Hello
+  failedAtMs?: number
+}
+
+export const keyOfRoute = ({ address, path }: Route): string => address + path
+export const directRoute = (address: string): Route => ({ kind: 'direct', address, path: '/' })
+
+/** @internal The routes of one client, and what it has learned about them. */
+export class Routes {
+  readonly #addressMap: ReadonlyMap<string, string>
+  readonly #entriesOnly: boolean
+  readonly #entries = new Map<string, Entry>()
+  /** For each address that was reached directly: since when it has been failing, or undefined. */
+  readonly #direct = new Map<string, number | undefined>()
+  /** For each address that was last reached another way: that route. */
+  readonly #detours = new Map<string, Route>()
+
+  constructor({ entries, addressMap = {}, entriesOnly = false }: RoutesOptions) {
+    this.#addressMap = new Map(Object.entries(addressMap))
+    this.#entriesOnly = entriesOnly
+    for (const address of [...entries, ...this.#addressMap.keys()]) this.#entries.set(this.#mapped(address), {})
+  }
+
+  /** Undefined: the address must not be dialed. */
+  direct({ address }: Target): Route | undefined {
+    const mapped = this.#mapped(address)
+    return this.#entriesOnly && !this.#entries.has(mapped) ? undefined : directRoute(mapped)
+  }
+
+  /** Whether the target was last reached by another route than the direct one. */
+  isDetoured({ address }: Target): boolean {
+    return this.#detours.has(address)
+  }
+
+  /** The routes to try next, at the same time; none when every route is in `tried`. */
+  next(target: Target, tried: ReadonlySet<string>): readonly Route[] {
+    for (const batch of this.#batches(target)) {
+      const fresh = batch.filter((route) => !tried.has(keyOfRoute(route)))
+      if (fresh.length > 0) return fresh
+    }
+    return []
+  }
+
+  /** Records who answered on a route, and returns whether that is the target. */
+  leadsTo(target: Target, route: Route, hello: Hello): boolean {
+    const entry = this.#entries.get(route.address)
+    if (entry !== undefined && route.kind !== 'relay') this.#entries.set(route.address, { hello })
+    // An older server ignores the path and answers as itself.
+    const isAddressed = route.kind === 'direct' || (route.kind === 'relay' && hello.speaks >= RELAY_PROTOCOL)
+    const isTarget = is(target, hello, isAddressed || route.path === relayPath(ANY_CONFIG_SERVER))
+    if (!isTarget && route.kind === 'direct') this.#direct.delete(target.address)
+    return isTarget
+  }
+
+  onOpen({ address }: Target, route: Route): void {
+    if (route.kind !== 'direct') return void this.#detours.set(address, route)
+    this.#direct.set(address, undefined)
+    this.#detours.delete(address)
+  }
+
+  /** No server answered on this route. */
+  onUnreachable({ address }: Target, route: Route): void {
+    if (route.kind === 'direct' && this.#direct.has(address))
+      this.#direct.set(address, this.#direct.get(address) ?? monotonicMs())
+    const entry = this.#entries.get(route.address)
+    if (entry !== undefined && route.kind !== 'relay') entry.failedAtMs = monotonicMs()
+  }
+
+  *#batches(target: Target): Generator<readonly Route[]> {
+    const detour = this.#detours.get(target.address)
+    // A route to any config server does not lead to the server that has this address.
+    if (detour !== undefined && (target.id === ANY_SERVER || detour.path !== relayPath(ANY_CONFIG_SERVER)))
+      yield [detour]
+    const direct = this.direct(target)
+    if (direct !== undefined) yield [direct]
+    const now = monotonicMs()
+    if (this.#direct.has(target.address) && now - (this.#direct.get(target.address) ?? now) < DIRECT_GRACE_MS) return
+    const own = this.#entries.get(this.#mapped(target.address))
+    if (target.id === ANY_SERVER && own?.hello?.role === 'replica')
+      yield [{ kind: 'relay', address: direct!.address, path: relayPath(ANY_CONFIG_SERVER) }]
+    const entries = [...this.#entries].filter(([, { failedAtMs = -Infinity }]) => now - failedAtMs >= ENTRY_BACKOFF_MS)
+    const at = (address: string): Route => ({ kind: 'entry', address, path: '/' })
+    for (const [address, { hello }] of entries) if (hello !== undefined && is(target, hello, false)) yield [at(address)]
+    // The caller goes through the entries itself while it looks for any server.
+    if (own === undefined || target.id !== ANY_SERVER)
+      yield entries.filter(([, { hello }]) => hello === undefined).map(([address]) => at(address))
+    for (const [address, { hello }] of entries)
+      if (hello !== undefined) yield [{ kind: 'relay', address, path: relayPath(target.address) }]
+  }
+
+  #mapped(address: string): string {
+    return this.#addressMap.get(address) ?? address
+  }
+}
+
+/** `isAddressed`: the connection is known to have gone to the target's address. */
+function is({ address, role, id }: Target, hello: Hello, isAddressed: boolean): boolean {
+  if (hello.role !== role) return false
+  return id === undefined || id === ANY_SERVER ? isAddressed || hello.address === address : hello.id === id
+}

@@ -1,0 +1,39 @@
+// Connects to a proxy that terminates TLS. Its certificate is verified as a browser would do it: by host name,
+// against the CAs that Node trusts.
+import { isIP } from 'node:net'
+import { connect } from 'node:tls'
+import { parseHostPort } from '@coppice/protocol'
+import type { Connect } from '../http/client.js'
+import type { Dial } from '../link/channel.js'
+import { lookup } from '../dns/lookup.js'
+import { NotProved } from '../tls/proof.js'
+import { dialWs } from './ws-channel.js'
+
+const HANDSHAKE_TIMEOUT_MS = 3_000
+
+/** @internal Makes TLS connections to proxies. `ca`: the PEM of the CAs to trust in place of Node's. */
+export function proxyConnect(ca?: string): Connect {
+  return (address) =>
+    new Promise((resolve, reject) => {
+      const at = parseHostPort(address)
+      if (at === undefined) throw new Error(`'${address}' is not an address`)
+      const socket = connect({ ...at, lookup, ca, servername: isIP(at.host) === 0 ? at.host : '' })
+      socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(new Error('no TLS handshake within 3 s')))
+      socket.once('secureConnect', () => resolve(socket.setTimeout(0)))
+      // After the handshake, the socket's new owner handles its errors.
+      socket.on('error', (error) => {
+        const isUntrusted = Boolean(socket.authorizationError)
+        reject(
+          isUntrusted
+            ? new NotProved(`the certificate of the proxy ${address} is not trusted: ${error.message}`)
+            : error,
+        )
+      })
+    })
+}
+
+/** @internal Dials WebSockets through such connections. */
+export function proxyDial(ca?: string): Dial {
+  const connectTo = proxyConnect(ca)
+  return (address, path) => dialWs(address, path, connectTo)
+}

@@ -1,0 +1,114 @@
+// Passes a client's request or WebSocket on to another server of the cluster, for clients that can reach only
+// this one. The relay shows no certificate and adds no rights: the other server authorizes the client's token.
+import { request as send } from 'node:http'
+import { pipeline } from 'node:stream'
+import { plainConnect, type Connect } from '../http/client.js'
+import { parseRelayPath } from '../http/relay-path.js'
+import type { RelayTargets } from '../link/channel.js'
+import type { IncomingMessage, ServerResponse, Socket } from '../process/node-types.js'
+import { accepted } from '../process/open-files.js'
+import { clearTimeout, setTimeout } from '../time/timers.js'
+import { proofOf } from '../tls/proof.js'
+import { strangers } from './unauthenticated.js'
+
+const CONNECT_TIMEOUT_MS = 1_000
+/** The relay cannot tell whether a client is authorized, so relayed clients get only this share of the connections. */
+const MAX_SHARE = 1 / 4
+
+type Reject = (status: number, reason: string) => void
+
+/** The number of relayed connections in this process. */
+let relayed = 0
+
+export class Relay {
+  readonly #targets: RelayTargets
+  readonly #connectSecure: Connect
+
+  /** `connectSecure` continues connections that arrived by TLS. */
+  constructor(targets: RelayTargets = () => 'self', connectSecure: Connect = plainConnect) {
+    this.#targets = targets
+    this.#connectSecure = connectSecure
+  }
+
+  /** Returns false when the request is for this server. */
+  takeRequest(request: IncomingMessage, response: ServerResponse): boolean {
+    const reject: Reject = (status, reason) => void response.writeHead(status).end(`${reason}\n`)
+    return this.#take(request, reject, (upstream, path) => {
+      const { method, headers } = request
+      const passed = send({ createConnection: () => upstream, method, path, headers }, (answer) => {
+        response.writeHead(answer.statusCode!, answer.headers).flushHeaders()
+        // A failure destroys both streams, which is how the client learns of it.
+        pipeline(answer, response, () => upstream.destroy())
+      })
+      request.pipe(passed.on('error', () => response.destroy()))
+    })
+  }
+
+  /** Returns false when the upgrade is for this server. After the handshake, bytes are copied unread. */
+  takeUpgrade(request: IncomingMessage, head: Uint8Array, reject: Reject): boolean {
+    const { socket, method, rawHeaders } = request
+    return this.#take(request, reject, (upstream, path) => {
+      const lines = rawHeaders.map((text, i) => (i % 2 === 0 ? `${text}: ` : `${text}\r\n`))
+      upstream.write(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`, 'latin1')
+      upstream.write(head)
+      upstream.once('close', () => socket.destroySoon())
+      socket.pipe(upstream).pipe(socket)
+    })
+  }
+
+  #take(request: IncomingMessage, reject: Reject, pass: (upstream: Socket, path: string) => void): boolean {
+    const asked = parseRelayPath(request.url)
+    if (asked === undefined) return false
+    const addresses = this.#targets(asked.address)
+    if (addresses === 'self') {
+      request.url = asked.path
+      return false
+    }
+    request.socket.on('error', () => request.socket.destroy())
+    if (addresses.length === 0) reject(404, 'no server of this cluster is known at that address')
+    else if (parseRelayPath(asked.path) !== undefined) reject(400, 'a request is relayed only once')
+    else if (relayed >= accepted.limits.clients * MAX_SHARE) reject(503, 'this server relays too many connections')
+    else void this.#connect(request.socket, addresses, reject, (upstream) => pass(upstream, asked.path))
+    return true
+  }
+
+  async #connect(
+    client: Socket,
+    addresses: readonly string[],
+    reject: Reject,
+    pass: (upstream: Socket) => void,
+  ): Promise<void> {
+    relayed++
+    accepted.count++
+    client.once('close', () => {
+      relayed--
+      accepted.count--
+    })
+    strangers.hears(client)
+    // A client without TLS must not look like one with TLS to the other server.
+    const connect = proofOf(client) === undefined ? plainConnect : this.#connectSecure
+    const problems: string[] = []
+    for (const address of addresses) {
+      const timeoutMs = address === addresses.at(-1) ? 3 * CONNECT_TIMEOUT_MS : CONNECT_TIMEOUT_MS
+      const upstream = await inTime(connect(address), timeoutMs).catch((error: NodeJS.ErrnoException) => {
+        problems.push(`${address} (${error.code ?? error.message})`)
+      })
+      if (client.destroyed) return void upstream?.destroy()
+      if (upstream === undefined) continue
+      client.once('close', () => upstream.destroy())
+      return pass(upstream.setNoDelay())
+    }
+    // The reason becomes part of a status line.
+    reject(502, `the relay cannot reach ${problems.join(', ')}`.replaceAll(/[^ -~]/g, ' '))
+  }
+}
+
+function inTime(connecting: Promise<Socket>, timeoutMs: number): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      reject(new Error('timed out'))
+      connecting.then((late) => late.destroy(), reject)
+    }, timeoutMs)
+    connecting.then(resolve, reject).finally(() => clearTimeout(timer))
+  })
+}

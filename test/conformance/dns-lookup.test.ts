@@ -1,0 +1,91 @@
+// Look-ups when name servers do not answer for some names. The system's resolver is a model with two threads, and
+// the name server is one of this test.
+import { createSocket } from 'node:dgram'
+import dns from 'node:dns'
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
+import { plainConnect, wsDialer } from '@coppice/runtime'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+
+const THREADS = 2
+/** The look-ups that the system's resolver has been given and has not finished. */
+let pending: { name: string; done: (error: Error | null, found?: dns.LookupAddress[]) => void }[]
+let port: number
+
+const isDead = (name: string) => name.startsWith('dead')
+const reach = (name: string) =>
+  plainConnect(`${name}:${port}`).then(
+    (socket) => (socket.destroy(), 'connected'),
+    (error) => error.code,
+  )
+
+function runThreads(): void {
+  const next = pending.slice(0, THREADS).find(({ name }) => !isDead(name))
+  if (next === undefined) return
+  pending.splice(pending.indexOf(next), 1)
+  next.done(null, [{ address: '127.0.0.1', family: 4 }])
+  runThreads()
+}
+
+function timeOut(): void {
+  for (const { done } of pending.splice(0)) done(Object.assign(new Error('timed out'), { code: 'EAI_AGAIN' }))
+}
+
+/** Answers A queries for healthy names with 127.0.0.1, and nothing for dead ones. */
+async function nameServer(): Promise<string> {
+  const socket = createSocket('udp4', (query, from) => {
+    const end = query.indexOf(0, 12) + 5
+    if (isDead(query.toString('latin1', 13))) return
+    const answer = query.readUInt16BE(end - 4) === 1 ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1] : []
+    const head = [query[0]!, query[1]!, 0x81, 0x80, 0, 1, 0, Math.sign(answer.length), 0, 0, 0, 0]
+    socket.send(Buffer.from([...head, ...query.subarray(12, end), ...answer]), from.port, from.address)
+  })
+  await once(socket.bind(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void socket.close())
+  return `127.0.0.1:${socket.address().port}`
+}
+
+beforeEach(async () => {
+  const server = createServer((socket) => socket.destroy())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  port = (server.address() as AddressInfo).port
+  pending = []
+  vi.spyOn(dns, 'getServers').mockReturnValue([await nameServer()])
+  vi.spyOn(dns, 'lookup').mockImplementation(((name: string, _: unknown, done: never) => {
+    pending.push({ name, done })
+    setImmediate(runThreads)
+  }) as never)
+  return () => {
+    timeOut()
+    server.close()
+    vi.restoreAllMocks()
+  }
+})
+
+test('a name has one look-up open, however often it is dialed', async () => {
+  const dialer = wsDialer({ linkKind: 'client-config', clusterId: () => '' })
+  for (let i = 0; i < 10; i++) dialer.dial(`dead-1.test:${port}`).close()
+  const attempts = [reach('dead-1.test'), reach('dead-1.test')]
+  expect(await reach('healthy.test')).toBe('connected')
+  expect(pending.map(({ name }) => name)).toEqual(['dead-1.test'])
+  timeOut()
+  expect(await Promise.all(attempts)).toEqual(['EAI_AGAIN', 'EAI_AGAIN'])
+})
+
+test('a healthy name is resolved while dead names occupy every thread', async () => {
+  for (const name of ['dead-2.test', 'dead-3.test', 'dead-4.test']) void reach(name)
+  expect(await reach('other.test')).toBe('connected')
+  expect(pending).toHaveLength(4)
+})
+
+test('names that have timed out share one thread', async () => {
+  const names = ['dead-5.test', 'dead-6.test']
+  const first = names.map(reach)
+  // A look-up counts as timed out when it fails after more than a second.
+  await new Promise((resolve) => setTimeout(resolve, 1_100))
+  timeOut()
+  await Promise.all(first)
+  for (const name of names) void reach(name)
+  expect(await reach('healthy.test')).toBe('connected')
+  expect(pending.map(({ name }) => name)).toEqual(['dead-5.test'])
+})

@@ -1,0 +1,77 @@
+// The code paths of macOS and Windows, run here under a changed `process.platform`. These tests show which calls
+// are made, not what those systems do with them.
+import type * as ChildProcess from 'node:child_process'
+import type * as Fs from 'node:fs'
+import { constants, mkdtempSync, openSync, closeSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+
+const calls = vi.hoisted((): string[] => [])
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof Fs>()
+  return {
+    ...fs,
+    fdatasyncSync: (fd: number) => (calls.push('flush'), fs.fdatasyncSync(fd)),
+    fdatasync: (fd: number, done: Fs.NoParamCallback) =>
+      fs.fdatasync(fd, (error) => (calls.push('flush'), done(error))),
+  }
+})
+vi.mock('node:child_process', async (original) => ({
+  ...(await original<typeof ChildProcess>()),
+  execFileSync(program: string, args: string[]) {
+    if (program !== 'powershell.exe') throw new Error(`spawnSync ${program} ENOENT`)
+    return args.at(-1)!.includes('StartTime') ? '133700000000000000\r\n' : '4 0\r\n812 4\r\n'
+  },
+}))
+
+function pretend(platform: string): string {
+  const actual = Object.getOwnPropertyDescriptor(process, 'platform')!
+  const dir = mkdtempSync(join(tmpdir(), 'coppice-platform-'))
+  Object.defineProperty(process, 'platform', { value: platform })
+  onTestFinished(() => {
+    Object.defineProperty(process, 'platform', actual)
+    rmSync(dir, { recursive: true, force: true })
+  })
+  return dir
+}
+
+test('on macOS, the log flushes the drive before it acknowledges a small or a large write', async () => {
+  await import('@coppice/runtime')
+  const dir = pretend('darwin')
+  const { DurableWriter } = await import('../../packages/replica/src/shell/log/durable-write.js')
+  const fd = openSync(join(dir, 'log'), constants.O_RDWR | constants.O_CREAT)
+  for (const bytes of [10, 1_000_000]) {
+    calls.length = 0
+    const written = new Promise((resolve) =>
+      new DurableWriter().write(fd, [new Uint8Array(bytes)], bytes, 0, () => resolve([...calls])),
+    )
+    expect(await written).toEqual(['flush'])
+  }
+  closeSync(fd)
+})
+
+test('on macOS, the store flushes the drive before it acknowledges a commit', async () => {
+  const { openLmdb } = await import('@coppice/runtime/server')
+  const store = openLmdb(join(pretend('darwin'), 'store'), { tables: ['meta'], onFailure: expect.fail })
+  calls.length = 0
+  const durable = new Promise((resolve) =>
+    store.commit(
+      () => store.table('meta').put(1, Uint8Array.of(1)),
+      () => resolve([...calls]),
+    ),
+  )
+  expect(await durable).toEqual(['flush'])
+  await store.close()
+})
+
+test('on Windows, processes are identified without ps', async () => {
+  const { allProcesses, isRunning, startTimeOf } = await import('../../packages/server/src/process/processes.js')
+  pretend('win32')
+  expect(isRunning({ pid: process.pid, startTime: startTimeOf(process.pid) ?? '' })).toBe(true)
+  expect(isRunning({ pid: process.pid, startTime: '1' })).toBe(false)
+  expect(allProcesses()).toMatchObject([
+    { pid: 4, parent: 0 },
+    { pid: 812, parent: 4 },
+  ])
+})
