@@ -1,6 +1,6 @@
 // Submits the operation of one write until the store accepts it. The write is repeated while cache leases
 // block it (PROTOCOL 9), and while the group runs a version that does not support it (docs/design/versions.md).
-// It keeps its place in the order of the connection's writes meanwhile.
+// The write keeps its place in the order of the connection's writes meanwhile.
 import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import { ParsedOperation } from '../../core/wire/operations.js'
