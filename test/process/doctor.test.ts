@@ -138,6 +138,39 @@ test('addressesOfTwoClusters_ofNone_andOfARemovedConfigServer', async () => {
   ])
 })
 
+test('replicaThatOnlyThisClientCannotReach_isNotSaidToHaveFailed', async () => {
+  // The replica reaches the config server, but advertises an address at which nothing listens.
+  const [config, listen, advertised] = [await freeAddress(), await freeAddress(), await freeAddress()]
+  const servers = [
+    ['config', 'c1', config, 'configsvc', '--peers', `c1=${config}`, '--wanted', '1'],
+    ['replica', 'r1', listen, 'replica', '--config', config, '--advertise', advertised],
+  ] as const
+  for (const [kind, id, address, ...more] of servers) {
+    const dataDir = join(dir, 'cut-off', id)
+    others.push(
+      new ServerProcess({ id, kind, address, dataDir }, [
+        COMMAND,
+        'server',
+        ...more,
+        '--id',
+        id,
+        '--listen',
+        address,
+        '--data',
+        dataDir,
+      ]),
+    )
+    await others.at(-1)!.start()
+  }
+  await until('the group', () => others.at(-1)!.events.some(({ event }) => event === 'activated'))
+  const found = await doctor('--config', config)
+  expect(found).toContainEqual(
+    finding('client-cut-off', 'this host cannot reach r1, although', 'between this host and r1'),
+  )
+  expect(found.map(({ name }) => name)).not.toContain('members')
+  expect((await runCommand(['status', '--check', '--config', config])).code).toBe(4)
+})
+
 /** A closed cluster of one config server and one replica. */
 async function closedCluster(name: string, ca: TestCa, options: IssueOptions): Promise<ServerProcess[]> {
   const c1 = await freeAddress()

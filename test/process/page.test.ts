@@ -1,5 +1,7 @@
 // The page in a real browser: a newcomer kills the primary and sees who takes over. Skipped where no
 // Chromium is installed.
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { connect } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -34,6 +36,7 @@ test.skipIf(BROWSER === undefined)('page_primaryKilledByItsButton_showsWhoLeadsN
   await shown(new RegExp(`${first} was killed`))
   const [, next] = await shown(new RegExp(`(?!${first})(r\\d) is the primary`))
   await shown(/epoch 2: primary r\d.*because a server failed/)
+  await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d\)/)
   const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
   expect(members[0]).toBe(next)
   expect(problems).toEqual([])
@@ -81,6 +84,37 @@ test.skipIf(BROWSER === undefined)('page_openedBeforeAnythingWasNoted_showsAnEmp
     return chart.element.innerText
   })`)
   expect(words).toContain('no data yet')
+})
+
+test.skipIf(BROWSER === undefined)('page_belowThePathOfAProxy_showsAllGroups_andNamesTheGroupOfEvents', async () => {
+  expect((await dev.coppice(['group', 'create', 'orders'])).code).toBe(0)
+  const upstream = dev.clusterJson.configServers[0]!.address
+  const outside: string[] = []
+  const proxy = createServer(({ url = '', method }, response) => {
+    if (!url.startsWith('/ops/coppice/')) return void (outside.push(url), response.writeHead(404).end())
+    const forward = request(`http://${upstream}${url.slice('/ops/coppice'.length)}`, { method }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
+    })
+    response.once('close', () => forward.destroy())
+    forward.on('error', () => response.destroy()).end()
+  })
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
+  const direct = page
+  page = await browser!.newPage()
+  try {
+    await page.goto(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ops/coppice/`)
+    await shown(/main\s+r\d\s+3 of 3\s+r\d\s+healthy\s+orders\s+r\d\s+3 of 3\s+r\d\s+healthy/)
+    await page.getByRole('link', { name: 'orders' }).click()
+    await shown(/group orders of cluster/)
+    await shown(/r\d is the primary of epoch \d+ \(group orders\)/)
+    await shown(/c\d activated epoch .*\(group main\)/)
+    await shown(/No lock is held/)
+    expect(outside).toEqual([])
+  } finally {
+    await page.close()
+    page = direct
+    proxy.close().closeAllConnections()
+  }
 })
 
 test.skipIf(BROWSER === undefined)('page_itsServerGone_goesOnAtAnother', async () => {

@@ -1,10 +1,10 @@
-// One chart: lines over time, with a line where each epoch began.
+// A time series chart, with a vertical line at the start of each epoch.
 import UPlot from './uplot.js'
 import { make, say } from './dom.js'
 import { figure, moment } from './text.js'
 
 const HEIGHT = 170
-/** Lines differ by their strokes too. */
+/** Series differ by dash pattern as well as by colour. */
 const DASHES = [[], [8, 4], [2, 3], [12, 4, 2, 4], [5, 2], [1, 5]]
 
 const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim()
@@ -25,7 +25,7 @@ export class Chart {
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => (this.#names = ''))
   }
 
-  /** `names`: of the lines, in the order of the values behind the times. */
+  /** `names` labels the series, in the order in which they follow the times in `data`. */
   show(names, data, epochs) {
     this.#epochs = epochs
     const key = names.join('\n')
@@ -35,13 +35,13 @@ export class Chart {
       this.#plot = new UPlot(this.#options(names), data, this.#frame)
       this.#frame.querySelector('.u-wrap').setAttribute('aria-hidden', 'true')
     } else this.#plot.setData(data)
-    // Where nobody points, the legend says how it is now; a page that was just opened has no moment yet.
+    // Without a cursor, the legend shows the newest values. A page that was just opened has none yet.
     const isPointedAt = this.#plot.cursor.left >= 0
     if (!isPointedAt && data[0].length > 0) this.#plot.setLegend({ idx: data[0].length - 1 })
     say(this.#now, this.#summary(data))
   }
 
-  /** What the chart shows, for those who do not see it. */
+  /** A text summary of the chart, for screen readers. */
   #summary([, ...lines]) {
     const highest = (values) => values.reduce((x, y) => Math.max(x, y ?? -Infinity), -Infinity)
     const most = highest(lines.map(highest))
@@ -103,7 +103,7 @@ export class Chart {
       ctx.stroke()
       const words = `epoch ${epoch}`
       const width = ctx.measureText(words).width + 8 * pixels
-      // The newest stands beside its line in any case; older ones that would cover it are left out.
+      // The newest epoch is always labelled; older labels that would overlap it are left out.
       const left = taken === Infinity && x + width > bbox.left + bbox.width ? x - width : x
       if (left + width > taken) continue
       ctx.fillText(words, left + 4 * pixels, bbox.top + 11 * pixels)

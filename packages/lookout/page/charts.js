@@ -1,4 +1,4 @@
-// What the charts show, and how far back.
+// Defines the charts and their time ranges.
 import { Chart } from './chart.js'
 import { make } from './dom.js'
 import { growth, Past, rate } from './past.js'
@@ -48,7 +48,7 @@ export function offerSpans(query) {
   past.load(asked, query).catch(() => undefined)
 }
 
-/** Answers how many writes a second there are now; undefined: not known yet. */
+/** Updates the charts, and returns the current writes per second, or undefined if that is not known yet. */
 export function showCharts(look) {
   past.add(look)
   for (const { chart, lines } of CHARTS) chart.show(Object.keys(lines), past.table(Object.values(lines)), look.epochs)

@@ -1,4 +1,4 @@
-// Buttons that break a dev cluster, or hand it over.
+// The buttons that inject faults into a development cluster, or move its primary.
 import { make } from './dom.js'
 
 const done = document.querySelector('#done')

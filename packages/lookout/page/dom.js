@@ -1,7 +1,7 @@
-// Makes and changes elements. Text from the cluster becomes text and never markup, and what stays the same
-// is not touched: focus and selection survive a look a second.
+// Creates and updates elements. Data from the cluster is always inserted as text and never as markup. Unchanged
+// elements are left alone, so focus and selection survive the update every second.
 
-/** A new element: `attributes` as in HTML, a function is a listener; undefined: left out. */
+/** Creates an element. An attribute whose value is a function becomes a listener, and an undefined one is omitted. */
 export function make(tag, attributes = {}, ...children) {
   const element = document.createElement(tag)
   for (const [name, value] of Object.entries(attributes)) {
@@ -16,7 +16,7 @@ export function say(element, text) {
   if (element.textContent !== text) element.textContent = text
 }
 
-/** Shows `items` as the children of `parent`, in their order: each keeps its element by its key. */
+/** Renders `items` as the children of `parent`, in order, and reuses the element of each key. */
 export function list(parent, items, keyOf, create, update) {
   const before = new Map([...parent.children].map((child) => [child.dataset.key, child]))
   let place = parent.firstElementChild

@@ -1,11 +1,11 @@
-// Epochs as a list through time, each with how long writes waited for it.
+// The list of epochs, each with its write pause.
 import { list, make, say } from './dom.js'
 import { duration, moment, names } from './text.js'
 
 const box = document.querySelector('#epochs')
-/** Nobody notices a shorter pause. */
+/** Users do not notice a shorter pause. */
 const SHORT_MS = 100
-const LONGEST_MS = 30_000
+const MAX_MS = 30_000
 
 const CAUSES = {
   bootstrap: 'the group was formed',
@@ -38,8 +38,8 @@ export function showEpochs({ atMs, epochs }) {
       const bar = item.querySelector('.bar')
       bar.hidden = writePauseMs === null
       bar.classList.toggle('short', writePauseMs < SHORT_MS)
-      // From 1 ms to half a minute: each third is a factor of 30.
-      bar.style.width = `${Math.max(2, Math.min(100, (100 * Math.log(Math.max(1, writePauseMs))) / Math.log(LONGEST_MS)))}%`
+      // The scale is logarithmic, from 1 ms to 30 s.
+      bar.style.width = `${Math.max(2, Math.min(100, (100 * Math.log(Math.max(1, writePauseMs))) / Math.log(MAX_MS)))}%`
     },
   )
 }

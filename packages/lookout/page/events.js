@@ -1,16 +1,16 @@
-// The newest events of all servers, in words, the last one first.
+// The recent events of all servers, newest first.
 import { list, make } from './dom.js'
 import { moment } from './text.js'
 
-const MOST = 200
+const MAX_ENTRIES = 200
 const box = document.querySelector('#events')
 let events = []
 let isFirst = true
 
 export function showEvents(look) {
   if (look.events.length === 0 && !isFirst) return
-  // By the clocks of the servers.
-  events = [...events, ...look.events].sort((x, y) => y.atMs - x.atMs).slice(0, MOST)
+  // The order follows the servers' own clocks.
+  events = [...events, ...look.events].sort((x, y) => y.atMs - x.atMs).slice(0, MAX_ENTRIES)
   const classes = isFirst ? '' : 'new'
   isFirst = false
   list(

@@ -1,4 +1,4 @@
-// The page: each look at the cluster is shown in all its parts.
+// The dashboard's entry point: it passes each update to all sections.
 import { offerSpans, showCharts } from './charts.js'
 import { say } from './dom.js'
 import { showEpochs } from './epochs.js'

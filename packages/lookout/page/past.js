@@ -1,4 +1,4 @@
-// What the members noted over time: asked for once, and then continued with what each look brings.
+// The history of the replicas. It is loaded once, and then extended with the newest row of each update.
 const SPANS = [
   { name: '15 minutes', ms: 15 * 60_000, everyMs: 1_000 },
   { name: '4 hours', ms: 4 * 3_600_000, everyMs: 15_000 },
@@ -24,7 +24,7 @@ export class Past {
     this.#rows = new Map(found.map(([id, { rows }]) => [id, rows]))
   }
 
-  /** The newest rows, as the look has them. */
+  /** Appends the newest rows of an update. */
   add({ servers }) {
     for (const { id, row, kind, silence } of servers) {
       if (row === null || kind === 'config') continue
@@ -39,8 +39,8 @@ export class Past {
   }
 
   /**
-   * Times, and for each of `lines` its values there. A line gets what a row says by name, and the row before
-   * it, and answers undefined where nothing is known. What several servers say at once is added up.
+   * Returns the times, and the values of each of `lines` at those times. A line maps a row and its predecessor to a
+   * value, or to undefined if it is unknown. The values of several servers at the same time are summed.
    */
   table(lines) {
     const { everyMs } = this.span
@@ -56,17 +56,17 @@ export class Past {
           const found = line(this.#named(rows[i]), this.#named(rows[i - 1]))
           if (found !== undefined) own.set(place.get(slot(rows[i][0])), found)
         }
-        // Servers count at moments of their own: one that skips a slot is as it was.
+        // Servers sample at different moments, so one that skips a slot keeps its previous value.
         for (const [at, value] of [...own]) if (!own.has(at + 1) && own.has(at + 2)) own.set(at + 1, value)
         for (const [at, value] of own) sums[at] = (sums[at] ?? 0) + value
       }
       return sums
     })
-    // The newest waits for servers that have not told yet.
+    // The newest slot is held back until all servers have reported it.
     return [slots.map((each) => (each * everyMs) / 1_000), ...values].map((column) => column.slice(0, -1))
   }
 
-  /** What `line` says now, of all servers that answer; undefined: nothing is known. */
+  /** The current value of `line`, summed over all responding servers; undefined when it is unknown. */
   now(line) {
     const told = [...this.#newest.values()]
       .map(([before, now]) => (before === undefined ? undefined : line(this.#named(now), this.#named(before))))
@@ -79,13 +79,13 @@ export class Past {
   }
 }
 
-/** How much a sum grew since the row before; undefined where it began anew. */
+/** The increase of a counter since the previous row; undefined after a reset. */
 export function growth(now, before, name) {
   const grown = now[name] - before[name]
   return grown >= 0 && now.atMs > before.atMs ? grown : undefined
 }
 
-/** The same in a second. */
+/** The increase per second. */
 export function rate(now, before, name) {
   const grown = growth(now, before, name)
   return grown === undefined ? undefined : (1_000 * grown) / (now.atMs - before.atMs)

@@ -1,4 +1,4 @@
-// A line for each server: what it is, and how far it is behind.
+// One row for each server, with its role and its replication lag.
 import { list, make, say } from './dom.js'
 import { bytes, count, duration } from './text.js'
 import { deedsFor } from './deeds.js'
@@ -52,7 +52,7 @@ function cellsOf({ kind, id, zone, status, silence }, { members }, lag) {
   const words = { leader: 'config leader', configsvc: 'config server' }[role] ?? role
   return {
     role: `${words}${place}`,
-    // As the primary counts it.
+    // The lag is measured by the primary.
     behind: kind === 'config' || lag?.[id] === undefined ? '' : count(lag[id]),
     lease: kind === 'config' || role === 'spare' ? '' : lease === 'none' ? 'none' : duration(lease),
     disk: freeDiskBytes === undefined ? '' : bytes(freeDiskBytes),

@@ -1,9 +1,9 @@
-// Looks at the cluster through the server that the page came from, and goes on at another one when that
-// is gone.
+// Receives updates from the server of this page, and switches to another server when that one
+// fails.
 const GONE_MS = 3_000
 const ANSWER_MS = 1_500
 
-/** `onLook` gets each look; `onLost` the words to show while there is none. */
+/** `onLook` receives each update, and `onLost` a message to show while there are none. */
 export function follow(query, onLook, onLost) {
   let last
   let heardAt = performance.now()
@@ -27,19 +27,19 @@ export function follow(query, onLook, onLost) {
     else onLost(`${who} does not answer, and no other server can be reached from here. Trying again …`)
   }
   setInterval(watch, 1_000)
-  // A server that refuses ends the stream for good: it may want the password again.
+  // A refusal closes the stream permanently. Reloading lets the browser ask for the password again.
   source.addEventListener('error', () => {
     if (source.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), GONE_MS)
   })
 }
 
-/** The address of a server that answers now, of those that answered last. */
+/** The address of another server that was up in the last update and responds now. */
 async function firstThatLives(look) {
   const others = (look?.servers ?? []).filter(({ id, address, silence }) => {
     return silence === null && id !== look.from.id && address !== location.host
   })
   const answers = others.map(async ({ address }) => {
-    // What it says cannot be read from here; that it answers is enough.
+    // The response is opaque to this origin, but its arrival is enough.
     await fetch(`${location.protocol}//${address}/livez`, { mode: 'no-cors', signal: AbortSignal.timeout(ANSWER_MS) })
     return address
   })

@@ -1,4 +1,4 @@
-// Locks and sessions: asked for every few seconds while the page is seen. Their names are users' text.
+// The tables of locks and sessions, refreshed every few seconds while the page is visible. Their names are user data.
 import { list, make, say } from './dom.js'
 import { count, duration } from './text.js'
 
@@ -45,7 +45,7 @@ async function show(table, query) {
   const { box, none, heads, key, cells } = table
   const asked = (table.asked = (table.asked ?? 0) + 1)
   const { entries, more, problem } = await fetched(table.path + query)
-  // A later question was answered sooner.
+  // A newer request has overtaken this one.
   if (asked !== table.asked) return
   const isEmpty = entries.length === 0
   if (box.childElementCount === 0) {

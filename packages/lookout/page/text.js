@@ -1,4 +1,4 @@
-// Numbers and times as people read them.
+// Formats numbers and times for display.
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, notation: 'compact' })
 const clock = new Intl.DateTimeFormat([], { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' })
@@ -27,7 +27,7 @@ export function duration(ms) {
   return ms < 48 * 3_600_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / (24 * 3_600_000))} days`
 }
 
-/** A moment; the day too, when it was long before `nowMs`. */
+/** Formats a time of day, with the date if it was long before `nowMs`. */
 export function moment(atMs, nowMs) {
   return (nowMs - atMs > 12 * 3_600_000 ? day : clock).format(atMs)
 }

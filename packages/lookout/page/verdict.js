@@ -1,4 +1,4 @@
-// The answer before all details: is it well, who leads, what happened last.
+// The summary at the top of the dashboard: overall health, the primary, and the last write pause.
 import { list, make, say } from './dom.js'
 import { longestRecentPause } from './pause.js'
 import { count, duration, figure, moment, names } from './text.js'

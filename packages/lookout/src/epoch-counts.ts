@@ -1,9 +1,9 @@
-// Counts changes of epoch and what they cost, by the events of the config server that led them.
+// Counts epoch changes and their pauses, from the events of the config server that led them.
 import { causeSchema, Durations, type Cause, type EpochFigures, type EventName } from '@coppice/protocol'
 import type { LogFields } from '@coppice/runtime/server'
 
 export class EpochCounts {
-  /** From nought: whoever looks at growth must see the first one. */
+  /** All counters start at zero, so that Prometheus sees the first increase. */
   readonly #changes = Object.fromEntries(causeSchema.options.map((cause) => [cause, 0])) as Record<Cause, number>
   readonly #writePauses = new Durations()
   readonly #readPauses = new Durations()

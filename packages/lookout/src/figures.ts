@@ -1,5 +1,5 @@
-// The figures of one server at one moment: plain numbers. What only grows has been counted since its
-// process began.
+// The statistics of one server at one moment. Counters are cumulative since the start of the
+// process.
 import {
   DURATION_BOUNDS_MS,
   type ClusterId,
@@ -15,25 +15,25 @@ import { wallMs } from '@coppice/runtime'
 import type { ServerRole } from '@coppice/runtime/server'
 import type { ServerToLookAt } from './server-to-look-at.js'
 
-/** What a server says of itself in figures; a config server has `config`, a replica `replica`. */
+/** The statistics that a server's core provides. A config server has `config`, and a replica has `replica`. */
 export interface OwnFigures {
-  /** How late its event loop was. */
+  /** The delays of the event loop. */
   readonly loopDelays: CountedDurations
   readonly config?: ConfigFigures
   readonly replica?: ReplicaFigures
 }
 
-/** From when until when a certificate counts, ms since 1970. */
+/** The validity period of a certificate, in ms since 1970. */
 export interface Certificate {
   readonly notBeforeMs: Millis
   readonly notAfterMs: Millis
 }
 
-/** Of the process in which it runs, whoever else runs there. */
+/** The statistics of the whole process, which may host several groups or servers. */
 export interface ProcessFigures {
   readonly upMs: Millis
   readonly cpuMs: Millis
-  /** All memory that it has of the machine, and the part that JavaScript uses. */
+  /** The resident memory, and the used part of the JavaScript heap. */
   readonly memoryBytes: number
   readonly heapBytes: number
 }
@@ -52,24 +52,24 @@ export interface BackupStatus {
   readonly failures: number
 }
 
-/** A server in figures. */
+/** The response of `/stats`. */
 export interface Figures extends OwnFigures {
   readonly id: NodeId
   readonly role: ServerRole
-  /** Name of its cluster; '' until it knows it. */
+  /** The id of the cluster; '' until the server knows it. */
   readonly cluster: ClusterId
-  /** Of a replica. */
+  /** Present on replicas. */
   readonly group?: GroupName
-  /** When, by the server's clock, ms since 1970. */
+  /** The time of the sample by the server's clock, in ms since 1970. */
   readonly atMs: Millis
-  /** Upper ends of the buckets of all durations, ms; the last bucket has none. */
+  /** The upper bounds of all histogram buckets in ms; the last bucket is unbounded. */
   readonly boundsMs: readonly Millis[]
   readonly process: ProcessFigures
-  /** Of a config server: what became of epochs while it led. */
+  /** On a config server: the epoch changes that it has led. */
   readonly epochs?: EpochFigures
-  /** The certificate that it shows, where there are some. */
+  /** The server's certificate, if it uses TLS. */
   readonly certificate?: Certificate
-  /** When the newest backup was taken that this server knows of, ms since 1970. */
+  /** The time of the newest backup that this server knows of, in ms since 1970. */
   readonly backupAtMs?: Millis
   /** Present when backups are scheduled. */
   readonly backups?: BackupStatus

@@ -1,5 +1,5 @@
-// What our declarations mention of Node. Programs may be compiled without its types: then these are
-// `any`, and nothing else is missed.
+// The Node types that this package's declarations mention. In a program that is compiled without Node's types,
+// they become `any`, and everything else keeps its type.
 
 /** @ts-ignore */
 export type { IncomingMessage, ServerResponse } from 'node:http'

@@ -1,4 +1,4 @@
-// A server as its host shows it to the lookout.
+// The interface through which the HTTP routes reach their server.
 import type {
   ClientToConfig,
   ClientToReplica,
@@ -17,32 +17,32 @@ import type { StartedBy } from './findings/seen.js'
 import type { Route } from './route.js'
 import type { HttpRefusal } from './who-asks.js'
 
-/** What a server is asked as a client of it: every server knows these. */
+/** The client requests that both config servers and replicas accept. */
 export type Question = Extract<ClientToConfig, ClientToReplica>
-/** And what it answers. */
+/** The response to a `Question`. */
 export type Answer = ConfigToClient | ReplicaToClient
 
-/** Something that is done to a server on purpose, to see what happens. */
+/** A fault or handover that the dashboard of a development cluster can request. */
 export interface Deed {
   readonly what: 'kill' | 'pause' | 'resume' | 'handover'
   readonly id: NodeId
 }
 
-/** Who started this server, and looks after it. */
+/** The supervisor that started this server. */
 export interface Keeper {
   readonly by: StartedBy
   /**
-   * Carries out what a person asks for on the page; resolves with what was done, rejects with why it
-   * was not. Only where a cluster is there to be broken.
+   * Performs an action of the dashboard, and resolves with a description of it or rejects with the reason for
+   * failure. Present only in development clusters.
    */
   readonly carryOut?: ((deed: Deed) => Promise<string>) | undefined
-  /** When the newest backup was taken that it keeps of this server; ms since 1970. */
+  /** The time of the newest scheduled backup of this server, in ms since 1970. */
   readonly backupAtMs?: (() => Millis | undefined) | undefined
   /** The state of the server's scheduled backups; undefined when none are scheduled. */
   readonly backups?: (() => BackupStatus | undefined) | undefined
 }
 
-/** A server as its host shows it. */
+/** The interface through which the HTTP routes reach their server. */
 export interface ServerToLookAt {
   readonly role: ServerRole
   readonly id: NodeId
@@ -57,38 +57,38 @@ export interface ServerToLookAt {
     /** Why this caller may not list them; undefined when it may. */
     refusalOf(who: Shown): Promise<HttpRefusal | undefined>
   }
-  /** Name of its cluster; '' until it knows it. */
+  /** The id of the cluster; '' until the server knows it. */
   clusterId(): ClusterId
-  /** Whom it admits. */
+  /** The authentication mode: disabled (`open`), permissive (`both`) or strict (`closed`). */
   door(): 'open' | 'both' | 'closed'
-  /** Why it cannot serve reads now; undefined: it can. No such method: it serves as soon as it answers. */
+  /** The reason why it cannot serve reads now, or undefined. Without this method, it is ready as soon as it responds. */
   whyNotReady?(): Promise<string | undefined>
-  /** What it counts now. */
+  /** The current statistics. */
   figures(): OwnFigures
-  /** The certificate that it shows; undefined: none. */
+  /** The server's certificate; undefined without TLS. */
   certificate(): Certificate | undefined
-  /** The other servers, as it reaches them. */
+  /** The state of its links to other servers. */
   links(): readonly PeerLink[]
-  /** What it has counted; only of a replica. */
+  /** Present on replicas. */
   replica?(): ReplicaVitals
-  /** Asks it as a client that has shown this. Rejects when it does not answer. */
+  /** Sends a client request with these credentials. Rejects when the server does not respond. */
   ask(who: Shown, question: Question): Promise<Answer>
-  /** What a config server knows of a group. */
+  /** Reads a group's register; present on config servers. */
   askGroup?(who: Shown, group: GroupName): Promise<ConfigToClient>
-  /** Addresses of config servers that it knows. */
+  /** The addresses of the config servers that it knows. */
   configServers(): readonly string[]
-  /** Reaches other servers by HTTP; undefined: it cannot. */
+  /** Connects to other servers for HTTP requests; undefined when the transport cannot. */
   readonly connect?: Connect | undefined
   /**
-   * All that it stores, as a backup, for somebody who may have that. No such method: it has nothing that
-   * could be restored.
+   * Streams a backup file to an authorised caller. Absent on servers that hold no state of a
+   * group.
    */
   backup?(who: Shown): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
-  /** Further paths, by what the server holds. */
+  /** Additional routes of the server's state machine. */
   readonly routes?: ReadonlyMap<string, Route> | undefined
 }
 
-/** The server as whoever asks itself. */
+/** The credentials with which a server sends requests to itself. */
 export function itself({ role, id, group }: ServerToLookAt): Shown {
   return { peer: { cluster: '', role, id }, secure: true, token: '', group }
 }

@@ -52,3 +52,11 @@ export function isName(name: string): boolean {
 
 /** @internal In place of a server's id in `Dialer.dial`: any server of the dialer's role will do. */
 export const ANY_SERVER = '*'
+
+/**
+ * The option that selects a group in a printed command, with a leading space; '' for the default group.
+ * @internal
+ */
+export function groupOptionOf(group: GroupName = DEFAULT_GROUP): string {
+  return group === DEFAULT_GROUP ? '' : ` --group ${group}`
+}

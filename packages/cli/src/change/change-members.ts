@@ -33,6 +33,7 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     const undo = preview.undo
     if (settings.output === 'json') return printJson({ epoch, members: after, message, before: state.members, undo })
     print(`epoch ${epoch}: ${after.join(', ')}`)
-    if (state.members.length > 0 && after.join() !== state.members.join()) note(`undo: ${undoOf(state.members)}`)
+    if (state.members.length > 0 && after.join() !== state.members.join())
+      note(`undo: ${undoOf(state.members, state.group)}`)
   })
 }

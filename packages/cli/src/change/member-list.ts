@@ -1,7 +1,7 @@
 // The members after an operator's change, the primary first, or the reason why there is no such
 // change.
 import { minReplicasOf } from '@coppice/lookout/words'
-import type { ConfigState, NodeId } from '@coppice/protocol'
+import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 
 export type Change =
@@ -10,7 +10,7 @@ export type Change =
   | { readonly kind: 'remove'; readonly ids: readonly NodeId[] }
   | { readonly kind: 'replace'; readonly old: NodeId; readonly by: NodeId }
 
-type Known = Pick<ConfigState, 'members' | 'servers' | 'params'>
+type Known = Partial<Pick<ConfigState, 'group'>> & Pick<ConfigState, 'members' | 'servers' | 'params'>
 
 /**
  * Members after the change. The primary stays first; when it goes, the member behind it leads.
@@ -74,6 +74,6 @@ function refuseTooFew(state: Known, left: readonly NodeId[]): void {
   throw new CliError(
     EXIT.conditionNotMet,
     `${left.length} ${left.length === 1 ? 'member' : 'members'} would be left, minReplicas is ${minReplicas}. ` +
-      `To do it all the same: coppice reconfigure --to ${left.join(',')}`,
+      `To do it all the same: coppice reconfigure --to ${left.join(',')}${groupOptionOf(state.group)}`,
   )
 }

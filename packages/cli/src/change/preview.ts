@@ -2,7 +2,7 @@
 // failures the group then survives.
 import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/lookout/words'
-import type { ConfigState, NodeId, ProcessStatus } from '@coppice/protocol'
+import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import { askServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.js'
 import { toleratedFailures } from './member-list.js'
@@ -67,12 +67,12 @@ export function previewOf(state: ConfigState, after: readonly NodeId[], answers:
     minReplicas: minReplicasOf(state, after.length),
     toleratedFailures: toleratedFailures(state, after.length),
     problem,
-    undo: before.length === 0 ? null : undoOf(before),
+    undo: before.length === 0 ? null : undoOf(before, state.group),
   }
 }
 
-export function undoOf(before: readonly NodeId[]): string {
-  return `coppice reconfigure --to ${before.join(',')}`
+export function undoOf(before: readonly NodeId[], group: string): string {
+  return `coppice reconfigure --to ${before.join(',')}${groupOptionOf(group)}`
 }
 
 export function previewText(p: Preview): string {

@@ -65,6 +65,11 @@ export class Interview {
       .catch(() => undefined)
   }
 
+  /** The counters of a replica in another group; undefined when it does not respond. */
+  vitalsIn(group: string, address: string): Promise<Vitals | undefined> {
+    return this.#json<Vitals>(address, '/process', { ...this.way, group })
+  }
+
   async groupAt(address: string, group?: string): Promise<SaidOfGroup> {
     try {
       return { state: (await this.#clientOf(address, group).getGroup()).state }

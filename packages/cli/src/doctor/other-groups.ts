@@ -37,7 +37,7 @@ export async function lookAtOtherGroups(
 }
 
 async function replicaIn(
-  { group }: ConfigState,
+  { group, members }: ConfigState,
   { id, address, zone }: ServerEntry,
   servers: readonly Looked[],
   interview: Interview,
@@ -48,6 +48,8 @@ async function replicaIn(
   const problem = process?.groups?.find((each) => each.group === group)?.problem
   if (problem !== undefined) return { ...known, diagnosis: notRunning(id, group, problem) }
   const status = await interview.statusIn(group, address)
+  // Only the primary counts where writes come from.
+  if (status !== undefined && id === members[0]) return { ...known, status, vitals: await interview.vitalsIn(group, address) }
   if (status !== undefined) return { ...known, status }
   return process === undefined
     ? known

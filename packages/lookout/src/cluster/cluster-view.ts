@@ -1,4 +1,4 @@
-// The whole cluster as one server sees it, for as long as somebody looks: it asks all others once a
+// One server's view of the whole cluster. While a dashboard is open, it polls all other servers once a
 // second.
 import type {
   ConfigState,
@@ -18,30 +18,30 @@ import { glimpseOf, type Glimpse, type Heard, type Memory, type Standing } from 
 import { askGlimpse, KnownServer, type Place } from './known-server.js'
 
 const EVERY_MS = 1_000
-/** Those who answer do so sooner; the others are shown as they were. */
+/** Healthy servers respond within this time; for the others, the last known status is shown. */
 const ANSWERS_MS = 250
-/** What was never heard of is waited for a little longer than until it counts as silent. */
+/** The first poll waits slightly longer than a server needs to count as unresponsive. */
 const FIRST_ANSWERS_MS = 2_000
-/** Events of all servers that are kept for those who come next. */
-const MOST_EVENTS = 500
+/** The number of events that are kept for dashboards that connect later. */
+const MAX_EVENTS = 500
 
-/** An event with the server that told of it. */
+/** An event, and the server that reported it. */
 export interface ClusterEvent extends ToldEvent {
   readonly server: NodeId | ''
 }
-/** A server as the page shows it. */
+/** A server as the dashboard shows it. */
 export interface SeenServer extends Place {
   readonly status: ProcessStatus | null
   readonly row: readonly number[] | null
   readonly standing: Standing | null
-  /** Why it does not answer; null: it does. */
+  /** The reason why it does not respond; null when it responds. */
   readonly silence: string | null
 }
-/** An epoch, with its beginning if somebody remembers it. */
+/** An epoch, with its start time if any server remembers it. */
 export interface SeenEpoch extends EpochSummary {
   readonly atMs: number | null
 }
-/** How the cluster is. */
+/** One update of the dashboard. */
 export interface ClusterLook {
   readonly atMs: number
   readonly clusterId: string | null
@@ -49,9 +49,9 @@ export interface ClusterLook {
   readonly epoch: number | null
   /** Primary first. */
   readonly members: readonly NodeId[]
-  /** Who leads the config servers. */
+  /** The config leader. */
   readonly leader: NodeId | null
-  /** What is wrong and what to do, in plain words. */
+  /** The current problems and their remedies, one line each. */
   readonly problems: readonly string[]
   /** All groups of the cluster by name; empty while no config leader responds. */
   readonly groups: readonly (GroupLiveness & { readonly group: GroupName })[]
@@ -70,9 +70,9 @@ export class ClusterView {
   #state: ConfigState | undefined
   #configuration: Configuration | undefined
   #timer: Timer | undefined
-  /** The look that was begun for whoever came last. */
+  /** The poll that was started for the most recent viewer. */
   #newest: Promise<void> | undefined
-  /** Of all servers, as they came; the position of the first that is kept. */
+  /** The events of all servers in order of arrival. `#forgotten` is the position of the first one. */
   #events: ClusterEvent[] = []
   #forgotten = 0
 
@@ -82,7 +82,7 @@ export class ClusterView {
     this.#group = group
   }
 
-  /** Calls `tell` with each look, until what it answers is called. */
+  /** Calls `tell` with each update. Returns a function that unsubscribes. */
   follow(tell: (look: ClusterLook) => void): () => void {
     this.#followers.add(tell)
     if (this.#timer === undefined) this.#timer = setInterval(() => void this.#look(), EVERY_MS).unref()
@@ -95,13 +95,13 @@ export class ClusterView {
     }
   }
 
-  /** Events from a position on, and the position behind them. */
+  /** The events from `position` on, and the position after the last of them. */
   eventsFrom(position: number): { readonly events: readonly ClusterEvent[]; readonly next: number } {
     const events = this.#events.slice(Math.max(0, position - this.#forgotten))
     return { events, next: this.#forgotten + this.#events.length }
   }
 
-  /** Replicas that answer, members of the group first. */
+  /** The replicas that respond, members first. */
   async replicas(): Promise<readonly Place[]> {
     if (this.#timer === undefined) this.#newest = this.#look()
     await this.#newest
@@ -129,14 +129,14 @@ export class ClusterView {
     for (const tell of [...this.#followers]) tell(look)
   }
 
-  /** What the server itself knows of its group, as long as no config server has told more. */
+  /** The group's configuration as this server knows it, used until a config server returns the register. */
   async #ownConfiguration(): Promise<Configuration | undefined> {
     const question = { kind: 'getConfig', requestId: 1, group: this.#group } as const
     const answer = await this.#server.ask(itself(this.#server), question).catch(() => undefined)
     return answer?.kind === 'config' ? (answer.configuration ?? undefined) : undefined
   }
 
-  /** Whom the register names now; before it is known, those that the server itself knows. */
+  /** Updates the list of servers to poll from the register or, until that is known, from this server's own settings. */
   #find(): void {
     const { role, id } = this.#server
     const known = this.#state ?? this.#configuration
@@ -174,11 +174,11 @@ export class ClusterView {
 
   #hear({ place, last }: KnownServer, events: readonly ToldEvent[]): void {
     const server = last?.status.id ?? place.id
-    // A server that was met again tells some of them twice.
+    // A server that was dropped from the list and added again repeats some of its events.
     const isKnown = ({ number, atMs }: ToldEvent): boolean =>
       this.#events.some((each) => each.number === number && each.atMs === atMs && each.server === server)
     this.#events.push(...events.filter((each) => !isKnown(each)).map((event) => ({ ...event, server })))
-    const surplus = this.#events.length - MOST_EVENTS
+    const surplus = this.#events.length - MAX_EVENTS
     if (surplus <= 0) return
     this.#events = this.#events.slice(surplus)
     this.#forgotten += surplus
@@ -204,7 +204,7 @@ export class ClusterView {
     }))
     const seen = servers.map((server) => ({
       ...seenOf(server, server.silence === null ? (server.status ?? undefined) : undefined),
-      // The last word of a new member may be from before it entered: it would look like one without its data.
+      // The last status of a new member may predate its epoch, which would look like a member without data.
       epoch: null,
     }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
@@ -221,7 +221,7 @@ export class ClusterView {
       epoch: known?.epoch ?? null,
       members: known?.members ?? [],
       leader: servers.find(({ status, silence }) => silence === null && status?.role === 'leader')?.id ?? null,
-      // What a config server that answers knows of the group comes a moment later.
+      // A config server that responds returns the register in the next poll.
       problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by, { liveness }),
       groups: groups.sort((x, y) => (x.group < y.group ? -1 : 1)),
       servers,

@@ -1,5 +1,5 @@
-// What one server tells another that shows the cluster: all at once, so that a look costs one request
-// a server.
+// The summary that a server sends to the server of a dashboard. It contains everything, so a poll costs one
+// request per server.
 import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
 import type { Shown } from '@coppice/runtime/server'
 import type { EventRing } from '../event-ring.js'
@@ -10,38 +10,38 @@ import { sendJson, type Route } from '../route.js'
 import type { ToldEvent } from '../routes/events.js'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 
-/** Of a server that is new to whoever looks. */
+/** The number of events in the first summary of a server. */
 const NEWEST_EVENTS = 100
 
-/** What a server tells of itself at one moment. */
+/** The response of `/summary`. */
 export interface Glimpse {
   readonly status: ProcessStatus
-  /** What it knows of the group, and who leads the config servers; only config servers know. */
+  /** The config leader and the group's register; present only on config servers. */
   readonly leader?: NodeId | ''
   readonly state?: ConfigState | null
   /** The config leader's view of all groups; present only on the leader. */
   readonly liveness?: Liveness | undefined
   /** The newest row of its history. */
   readonly row?: readonly number[] | undefined
-  /** Of a replica: how it stands, and what it holds. */
+  /** Present on replicas. */
   readonly standing?: Standing | undefined
-  /** Names the process whose events these are. */
+  /** Identifies the process that these events belong to. */
   readonly run: string
   readonly events: readonly ToldEvent[]
-  /** When epochs began, as it saw them, by its clock. */
+  /** The start times of epochs, by this server's clock. */
   readonly begun: readonly (readonly [epoch: number, atMs: number])[]
 }
 
-/** The part of a replica's figures that the page shows by themselves. */
+/** The part of a replica's statistics that the dashboard shows outside the charts. */
 export type Standing = Pick<ReplicaFigures, 'lag' | 'watchers' | 'slowWatchers' | 'holds'>
 
-/** The newest event that somebody has heard. */
+/** The newest event that the poller has received. */
 export interface Heard {
   readonly run: string
   readonly number: number
 }
 
-/** What a server can tell. */
+/** The events and history that a server keeps in memory. */
 export interface Memory {
   readonly events: EventRing
   readonly epochs: EpochTimes
@@ -77,7 +77,7 @@ function standingOf({ lag, watchers, slowWatchers, holds }: ReplicaFigures): Sta
   return { lag, watchers, slowWatchers, holds }
 }
 
-/** /glimpse, for other servers. `?run=RUN&after=NUMBER`: only events after that one of that process. */
+/** /summary, for other servers. `?run=RUN&after=NUMBER` returns only later events of that process. */
 export function glimpseRoute(server: ServerToLookAt, memory: Memory): Route {
   return {
     for: 'readers',

@@ -1,17 +1,17 @@
-// One server, as another one that shows the cluster sees it: what it said last, and whether it still
-// answers.
+// One server as the dashboard's server sees it: its last summary, and whether it still
+// responds.
 import type { GroupName, NodeId } from '@coppice/protocol'
 import { askHttp, monotonicMs, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { ToldEvent } from '../routes/events.js'
 import type { Glimpse, Heard } from './glimpse.js'
 
-/** Whoever has not answered after this does not answer. */
+/** A server that has not responded within this time is shown as unresponsive. */
 const SILENT_MS = 1_500
-const PATIENCE_MS = 5_000
+const TIMEOUT_MS = 5_000
 
-/** What is known of where a server is. */
+/** The identity and address of a server. */
 export interface Place {
-  /** '': it has never said it. */
+  /** '' until the server has reported its id. */
   readonly id: NodeId | ''
   readonly kind: 'config' | 'replica'
   readonly address: string
@@ -21,7 +21,7 @@ export interface Place {
 export class KnownServer {
   place: Place
   last: Glimpse | undefined
-  /** Why it does not answer; undefined: it does, or was not asked for long enough. */
+  /** The reason why it does not respond; undefined when it responds, or has not had enough time yet. */
   silence: string | undefined
   readonly #ask: (heard: Heard | undefined) => Promise<Glimpse>
   readonly #onEvents: (of: KnownServer, events: readonly ToldEvent[]) => void
@@ -38,7 +38,7 @@ export class KnownServer {
     this.#onEvents = onEvents
   }
 
-  /** Asks it, unless it still owes an answer. */
+  /** Polls the server, unless the previous request is still pending. */
   async look(): Promise<void> {
     if (this.#askedAtMs !== undefined) {
       if (monotonicMs() - this.#askedAtMs > SILENT_MS) this.silence = 'does not answer'
@@ -60,16 +60,16 @@ export class KnownServer {
   }
 }
 
-/** Asks over its port, as a server. */
+/** Requests a summary over HTTP, with this server's credentials. */
 export function askGlimpse(address: string, group: GroupName, connect: Connect) {
   return async (heard: Heard | undefined): Promise<Glimpse> => {
     const path = pathOfGroup(
       heard === undefined ? '/glimpse' : `/glimpse?run=${heard.run}&after=${heard.number}`,
       group,
     )
-    const { status, body } = await askHttp(address, path, connect, { withinMs: PATIENCE_MS })
+    const { status, body } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
     if (status === 200) return JSON.parse(body) as Glimpse
-    // Released servers have no such page.
+    // The first release has no such path.
     throw new Error(status === 426 ? 'is running, but its version is too old for the dashboard' : body.trim())
   }
 }

@@ -1,11 +1,11 @@
-// Whoever looks at a group shares one view of it; it is kept for a while after the last has gone.
+// Caches one view per group, which all viewers of that group share.
 import type { GroupName } from '@coppice/protocol'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 import { ClusterView } from './cluster-view.js'
 import type { Memory } from './glimpse.js'
 
-/** Names of groups come from whoever asks. */
-const MOST = 16
+/** The cache is bounded, because group names come from the callers. */
+const MAX_ENTRIES = 16
 
 export class Views {
   readonly #server: ServerToLookAt
@@ -22,7 +22,7 @@ export class Views {
     if (found !== undefined) return found
     const view = new ClusterView(this.#server, this.#memory, group)
     this.#views.set(group, view)
-    if (this.#views.size > MOST) this.#views.delete(this.#views.keys().next().value!)
+    if (this.#views.size > MAX_ENTRIES) this.#views.delete(this.#views.keys().next().value!)
     return view
   }
 }

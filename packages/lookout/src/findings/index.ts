@@ -1,5 +1,5 @@
 // Derives all findings from what was observed of a cluster. Pure.
-import type { ConfigState, Liveness } from '@coppice/protocol'
+import { DEFAULT_GROUP, type ConfigState, type Liveness } from '@coppice/protocol'
 import { backupFindings } from './backups.js'
 import { clockFindings } from './clocks.js'
 import {
@@ -118,7 +118,7 @@ function assess(
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), emptyConfigServers(seen))
   const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
   const hasQuorum = configServers.up.length >= quorumOf(configServers)
-  return { state, seen, liveness, configServers, groups, context: { by, options, hasQuorum } }
+  return { state, seen, liveness, configServers, groups, context: { by, options, hasQuorum, selected: state?.group ?? DEFAULT_GROUP } }
 }
 
 function statusFindings({ state, seen, liveness, configServers, groups, context }: Assessment): Finding[] {

@@ -29,7 +29,8 @@ export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }:
 export function emptyMemberFindings({ group, members }: GroupHealth, context: Context): Finding[] {
   const { up, gone, empty } = members
   return empty.map((id) => {
-    const rejoin = [`reconfigure --to ${up.join(',')}`, `replica add ${id}`].map((args) =>
+    // The first command lowers the group's target size, so the second must add all of them back.
+    const rejoin = [`reconfigure --to ${up.join(',')}`, `replica add ${empty.join(' ')}`].map((args) =>
       commandOf(context, args, group),
     )
     const otherwise =

@@ -9,6 +9,8 @@ export interface Context {
   readonly by: StartedBy
   /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */
   readonly options: string
+  /** The group that the observer selected, which its environment may also select for the next command. */
+  readonly selected: GroupName
   /** False when the config service cannot change any membership. */
   readonly hasQuorum: boolean
 }
@@ -18,11 +20,11 @@ export type Remedy = Required<Pick<Finding, 'next' | 'commands'>>
 
 /** A complete `coppice` command line. */
 export function commandOf(
-  { options }: Pick<Context, 'options'>,
+  { options, selected }: Context,
   args: string,
   group: GroupName = DEFAULT_GROUP,
 ): string {
-  const parts = ['coppice', args, group === DEFAULT_GROUP ? '' : `--group ${group}`, options]
+  const parts = ['coppice', args, group === DEFAULT_GROUP && selected === DEFAULT_GROUP ? '' : `--group ${group}`, options]
   return parts.filter((part) => part !== '').join(' ')
 }
 

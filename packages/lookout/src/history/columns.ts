@@ -1,5 +1,5 @@
-// What is noted of a replica every second, by name: the page asks for it by these names. Sums are of the
-// process; whoever looks takes what they grew by.
+// The columns that are sampled from a replica every second; the dashboard refers to them by name. Counters are
+// cumulative for the process, and the dashboard computes their increase.
 import { DURATION_BOUNDS_MS, type CountedDurations, type ReplicaFigures } from '@coppice/protocol'
 import type { Thinning } from './history.js'
 
@@ -9,8 +9,8 @@ interface Column {
   readonly value: (now: ReplicaFigures, before: ReplicaFigures | undefined) => number
 }
 
-/** One of a hundred writes takes longer. */
-const MOST_WRITES = 0.99
+/** The quantile of the write latency that is sampled. */
+const P99 = 0.99
 
 const OF_FIGURES: readonly Column[] = [
   { name: 'epoch', thinning: 'newest', value: ({ epoch }) => epoch },
@@ -22,7 +22,7 @@ const OF_FIGURES: readonly Column[] = [
   { name: 'lag', thinning: 'worst', value: ({ lag }) => Math.max(0, ...Object.values(lag)) },
 ]
 
-/** The first is the time, ms since 1970. */
+/** The first column is the time in ms since 1970. */
 export const COLUMNS: readonly Pick<Column, 'name' | 'thinning'>[] = [
   { name: 'atMs', thinning: 'newest' },
   ...OF_FIGURES,
@@ -32,10 +32,10 @@ export function rowOf(atMs: number, now: ReplicaFigures, before: ReplicaFigures 
   return [atMs, ...OF_FIGURES.map(({ value }) => value(now, before))]
 }
 
-/** Below this end of a bucket lie all but the slowest of those counted since `before`; 0: none were. */
+/** The upper bound of the bucket that contains the p99 of the samples since `before`; 0 when there were none. */
 function slowest(now: CountedDurations, before: CountedDurations | undefined): number {
   const since = now.buckets.map((count, i) => count - (before?.buckets[i] ?? 0))
-  let left = (now.count - (before?.count ?? 0)) * MOST_WRITES
+  let left = (now.count - (before?.count ?? 0)) * P99
   if (left <= 0) return 0
   const bucket = since.findIndex((count) => (left -= count) <= 0)
   return DURATION_BOUNDS_MS[bucket] ?? DURATION_BOUNDS_MS.at(-1)! * 2

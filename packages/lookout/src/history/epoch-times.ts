@@ -1,20 +1,20 @@
-// When epochs began, by what a server has logged: the register knows only their order.
+// Records when epochs began, from a server's events. The register stores only their order.
 import type { GroupName } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
 import type { LogFields, Logger } from '@coppice/runtime/server'
 
-const MOST = 256
+const MAX_ENTRIES = 256
 
 export class EpochTimes {
   readonly #begun = new Map<string, readonly [epoch: number, atMs: number]>()
   readonly #own: GroupName
 
-  /** `own`: the group that is meant where an event names none. */
+  /** `own`: the group of events that name none. */
   constructor(own: GroupName) {
     this.#own = own
   }
 
-  /** A logger whose epochs are noted. */
+  /** Wraps a logger, so that the start of each epoch is recorded. */
   hearing(logger: Logger): Logger {
     return {
       ...logger,
@@ -25,16 +25,16 @@ export class EpochTimes {
     }
   }
 
-  /** The newest of a group, by this server's clock. */
+  /** The start times of a group's recent epochs, by this server's clock. */
   of(group: GroupName): (readonly [epoch: number, atMs: number])[] {
     return [...this.#begun].filter(([key]) => key.startsWith(`${group} `)).map(([, begun]) => begun)
   }
 
   #note({ epoch, group = this.#own }: LogFields): void {
     const key = `${String(group)} ${String(epoch)}`
-    // A server that starts again hears of its epoch once more.
+    // A restarted server logs its current epoch again.
     if (typeof epoch !== 'number' || this.#begun.has(key)) return
     this.#begun.set(key, [epoch, wallMs()])
-    if (this.#begun.size > MOST) this.#begun.delete(this.#begun.keys().next().value!)
+    if (this.#begun.size > MAX_ENTRIES) this.#begun.delete(this.#begun.keys().next().value!)
   }
 }

@@ -1,13 +1,13 @@
-// Rows of numbers of one server over the last day, in bounded memory: one a second for a quarter of an
-// hour, then fewer. Sums stay exact where rows are left out; of a worst value each row keeps the worst
-// since the row before.
+// Keeps one day of samples in bounded memory: one row per second for 15 minutes, and fewer for older
+// data. Counters stay exact when rows are dropped, and a maximum column keeps the maximum since the
+// previous row.
 const TIERS = [
   { everyMs: 1_000, rows: 900 },
   { everyMs: 15_000, rows: 960 },
   { everyMs: 60_000, rows: 1_500 },
 ] as const
 
-/** How a column is thinned out. */
+/** How a column is downsampled. */
 export type Thinning = 'newest' | 'worst'
 
 /** The first column is the time, ms since 1970. */
@@ -27,7 +27,7 @@ export class History {
     return this.#tiers[0]!.rows(-Infinity).at(-1)
   }
 
-  /** The rows of the last `spanMs`, oldest first, as fine as they are kept for so long. */
+  /** The rows of the last `spanMs`, oldest first, at the finest resolution that covers that span. */
   rows(spanMs: number): readonly (readonly number[])[] {
     const tier = this.#tiers.find(({ spans }) => spans >= spanMs) ?? this.#tiers.at(-1)!
     return tier.rows((this.last?.[0] ?? 0) - spanMs)
@@ -57,9 +57,9 @@ class Tier {
         ? [...row]
         : row.map((value, i) => (this.#columns[i] === 'worst' ? Math.max(value, worst[i]!) : value))
     const before = this.#ring.at(this.#next - 1)
-    // A clock that was set back begins anew.
+    // A clock that was set back counts as elapsed time, so sampling continues.
     const sinceMs = before === undefined ? Infinity : Math.abs(merged[0]! - before[0]!)
-    // Rows come every second or a little later: half a second early is on time.
+    // Samples arrive every second or slightly later, so half a second early counts as on time.
     if (sinceMs < this.#everyMs - 500) {
       this.#worst = merged
       return

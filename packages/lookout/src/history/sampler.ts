@@ -1,4 +1,4 @@
-// Notes once a second how a replica is, for those who look later.
+// Samples a replica's statistics once a second, for the dashboard's charts.
 import type { ReplicaFigures } from '@coppice/protocol'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { ServerToLookAt } from '../server-to-look-at.js'
@@ -24,7 +24,7 @@ export class Sampler {
     // An idle host calls less often, which must not stretch the interval.
     this.#nextMs = Math.max(this.#nextMs + EVERY_MS, now + EVERY_MS / 2)
     const { replica } = this.#server.figures()
-    // A server that loads its state has none: there is nothing to note.
+    // A replica has no statistics while it loads its state.
     if (replica !== undefined) this.history.add(rowOf(wallMs(), replica, this.#before))
     this.#before = replica
   }

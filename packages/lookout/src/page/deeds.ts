@@ -1,4 +1,4 @@
-// /page/do: carries out what the buttons of the page ask for, in a cluster that is there to be broken.
+// /page/do: performs the actions of the dashboard's buttons, in development clusters only.
 import { readBody } from '@coppice/runtime'
 import { nodeIdSchema } from '@coppice/protocol'
 import type { IncomingMessage } from '../node-types.js'
@@ -6,7 +6,7 @@ import { sendText, type Route } from '../route.js'
 import type { Deed, Keeper } from '../server-to-look-at.js'
 
 const DEEDS: readonly Deed['what'][] = ['kill', 'pause', 'resume', 'handover']
-const MOST_BYTES = 1_000
+const MAX_BYTES = 1_000
 
 export function deedRoute(keeper: Keeper | undefined): Route {
   return {
@@ -19,7 +19,7 @@ export function deedRoute(keeper: Keeper | undefined): Route {
         return sendText(response, 'this action is available only in a cluster started by "coppice dev"', 403)
       if (!isOwnPage(request))
         return sendText(response, 'only the dashboard of this server may request this action', 403)
-      const deed = deedIn((await readBody(request, MOST_BYTES)) ?? '')
+      const deed = deedIn((await readBody(request, MAX_BYTES)) ?? '')
       if (deed === undefined) return sendText(response, `the action must be one of ${DEEDS.join(', ')}`, 400)
       Object.assign(auditDetails, deed)
       const done = await carryOut(deed).then(
@@ -32,8 +32,8 @@ export function deedRoute(keeper: Keeper | undefined): Route {
 }
 
 /**
- * A browser says whose page asks. Another page may speak with this server where --allow-origin names it,
- * but presses no buttons; and without the type of the content a browser would ask nobody first.
+ * Protects against cross-site requests. A page that --allow-origin names may query this server but not press its
+ * buttons. The content type is required because it makes a browser send a preflight request.
  */
 function isOwnPage({ headers }: IncomingMessage): boolean {
   const { origin, host } = headers

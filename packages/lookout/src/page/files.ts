@@ -1,5 +1,5 @@
-// The page's own files, as they lie in the package, and the library that draws its charts. The page
-// loads nothing from anywhere else, and no other page may show it in a frame.
+// Serves the dashboard's files and its chart library. The dashboard loads nothing from other origins, and
+// other pages may not embed it in a frame.
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join } from 'node:path'
@@ -37,7 +37,7 @@ export function startRoute(server: ServerToLookAt): Route {
   }
 }
 
-/** `others`: servers where the page may go on when this one is gone. */
+/** `others`: the servers to which the dashboard may switch when this one fails. */
 function policy(others: readonly string[]): string {
   const connect = ["'self'", ...others].join(' ')
   return `default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src ${connect}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`
@@ -47,7 +47,7 @@ async function addressesOf(server: ServerToLookAt): Promise<string[]> {
   const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
   const { configuration } = answer.kind === 'config' ? answer : { configuration: null }
   const all = [...(configuration?.configServers ?? []), ...(configuration?.servers ?? [])].map(({ address }) => address)
-  // An IPv6 address has no form in a policy.
+  // A content security policy cannot express an IPv6 address.
   return all.filter((address) => /^[\w.-]+:\d+$/.test(address))
 }
 

@@ -1,12 +1,12 @@
-// /page/past: what the members of the group have noted, for the page's charts. `?span=MS`: of so much
-// time.
+// /page/past: the history of all replicas of the group, for the dashboard's charts. `?span=MS` sets the
+// time range.
 import { askHttp, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { Place } from '../cluster/known-server.js'
 import type { Views } from '../cluster/views.js'
 import { sendJson, type Route } from '../route.js'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 
-const PATIENCE_MS = 3_000
+const TIMEOUT_MS = 3_000
 
 export function pastRoute(server: ServerToLookAt, views: Views): Route {
   return {
@@ -28,6 +28,6 @@ export function pastRoute(server: ServerToLookAt, views: Views): Route {
 
 async function pastOf({ id, address }: Place, path: string, connect?: Connect): Promise<[string, object][]> {
   if (connect === undefined) return []
-  const { status, body } = await askHttp(address, path, connect, { withinMs: PATIENCE_MS })
+  const { status, body } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
   return status === 200 ? [[id, JSON.parse(body) as object]] : []
 }

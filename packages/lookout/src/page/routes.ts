@@ -1,4 +1,4 @@
-// The paths of the page beside its files: what it shows.
+// The routes from which the dashboard gets its data.
 import type { Memory } from '../cluster/glimpse.js'
 import { Views } from '../cluster/views.js'
 import type { Route } from '../route.js'

@@ -1,11 +1,11 @@
-// /page/look: how the cluster is, every second, as server-sent events.
+// /page/look: the state of the cluster once a second, as server-sent events.
 import type { ClusterLook } from '../cluster/cluster-view.js'
 import type { Views } from '../cluster/views.js'
 import type { Route } from '../route.js'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 import { refusalOf } from '../who-asks.js'
 
-/** Looks after which it is asked again whether this token may look. */
+/** The viewer's token is verified again after this many updates. */
 const ASK_AGAIN = 30
 
 export function streamRoute(server: ServerToLookAt, views: Views): Route {
@@ -23,7 +23,7 @@ export function streamRoute(server: ServerToLookAt, views: Views): Route {
             (refusal) => refusal !== undefined && response.destroy(),
             () => response.destroy(),
           )
-        // Whoever does not read gets the newest when it reads again.
+        // A slow viewer skips updates, and gets the newest one when it has caught up.
         if (response.writableNeedDrain) return
         const { events, next } = view.eventsFrom(position)
         position = next

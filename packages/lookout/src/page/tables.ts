@@ -1,12 +1,12 @@
-// /page/locks and /page/sessions: a member of the group is asked for them, with the rights of whoever
-// looks.
+// /page/locks and /page/sessions: forwards the request to a member of the group, with the viewer's
+// token.
 import { askHttp, pathOfGroup } from '@coppice/runtime'
 import type { Views } from '../cluster/views.js'
 import { sendText, type Route } from '../route.js'
 import type { ServerToLookAt } from '../server-to-look-at.js'
 import { askingFor } from '../who-asks.js'
 
-const PATIENCE_MS = 3_000
+const TIMEOUT_MS = 3_000
 
 export function tableRoute(server: ServerToLookAt, views: Views, path: '/locks' | '/sessions'): Route {
   return {
@@ -16,7 +16,7 @@ export function tableRoute(server: ServerToLookAt, views: Views, path: '/locks' 
       const [member] = await views.of(who.group).replicas()
       if (member === undefined || connect === undefined)
         return sendText(response, 'no member of the group answers', 503)
-      const asked = { headers: askingFor(who), withinMs: PATIENCE_MS }
+      const asked = { headers: askingFor(who), withinMs: TIMEOUT_MS }
       const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
       response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
     },

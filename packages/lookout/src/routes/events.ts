@@ -15,9 +15,9 @@ export interface ToldEvent extends HappenedEvent {
 /** The response of `/events`. */
 export interface ToldEvents {
   readonly id: string
-  /** Names the process: after a restart events are counted from 1 again. */
+  /** Identifies the process, because event numbers start again at 1 after a restart. */
   readonly run: string
-  /** By the server's clock, ms since 1970: tells how far that is from another. */
+  /** The server's time in ms since 1970, from which a client can compute the clock offset. */
   readonly nowMs: number
   readonly events: readonly ToldEvent[]
 }

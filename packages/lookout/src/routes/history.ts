@@ -1,4 +1,4 @@
-// /history: what was noted of this server, as rows of numbers. `?span=MS`: of so much time.
+// /history: this server's samples as rows of numbers. `?span=MS` sets the time range.
 import { COLUMNS } from '../history/columns.js'
 import type { Sampler } from '../history/sampler.js'
 import { sendJson, type Route } from '../route.js'

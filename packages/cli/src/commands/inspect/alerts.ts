@@ -20,7 +20,7 @@ again when either changes. They need no update for new groups or hosts, or after
 
 Examples:
   coppice alerts > /etc/prometheus/coppice.rules.yml
-  coppice alerts --dashboard > coppice.json`,
+  coppice alerts --dashboard > grafana-dashboard.json`,
     )
     .action(
       async (

@@ -70,6 +70,10 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   if (silent.length > 0) note(`without an answer: ${silent.join(', ')}; give the command again when they are back`)
   print(`COPPICE_URL='${url}'${token === undefined ? '' : ` COPPICE_TOKEN='${token}'`}`)
   if (token === undefined) note('its tokens: coppice token ls')
+  else
+    note(
+      'This token has admin rights. For each application, create one with: coppice token create --scope read,write,lock',
+    )
   if (credentials.door === 'closed') note('The cluster is closed.')
   else
     note('Nobody is refused yet. When "coppice status" counts nobody without TLS or a token: coppice secure --enforce')

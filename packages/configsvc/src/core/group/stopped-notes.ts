@@ -1,5 +1,5 @@
 // What the operator is told of a group that cannot go on by itself: why, and a way that works.
-import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
+import { groupOptionOf, type ConfigState, type Millis, type NodeId } from '@coppice/protocol'
 import type { Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
@@ -37,7 +37,7 @@ export function partlyOldNote(
   if (old.length === 0 || whole.length === 0) return undefined
   return (
     `group ${group} is stopped: the data of ${old.join(', ')} is older than the group, that of ${whole.join(', ')} is not. Go on with the newer data: ` +
-    `coppice reconfigure --to ${whole.join(',')}, then let the others learn from it: coppice replica add ${old.join(' ')}`
+    `coppice reconfigure --to ${whole.join(',')}${groupOptionOf(group)}, then let the others learn from it: coppice replica add ${old.join(' ')}${groupOptionOf(group)}`
   )
 }
 
@@ -47,6 +47,6 @@ export function tooFewNote(chosen: ConfigState, able: readonly NodeId[], least: 
     able.length === 0 ? 'no member is well' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} well`
   return (
     `group ${chosen.group} is stopped: ${have}, ${least} of its members are needed (${trigger.detail}). ` +
-    `Start ${gone.join(', ')} again; or go on with what is there: coppice reconfigure --to ${able.join(',') || 'ID,…'}`
+    `Start ${gone.join(', ')} again; or go on with what is there: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
   )
 }

@@ -1,0 +1,84 @@
+// The command of a pod's second container. It keeps the release's Secrets current, and removes the servers that this
+// pod had before it lost its volume. It acts with the certificate in the pod's data directory.
+import { execFile } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { readSecret, updateSecret } from './kubernetes.mjs'
+
+const { COPPICE_DATA, POD_HOST, POD_NAME } = process.env
+const RETRY_MS = 5_000
+const CHECK_EVERY_MS = 10 * 60_000
+/** A join line is valid for 24 hours, and is replaced long before that. */
+const INVITE_EVERY_MS = 6 * 3_600_000
+const MAX_JOINS = 64
+const CONFIG_SERVERS = 3
+const HOST_FILE = join(COPPICE_DATA, 'machine.json')
+/** Only one pod creates tokens, because a second secret for the same token would soon invalidate the first. */
+const isFirstPod = POD_NAME.endsWith('-0')
+
+async function coppice(...args) {
+  return (await promisify(execFile)('coppice', args)).stdout
+}
+
+const coppiceJson = async (...args) => JSON.parse(await coppice(...args, '-o', 'json'))
+
+/** Any pod renews the line, so a pod that has lost its volume can join while others are down. */
+async function publishJoinLine(configServers, ca) {
+  const cluster = `${configServers.map(({ address }) => address).join()} ${ca}`
+  const { issued = '0', issuedFor } = await readSecret('join')
+  if (issuedFor === cluster && Date.now() - Number(issued) < INVITE_EVERY_MS) return
+  const { join: line, url } = await coppiceJson('invite', '--machines', String(MAX_JOINS))
+  await updateSecret('join', { line, url, issued: String(Date.now()), issuedFor: cluster })
+}
+
+/** A secret cannot be read back, so a token that exists already gets a new one. */
+async function newSecret(name, scopes) {
+  const exists = (await coppiceJson('token', 'ls')).some(({ id, revoked }) => id === name && !revoked)
+  const args = exists ? ['rotate', name] : ['create', name, '--scope', scopes]
+  return (await coppiceJson('token', ...args)).token
+}
+
+async function publishCredentials(ca) {
+  const { url } = await readSecret('join')
+  const app = await readSecret('app')
+  if (app.COPPICE_URL !== url || app.COPPICE_TOKEN === undefined) {
+    const token = app.COPPICE_TOKEN ?? (await newSecret('application', 'read,write,lock'))
+    await updateSecret('app', { COPPICE_URL: url, COPPICE_TOKEN: token })
+  }
+  const metrics = await readSecret('metrics')
+  if (metrics['ca.pem'] !== ca || metrics.token === undefined)
+    await updateSecret('metrics', { 'ca.pem': ca, token: metrics.token ?? (await newSecret('prometheus', 'metrics')) })
+}
+
+/** Resolves with false while the cluster is still forming. */
+async function reconcile() {
+  if (!existsSync(HOST_FILE)) return false
+  const { configServer, replica } = JSON.parse(readFileSync(HOST_FILE, 'utf8'))
+  // "certs" lists the servers under the ids that the cluster has registered, whoever answers at their addresses.
+  const servers = await coppiceJson('certs', 'ls')
+  const isFormer = ({ id, address }) =>
+    address.startsWith(`${POD_HOST}:`) && id !== configServer.id && id !== replica.id
+  const former = servers.filter(isFormer).map(({ id }) => id)
+  if (former.length > 0) {
+    process.stderr.write(await coppice('host', 'remove', ...former))
+    return false
+  }
+  const configServers = servers.filter(({ address }) => address.endsWith(':7101'))
+  const ca = await coppice('certs', 'ca')
+  await publishJoinLine(configServers, ca)
+  if (!isFirstPod) return true
+  // Applications get a URL that names all config servers.
+  if (configServers.length < CONFIG_SERVERS) return false
+  await publishCredentials(ca)
+  return true
+}
+
+for (;;) {
+  const isDone = await reconcile().catch((error) => {
+    process.stderr.write(`${error.message.trim()}\n`)
+    return false
+  })
+  await sleep(isDone ? CHECK_EVERY_MS : RETRY_MS)
+}

@@ -1,0 +1,98 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "coppice.name" . }}
+  labels: {{- include "coppice.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ include "coppice.name" . }}
+  replicas: {{ .Values.replicas }}
+  # After a full outage, no pod becomes ready until a quorum is running.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "coppice.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "coppice.labels" . | nindent 8 }}
+      annotations:
+        kubectl.kubernetes.io/default-container: coppice
+        checksum/scripts: {{ (.Files.Glob "files/*").AsConfig | sha256sum }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      serviceAccountName: {{ include "coppice.name" . }}
+      # Service links would define variables such as COPPICE_PORT.
+      enableServiceLinks: false
+      # The pause process becomes process 1, so a signal that arrives during start-up is not lost.
+      shareProcessNamespace: true
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7101
+        runAsGroup: 7101
+        fsGroup: 7101
+        # Changing the group at every mount would also make the private keys readable for that group.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ .Values.topologyKey }}
+              labelSelector:
+                matchLabels: {{- include "coppice.selector" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ .Values.topologyKey }}
+                labelSelector:
+                  matchLabels: {{- include "coppice.selector" . | nindent 20 }}
+          {{- end }}
+      containers:
+        - name: coppice
+          command: [sh, /run/coppice/start.sh]
+          {{- include "coppice.container" . | nindent 10 }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          envFrom: {{ toJson .Values.envFrom }}
+          resources: {{ toJson .Values.resources }}
+          ports:
+            - { name: config, containerPort: 7101 }
+            - { name: replica, containerPort: 7111 }
+          # A pod may wait for the first one to create the cluster, or load a large state.
+          startupProbe:
+            httpGet: { path: /livez, port: replica, scheme: HTTPS }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: { path: /livez, port: replica, scheme: HTTPS }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: '/readyz?all', port: replica, scheme: HTTPS }
+            periodSeconds: 5
+            timeoutSeconds: 5
+        - name: secrets
+          command: [node, /run/coppice/publish.mjs]
+          {{- include "coppice.container" . | nindent 10 }}
+          resources:
+            requests: { cpu: 10m, memory: 64Mi }
+            limits: { memory: 384Mi }
+      volumes:
+        - name: scripts
+          configMap: { name: {{ include "coppice.name" . }}-scripts }
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClassName }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.persistence.size | quote }} }
