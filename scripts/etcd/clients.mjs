@@ -1,5 +1,6 @@
 // Two clients of etcd's API with one interface. Neither shares code with the server: the gRPC client is
-// grpc-js with the message definitions of the npm package etcd3. Messages have the form of etcd's JSON.
+// grpc-js with the message definitions of the npm package etcd3. Messages have the form of etcd's JSON,
+// except that the gRPC client spells enum values as etcd3 does, such as Delete.
 import { Agent, request } from 'node:http'
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'

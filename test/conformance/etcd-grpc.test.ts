@@ -94,7 +94,7 @@ test('responses_aboveTheSizeOfOneReply_areComplete_andOfOneRevision', { timeout:
   const keysOf = (kvs: { key: string }[]) => kvs.map(({ key }) => key)
   const limited = await client.call('range', { ...ALL, limit: 9 })
   expect([keysOf(limited.kvs), limited.more, limited.count]).toEqual([keys.slice(0, 9), true, '26'])
-  const sorted = await client.call('range', { ...ALL, limit: 5, sort_target: 'VALUE', sort_order: 'ASCEND' })
+  const sorted = await client.call('range', { ...ALL, limit: 5, sort_target: 'Value', sort_order: 'Ascend' })
   expect(keysOf(sorted.kvs)).toEqual(keys.toReversed().slice(0, 5))
   const tooLarge = await client.call('txn', { success: [{ request_put: { key: b64('k') } }, { request_range: ALL }] })
   expect(tooLarge.error).toMatchObject({ code: 8, message: expect.stringContaining('nothing was written') })
@@ -177,6 +177,6 @@ test('import_copiesKeysAndLeases_andContinuesAboveTheSource', { timeout: 180_000
   const { revision } = (await copy.call('revoke', { ID })).header
   expect(Number(revision)).toBeGreaterThan(Number(header.revision))
   const leased = kvs.filter(({ lease }: { lease: string }) => lease === ID)
-  const events = leased.map((kv: { key: string }) => ({ type: 'DELETE', kv: { key: kv.key, mod_revision: revision }, prev_kv: kv }))
+  const events = leased.map((kv: { key: string }) => ({ type: 'Delete', kv: { key: kv.key, mod_revision: revision }, prev_kv: kv }))
   await expect.poll(() => fresh.responses[1]?.events).toEqual(events)
 })

@@ -9,7 +9,8 @@ import * as pb from '../schema/kv.js'
 import { putOf } from '../services/queue.js'
 import { untilReady } from '../store/connections.js'
 import { Store } from '../store/store.js'
-import { SourceClient, type EtcdSource } from './source.js'
+import { SourceClient } from './source.js'
+import type { EtcdImport, EtcdSource } from './types.js'
 
 /**
  * The copy continues this far above the revision of the source. A client that saw later writes at the source
@@ -23,20 +24,6 @@ const PAGE_BYTES = 8 * 1024 * 1024
 const BATCH_BYTES = 1024 * 1024
 const CONCURRENT_LEASES = 64
 const ALL = Uint8Array.of(0)
-
-/** The outcome of an import. */
-export interface EtcdImport {
-  /** The number of copied keys. */
-  readonly keys: number
-  /** The number of copied leases. */
-  readonly leases: number
-  /** The revision of the source that was copied. */
-  readonly sourceRevision: number
-  /** The number of revisions that the source has written since. They were not copied. */
-  readonly laterRevisions: number
-  /** The revision of the group after the import. */
-  readonly revision: number
-}
 
 export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource): Promise<EtcdImport> {
   const source = await SourceClient.connect(from)

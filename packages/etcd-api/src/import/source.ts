@@ -5,21 +5,10 @@ import { Code, EtcdError } from '../errors.js'
 import { encodeFrame, FrameReader } from '../grpc/frames.js'
 import { AuthenticateRequest, AuthenticateResponse } from '../schema/cluster.js'
 import { decodeResponse, type Message } from '../schema/message.js'
+import type { EtcdSource } from './types.js'
 
 const CONNECT_TIMEOUT_MS = 5_000
 const CALL_TIMEOUT_MS = 60_000
-
-/** The address of an etcd cluster, and the credentials for it. */
-export interface EtcdSource {
-  /** The client ports as host:port. The first one that accepts a connection is used. */
-  readonly endpoints: readonly string[]
-  /** PEM texts. With this field the connection uses TLS, and without `ca` it trusts the CAs that Node trusts. */
-  readonly tls?:
-    | { readonly ca?: string | undefined; readonly cert?: string | undefined; readonly key?: string | undefined }
-    | undefined
-  /** The user to log in as, if the cluster has authentication enabled. */
-  readonly user?: { readonly name: string; readonly password: string } | undefined
-}
 
 export class SourceClient {
   readonly #session: ClientHttp2Session
