@@ -1,4 +1,4 @@
-// The machine: what its commands do to its state.
+// The state machine: its initial state, commands and queries.
 import { command, defineMachine, query } from 'coppice/machine'
 import { z } from 'zod'
 
@@ -9,7 +9,7 @@ export const seats = defineMachine({
   version: 1,
   initial: () => ({ free: 3, holds: new Map() }),
   commands: {
-    // Holds a seat for a minute; `release` gives it back by itself then.
+    // Holds a seat, and sets a timer that releases it after a minute.
     hold: command(guest, (state, { who }, context) => {
       if (state.free === 0 || state.holds.has(who)) return false
       state.free--

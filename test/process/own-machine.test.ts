@@ -63,7 +63,7 @@ test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async (
   // Each replica would count for itself.
   await expect(first.calls.count()).rejects.toMatchObject({ code: 'NOT_REPEATABLE' })
   // The log names the place in the author's file.
-  await expect(first.calls.lose()).rejects.toThrow('TypeError')
+  await expect(first.calls.lose()).rejects.toMatchObject({ name: 'TypeError' })
   expect(readFileSync(join(dev.dataDir, 'logs', 'r1.log'), 'utf8')).toMatch(/seats\.ts:12:\d/)
   await first.close()
   await dev.signal('SIGTERM')

@@ -10,6 +10,7 @@ import { freePorts } from '../base/server-process.js'
 import { median, pairRatios } from '../base/stats.js'
 import { note, numberOf, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.js'
 import { PARTS } from '../profile/parts.js'
+import { costTable } from './costs.js'
 import { MACHINE_PARTS, type MachinePart, type Question } from './self.js'
 import { GROUP, KINDS, type Done, type Kind, type Work } from './work.js'
 
@@ -18,6 +19,8 @@ the same three replicas, in turns. Says where the processor time of both goes.
 
 Usage: npm run bench:machine -- [options]
 
+  --entries LIST   sizes of the state for the table of costs per command (default: 100000,1000000)
+  --part NAME      costs, cluster or all (default: all)
   --callers LIST   calls in flight (default: 64,256)
   --rounds N       of each; medians are told (default: 5)
   --seconds N      of a round (default: 3)`
@@ -38,7 +41,15 @@ interface Cluster {
 }
 
 await runTool(async (atEnd) => {
-  const given = optionsOf(HELP, { callers: '64,256', rounds: '5', seconds: '3' })
+  const given = optionsOf(HELP, {
+    entries: '100000,1000000',
+    part: 'all',
+    callers: '64,256',
+    rounds: '5',
+    seconds: '3',
+  })
+  if (given.part !== 'cluster') process.stdout.write(`${await costTable(numbersOf('entries', given.entries))}\n\n`)
+  if (given.part === 'costs') return
   const callers = numbersOf('callers', given.callers)
   const rounds = numberOf('rounds', given.rounds)
   const ms = numberOf('seconds', given.seconds) * 1_000

@@ -6,7 +6,7 @@ import { BY_PLACE, timesOf, type Part } from '../profile/parts.js'
 export const MACHINE_PARTS = [
   'schemas',
   'drafts of the state',
-  'journal',
+  'checksums',
   'data as bytes',
   'guard',
   'commands',
@@ -16,10 +16,10 @@ export type MachinePart = Part | (typeof MACHINE_PARTS)[number]
 /** The first that fits. */
 const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
   [/\/node_modules\/zod\//, 'schemas'],
-  [/\/machine\/dist\/core\/(state\/journal|deeds)/, 'journal'],
+  [/\/machine\/dist\/core\/(state\/checksum|entry-hashes)/, 'checksums'],
   [/\/machine\/dist\/core\/state\//, 'drafts of the state'],
   [/\/machine\/dist\/core\/(data\/|wire)/, 'data as bytes'],
-  [/\/machine\/dist\/shell\/guard/, 'guard'],
+  [/\/machine\/dist\/shell\/(guard|watchdog)/, 'guard'],
   [/\/machine\/dist\//, 'commands'],
   ...BY_PLACE,
 ]

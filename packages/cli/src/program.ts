@@ -40,6 +40,7 @@ import { addStatus } from './commands/inspect/status.js'
 import { addToken } from './commands/security/token.js'
 import { addImport } from './commands/kv/import.js'
 import { addTxn } from './commands/kv/txn.js'
+import { addSkip } from './commands/members/skip.js'
 import { addVerify } from './commands/inspect/verify.js'
 import { rootCommand } from './root-command.js'
 
@@ -48,7 +49,17 @@ export function buildProgram(): Command {
   const program = rootCommand()
   const look = [addStatus, addDoctor, addEvents, addEpochs, addVerify, addAlerts]
   const save = [addBackup, addRestore, addRecover, addRestored]
-  const members = [addGroup, addReconfigure, addHandover, addAffinity, addReplica, addConfigsvc, addHost, addRestart]
+  const members = [
+    addGroup,
+    addReconfigure,
+    addHandover,
+    addAffinity,
+    addReplica,
+    addConfigsvc,
+    addHost,
+    addRestart,
+    addSkip,
+  ]
   const change = [
     ...members,
     addSecure,

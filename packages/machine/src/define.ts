@@ -1,146 +1,147 @@
-// How a machine is written: `defineMachine` with its commands and queries.
-import { CoppiceError, isName, type BytesPort } from '@coppice/protocol'
+// `defineMachine`, `command` and `query`: the functions with which an application writes a machine.
+import { CoppiceError, isName, positiveDuration, type BytesPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { StateMachine } from '@coppice/replica'
-import type { MakeMachine } from '@coppice/replica/server'
 import { holdProcess, nodeBytes } from '@coppice/runtime'
 import type { Caller, CallPorts } from './client/call-ports.js'
 import { callsTo, type Calls } from './client/calls.js'
 import {
   deadEffects,
   EffectWorker,
-  reviveEffects,
+  retryDeadEffects,
   type DeadEffect,
   type EffectHandlers,
   type EffectOptions,
 } from './client/effects.js'
 import type { Context } from './core/context.js'
-import type { AnyCommand, AnyDefinition, AnyQuery, Command, Definition, InputSchema, Query } from './core/definition.js'
-import { DefinedMachine } from './core/machine.js'
-import { guard } from './shell/guard.js'
-import { inWords } from './shell/in-words.js'
-import { sendCalls } from './shell/send-calls.js'
+import type { AnyDefinition, AnyQuery, Command, Definition, InputSchema, Query } from './core/definition.js'
+import type { Inferred, InferredUpgrade, Synchronous, Widened } from './inference.js'
+import { formatMessage } from './shell/format.js'
+import { hostVersions } from './shell/host.js'
 
 /**
- * A machine that was defined. Called, it makes the state machine of one replica: give it to
- * `startEmbedded({ machine })` and `startReplica({ machine })` as it is.
+ * A defined machine. Pass it to `startEmbedded({ machine })`, `startReplica({ machine })` or `db.machine()`. Calling it
+ * creates the state machine of one replica.
  */
-export interface Machine<Commands, Queries> {
-  (bytes: BytesPort, report?: (words: string) => void): StateMachine
-  /** All versions that it has, oldest first. */
+export interface Machine<Commands, Queries, State = unknown> {
+  (bytes: BytesPort, report?: (message: string) => void): StateMachine
+  /** The definitions of all versions, oldest first. */
   readonly versions: readonly AnyDefinition[]
-  /** Its calls over a clerk that is connected to its group. `caller`: default this process. */
+  /** Carries the state's type for the compiler. It is never set. */
+  readonly stateType?: State
+  /** Returns the commands and queries as functions that use `clerk`. `db.machine()` calls this. */
   calls(clerk: ClerkLike, caller?: Caller): Calls<Commands, Queries>
-  /**
-   * Does what commands have emitted, until the worker is closed: `{ mail: (payload, { key }) => … }`.
-   * `db`: a client that is connected to its group.
-   */
+  /** Starts a worker that handles emitted effects until it is closed: `{ mail: (payload, { key }) => … }`. */
   handleEffects(db: Connected, handlers: EffectHandlers, options?: EffectOptions): EffectWorker
-  /** Effects whose handlers have failed too often. */
+  /** Lists the effects that have exhausted their attempts. */
   deadEffects(db: Connected): Promise<readonly DeadEffect[]>
-  /** Tries them again, or all of them; answers how many there were. */
+  /** Queues dead effects again: those in `ids`, or all of them. Resolves to their number. */
+  retryDeadEffects(db: Connected, ids?: readonly string[]): Promise<number>
+  /** @deprecated Use `retryDeadEffects`. */
   reviveEffects(db: Connected, ids?: readonly string[]): Promise<number>
-  /** What a call or its answer says, for people. */
+  /** Formats an encoded call or reply for a transcript. */
   inWords(what: 'command' | 'query' | 'answer', bytes: Uint8Array): string
 }
 
-/** A client of a cluster: a `Db` of @coppice/vkv is one. */
+/** A client that is connected to the machine's group, such as the result of `connect()`. */
 export interface Connected {
   readonly clerk: ClerkLike
 }
 
-/** A machine, whatever its calls are. */
+/** A machine with any commands and queries. */
 export type AnyMachine = Pick<Machine<unknown, unknown>, 'versions'>
 
 /**
- * Defines a machine. Throws INVALID_ARGUMENT for a definition that cannot be one. `before`: the version
- * that a running group may still go by; it changes to the new one when all its replicas have that.
+ * Defines a machine. The state's type is inferred from `initial`. Throws INVALID_ARGUMENT for an invalid definition.
+ * `previous` is the version that a running group may still use; the group upgrades once all its replicas have this one.
  */
 export function defineMachine<
   State extends object,
-  const Commands extends Readonly<Record<string, AnyCommand>>,
-  const Queries extends Readonly<Record<string, AnyQuery>> = Readonly<Record<never, AnyQuery>>,
->(definition: Definition<State, Commands, Queries>, before?: AnyMachine): Machine<Commands, Queries> {
-  const problem = problemOf(definition as AnyDefinition, before?.versions.at(-1))
+  const Commands extends Readonly<Record<string, { run: object }>>,
+  const Queries extends Readonly<Record<string, { look: object }>> = Readonly<Record<never, AnyQuery>>,
+  Names extends string = string,
+  Previous = unknown,
+>(
+  definition: Definition<State, Commands, Queries, NoInfer<InferredUpgrade<Previous, State>>> & Inferred<State, Names>,
+  previous?: AnyMachine & { readonly stateType?: Previous },
+): Machine<Commands, Queries, Widened<State>> {
+  const newest = definition as unknown as AnyDefinition
+  const problem = validateDefinition(newest, previous?.versions.at(-1))
   if (problem !== undefined) throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-  const newest = definition as AnyDefinition
-  const versions = [...(before?.versions ?? []), newest]
+  const versions = [...(previous?.versions ?? []), newest]
+  const retry = ({ clerk }: Connected, ids?: readonly string[]): Promise<number> =>
+    retryDeadEffects(portsOf(clerk), ids)
   return Object.assign(hostVersions(versions), {
     versions,
     calls: (clerk: ClerkLike, caller?: Caller) => callsTo<Commands, Queries>(newest, portsOf(clerk, caller)),
     handleEffects: ({ clerk }: Connected, handlers: EffectHandlers, options?: EffectOptions) =>
       new EffectWorker(portsOf(clerk), newest.name, handlers, options),
     deadEffects: ({ clerk }: Connected) => deadEffects(portsOf(clerk)),
-    reviveEffects: ({ clerk }: Connected, ids?: readonly string[]) => reviveEffects(portsOf(clerk), ids),
-    inWords,
+    retryDeadEffects: retry,
+    reviveEffects: retry,
+    inWords: formatMessage,
   })
 }
 
 const THIS_PROCESS: Caller = { wallMs: Date.now, hold: holdProcess }
-const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })
 
-/** Makes the machine of a replica that has these versions, oldest first. */
-export function hostVersions(
-  versions: readonly AnyDefinition[],
-): Pick<MakeMachine, 'whileLeading' | 'inDevelopment'> &
-  ((bytes: BytesPort, report?: (words: string) => void) => StateMachine) {
-  const makes = (runsTwice: boolean) => {
-    const make = (bytes: BytesPort, report = warn): StateMachine =>
-      new DefinedMachine(versions, { bytes, guard, report, runsTwice })
-    return Object.assign(make, { whileLeading: sendCalls })
-  }
-  return Object.assign(makes(false), { inDevelopment: makes(true) })
-}
+export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })
 
-/** A command without input: `hold: command((state, _, context) => …)`. */
-export function command<State, Output>(
-  run: (state: State, input: undefined, context: Context) => Output,
-): Command<State, undefined, Output>
-/** A command whose input the schema checks, at the caller and before it enters the log. */
-export function command<State, Input, Output>(
-  schema: InputSchema<Input>,
-  run: (state: State, input: Input, context: Context) => Output,
-): Command<State, Input, Output>
-export function command(...args: unknown[]): AnyCommand {
+// The first overload of `command` and `query` matches no call. TypeScript postpones checking a call of a generic function
+// that can return a function, and by then it has inferred the state's type from `initial`.
+
+/** Makes the compiler infer the state's type first. It cannot be called. */
+export function command<Never extends never>(a: Never, b: Never, c: Never): () => Never
+/** Defines a command without input: `command((state, _, context) => …)`. */
+export function command<State, Output, Names extends string = string>(
+  run: (state: State, input: undefined, context: Context<Names>) => Synchronous<Output>,
+): Command<State, undefined, Output, undefined, Names>
+/** Defines a command whose input is validated by a schema. Callers pass the schema's input, and `run` gets its output. */
+export function command<State, Input, Output, Argument = Input, Names extends string = string>(
+  schema: InputSchema<Input, Argument>,
+  run: (state: State, input: Input, context: Context<Names>) => Synchronous<Output>,
+): Command<State, Input, Output, Argument, Names>
+export function command(...args: unknown[]): unknown {
   const [schema, run] = args.length === 1 ? [undefined, args[0]] : args
-  return { schema, run } as AnyCommand
+  return { schema, run }
 }
 
-/** A query without input. */
+/** Makes the compiler infer the state's type first. It cannot be called. */
+export function query<Never extends never>(a: Never, b: Never, c: Never): () => Never
+/** Defines a query without input. */
 export function query<State, Output>(
-  look: (state: State, input: undefined, context: Pick<Context, 'now'>) => Output,
+  look: (state: State, input: undefined, context: Pick<Context, 'now'>) => Synchronous<Output>,
 ): Query<State, undefined, Output>
-/** A query whose input the schema checks. */
-export function query<State, Input, Output>(
-  schema: InputSchema<Input>,
-  look: (state: State, input: Input, context: Pick<Context, 'now'>) => Output,
-): Query<State, Input, Output>
-export function query(...args: unknown[]): AnyQuery {
+/** Defines a query whose input is validated by a schema. */
+export function query<State, Input, Output, Argument = Input>(
+  schema: InputSchema<Input, Argument>,
+  look: (state: State, input: Input, context: Pick<Context, 'now'>) => Synchronous<Output>,
+): Query<State, Input, Output, Argument>
+export function query(...args: unknown[]): unknown {
   const [schema, look] = args.length === 1 ? [undefined, args[0]] : args
-  return { schema, look } as AnyQuery
+  return { schema, look }
 }
 
-function warn(words: string): void {
-  process.emitWarning(words)
-}
-
-function problemOf(
-  { name, version, initial, commands, queries = {} }: AnyDefinition,
-  before: AnyDefinition | undefined,
+/** Returns what is wrong with a definition, or undefined. */
+function validateDefinition(
+  { name, version, initial, commands, queries = {}, timeLimit }: AnyDefinition,
+  previous: AnyDefinition | undefined,
 ): string | undefined {
   if (typeof name !== 'string' || !isName(name))
     return `${JSON.stringify(name)} cannot name a machine: use letters, digits, '-', '_' and '.'`
-  if (!Number.isInteger(version) || version < 1) return `${name}: version is a whole number from 1 on`
-  if (before !== undefined && (before.name !== name || before.version >= version))
-    return `${name}/${version} cannot follow ${before.name}/${before.version}`
-  if (typeof initial !== 'function') return `${name}: initial is a function that makes the first state`
+  if (!Number.isInteger(version) || version < 1) return `${name}: version must be a positive integer`
+  if (previous !== undefined && (previous.name !== name || previous.version >= version))
+    return `${name}/${version} cannot follow ${previous.name}/${previous.version}`
+  if (typeof initial !== 'function') return `${name}: initial must be a function that returns the initial state`
+  if (timeLimit !== undefined && positiveDuration(timeLimit) === undefined)
+    return `${name}: timeLimit must be a duration such as 500 or '2s', not ${JSON.stringify(timeLimit)}`
   for (const key of [...Object.keys(commands), ...Object.keys(queries)])
     if (key.startsWith('$') || key === 'watch')
-      return `${name}: no command or query can be called ${key}: ${key === 'watch' ? 'that tells what is published' : 'names that begin with $ are taken'}`
+      return `${name}: a command or query cannot be named ${key}, because "watch" and names that start with $ are reserved`
   for (const [key, { run }] of Object.entries(commands))
-    if (typeof run !== 'function') return `${name}: ${key} is no command`
+    if (typeof run !== 'function') return `${name}: ${key} is not a command: define it with command()`
   for (const [key, { look }] of Object.entries(queries)) {
-    if (typeof look !== 'function') return `${name}: ${key} is no query`
+    if (typeof look !== 'function') return `${name}: ${key} is not a query: define it with query()`
     if (Object.hasOwn(commands, key)) return `${name}: ${key} is both a command and a query`
   }
   return undefined

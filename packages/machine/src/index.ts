@@ -1,10 +1,9 @@
-// @coppice/machine: a state machine of one's own from commands and queries, replicated and called with
-// types.
+// @coppice/machine: define a replicated state machine as commands and queries, and call it through a typed client.
 export type { Caller, CallOptions } from './client/call-ports.js'
 export { MachineError, type Calls } from './client/calls.js'
 export type { DeadEffect, EffectContext, EffectHandlers, EffectOptions, EffectWorker } from './client/effects.js'
-export type { News, TopicWatch, TopicWatchOptions } from './client/topic-watch.js'
-export type { Context } from './core/context.js'
+export type { News, TopicEvent, TopicWatch, TopicWatchOptions } from './client/topic-watch.js'
+export type { CommandName, Context } from './core/context.js'
 export { NoDataError, StateError, type Atom, type Data } from './core/data/data.js'
 export type {
   AnyCommand,
@@ -16,5 +15,8 @@ export type {
   Query,
   Upgrade,
 } from './core/definition.js'
-export { command, defineMachine, hostVersions, query, type AnyMachine, type Connected, type Machine } from './define.js'
-export { ForbiddenError } from './shell/guard.js'
+export { command, defineMachine, query, type AnyMachine, type Connected, type Machine } from './define.js'
+export type { Inferred, InferredUpgrade, Synchronous, Widened } from './inference.js'
+export { ForbiddenError } from './shell/forbidden.js'
+export { hostVersions } from './shell/host.js'
+export { skipEntry } from './skip.js'

@@ -11,6 +11,7 @@ export type ConditionCode =
   | 'group' // the config leader reports a problem of a group, or a change in progress
   | 'state-differs' // the primary's state differs from that of the member in `server`
   | 'upgrade-failed' // the state machine could not be upgraded and keeps its version
+  | 'poisoned-entry' // a log entry does not finish, and the group rejects calls until an operator skips it
   | 'no-space' // disk or memory is nearly full
   | 'rebuilding' // a replica is loading its state
   | 'leaving' // a replica waits to be replaced before it stops
@@ -25,6 +26,8 @@ export interface StatusCondition {
   readonly message: string
   /** The other server that the condition concerns, if there is one. */
   readonly server?: string | undefined
+  /** The log entry that the condition concerns, if there is one. */
+  readonly index?: number | undefined
 }
 
 /** The part of a server's status that describes its conditions. */

@@ -17,6 +17,7 @@
 //   u8 8 (switch)   · u32 bytes · name of a version                                   one entry; the group goes by that version from here on
 //   u8 9 (tokens)   · u32 bytes · change of the tokens, JSON                          one entry, the first of its record; since log format 3
 //   u8 10 (bind)    · u53 clerkId · u53 token                                         one entry; what the clerk asks is that token's, 0: nobody's; since log format 3
+//   u8 11 (abort)   · u53 index · u32 bytes · bytes                                   no entry; a command of this record fails by the primary's decision; since log format 5
 //
 // Released programs know the kinds up to 7. A switch comes once all members know it
 // (version-switch.ts), and names what records may hold from then on: a newer kind belongs to a
@@ -46,6 +47,8 @@ export const RUN_SWITCH = 8
 export const RUN_TOKENS = 9
 /** Kind of a run: whose a clerk is. */
 export const RUN_BIND = 10
+/** Kind of a run: the primary has aborted a command of this record. The run takes no index. */
+export const RUN_ABORT = 11
 
 /** Bytes before the first run of a record. */
 export const RECORD_HEADER_BYTES = 4 + 4 + 4 + 8 + 4 + 8
@@ -123,6 +126,8 @@ export type Run =
   /** The change is utf8 in [start, end) of the record's bytes. */
   | { readonly kind: 'tokens'; readonly start: number; readonly end: number }
   | { readonly kind: 'bind'; readonly clerkId: ClerkId; readonly token: Index }
+  /** The state machine's description of the abort is in [start, end) of the record's bytes. */
+  | { readonly kind: 'abort'; readonly index: Index; readonly start: number; readonly end: number }
 
 /** Reads the run at the reader's place. */
 export function readRun(r: Reader): Run {
@@ -164,6 +169,12 @@ export function readRun(r: Reader): Run {
     }
     case RUN_BIND:
       return { kind: 'bind', clerkId: r.u53(), token: r.u53() }
+    case RUN_ABORT: {
+      const index = r.u53()
+      const bytes = r.u32()
+      const start = r.skip(bytes)
+      return { kind: 'abort', index, start, end: start + bytes }
+    }
     default:
       throw new DecodeError(`unknown run kind ${kind}`)
   }
@@ -171,7 +182,7 @@ export function readRun(r: Reader): Run {
 
 /** Number of entries (indexes) a run takes. */
 export function entriesOf(run: Run): number {
-  return run.kind === 'requests' ? run.count : 1
+  return run.kind === 'requests' ? run.count : run.kind === 'abort' ? 0 : 1
 }
 
 /** Checks that [start, end) is exactly `count` × (u32 length · operation), each at most `maxBytes`. */

@@ -71,6 +71,10 @@ const NEWS: Readonly<Record<number, News>> = {
     admin: (message) => (message.remove === true ? undefined : message),
   },
   8: {
+    // Older members are compared, but they neither vote nor stop serving.
+    sameDeeds: unknown,
+    diverged: unknown,
+    fetchSnapshot: without('minIndex'),
     statusAnswer: without('status.conditions'),
     // An older primary lets later requests pass one that has to be repeated.
     requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),

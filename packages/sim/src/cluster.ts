@@ -81,7 +81,7 @@ export class Cluster {
   #admins = 0
   #around: Surroundings | undefined
 
-  readonly #makeMachine: ((oracle: Oracle, isNew: boolean) => StateMachine) | undefined
+  readonly #makeMachine: ((oracle: Oracle, id: string) => StateMachine) | undefined
 
   /** `makeMachine`: what it hosts in place of the key-value store. */
   constructor(
@@ -89,7 +89,7 @@ export class Cluster {
     random: Prng,
     trace: Trace,
     ports: SimPorts,
-    makeMachine?: (oracle: Oracle, isNew: boolean) => StateMachine,
+    makeMachine?: (oracle: Oracle, id: string) => StateMachine,
   ) {
     this.#makeMachine = makeMachine
     this.plan = plan
@@ -284,7 +284,7 @@ export class Cluster {
       trace: this.trace,
       random: random.fork(),
       versionOfStart: (isFirst) => this.#versionOfStart(isFirst),
-      makeMachine: this.#makeMachine && ((isNew) => this.#makeMachine!(this.oracle, isNew)),
+      makeMachine: this.#makeMachine && ((id) => this.#makeMachine!(this.oracle, id)),
       hasTwoVersions:
         plan.orderedWrites === true || plan.merges || plan.past || plan.etcd || plan.counts || plan.programs !== 'newest',
       leaseMs: plan.params.leaseMs,

@@ -1,5 +1,4 @@
-// @coppice/simulate: tries a machine of one's own under crashes, partitions, pauses and upgrades, in
-// simulated time.
+// @coppice/simulate: tests a user-defined machine under crashes, partitions, pauses and upgrades, in simulated time.
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { simulateWith, type MachineToSimulate, type Simulated, type SimulateOptions } from '@coppice/sim'
 
@@ -7,13 +6,13 @@ export { FAULTS, SimulationError } from '@coppice/sim'
 export type { ClientContext, Fault, MachineToSimulate, Simulated, SimulateOptions } from '@coppice/sim'
 
 /**
- * Runs the machine under many seeds: the replicas of production, on simulated machines that crash, stand
- * still and lose each other. Every answer is compared with the log. Rejects with a SimulationError for
- * the first seed that finds something; the same seed always finds the same.
+ * Runs the production replica code on simulated hosts that crash, pause and lose their connections, and checks every
+ * reply against the log. Rejects with a SimulationError for the first seed that finds a fault. A seed always
+ * reproduces the same run.
  */
-export function simulate<Calls>(
-  machine: MachineToSimulate<Calls>,
-  options: SimulateOptions<Calls>,
+export function simulate<Calls, State = unknown>(
+  machine: MachineToSimulate<Calls, State>,
+  options: SimulateOptions<Calls, NoInfer<State>>,
 ): Promise<Simulated> {
   return simulateWith(machine, options, { bytes: nodeBytes, text: nodeText })
 }

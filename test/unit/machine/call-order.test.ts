@@ -187,9 +187,9 @@ test('receive_andHeard_ofWhatIsNoCall_areRefusedByName', () => {
   const call = encodeCall('pay', 1, 0, nodeBytes)
   const noData = new Uint8Array([9, 9])
   for (const [name, input, words] of [
-    ['$receive', undefined, '$receive is for calls between groups'],
-    ['$receive', { from: 'shop', calls: [] }, '$receive is for calls between groups'],
-    ['$receive', { from: 'shop', calls: [['one', call]] }, '$receive is for calls between groups'],
+    ['$receive', undefined, '$receive is reserved for calls between groups'],
+    ['$receive', { from: 'shop', calls: [] }, '$receive is reserved for calls between groups'],
+    ['$receive', { from: 'shop', calls: [['one', call]] }, '$receive is reserved for calls between groups'],
     [
       '$receive',
       {
@@ -199,12 +199,12 @@ test('receive_andHeard_ofWhatIsNoCall_areRefusedByName', () => {
           [1, call],
         ],
       },
-      '$receive is for calls between groups',
+      '$receive is reserved for calls between groups',
     ],
-    ['$receive', { from: 'shop', calls: [[1, noData]] }, 'that is no call of it'],
-    ['$heard', null, '$heard is for calls between groups'],
-    ['$heard', { group: 'bank', answers: [[1, 'no']] }, '$heard is for calls between groups'],
-    ['$heard', { group: 'bank', answers: [[1, noData]] }, 'that is no call of it'],
+    ['$receive', { from: 'shop', calls: [[1, noData]] }, 'is not a call of a machine'],
+    ['$heard', null, '$heard is reserved for calls between groups'],
+    ['$heard', { group: 'bank', answers: [[1, 'no']] }, '$heard is reserved for calls between groups'],
+    ['$heard', { group: 'bank', answers: [[1, noData]] }, 'is not a call of a machine'],
   ] as const) {
     const operation = encodeCall(name, input, 1, nodeBytes)
     expect(live.validateOperation(operation, 0, operation.length)).toContain(words)

@@ -87,7 +87,7 @@ test('call_thatIsRefused_tellsItsThen_orWaitsForAPerson', async () => {
     { error: { message: 'machine bank/1 has no command "rob"', code: 'UNKNOWN_COMMAND' } },
     { error: { message: expect.stringContaining('pay: n: '), code: 'INVALID_ARGUMENT' } },
   ])
-  await expect(calls.call({ ...refused, group: 'No Bank' })).rejects.toThrow('"No Bank" is no name of a group')
+  await expect(calls.call({ ...refused, group: 'No Bank' })).rejects.toThrow('"No Bank" is not a valid group name')
   await expect(calls.call({ ...refused, then: 'listen' })).rejects.toThrow('there is no command listen')
 
   await calls.call(refused)

@@ -35,7 +35,11 @@ test('commandOfATimerThatThrows_isToldOnce_byThePrimary', async () => {
   const { primary: server } = await cluster.status()
   expect(told).toEqual([
     { server, command: 'ring', reason: 'Error: no bell' },
-    { server, command: 'crash', reason: expect.stringContaining('TypeError: it has failed with a TypeError') },
+    {
+      server,
+      command: 'crash',
+      reason: expect.stringContaining('TypeError: crash: Cannot read properties of undefined'),
+    },
   ])
   await cluster.close()
 })

@@ -6,7 +6,7 @@ import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '@coppice/simulate'
-import { Deeds } from '../../../packages/machine/src/core/deeds.js'
+import { EntryHashes } from '../../../packages/machine/src/core/entry-hashes.js'
 import { hosted } from './hosted.js'
 import { seats } from './seats.js'
 
@@ -127,9 +127,9 @@ const whatBothKnowIsTheSame = fc.property(fc.nat(20), fc.nat(20), fc.nat(40), (b
 
 test('deeds_ofAReplicaThatBeganWithASnapshot_areThoseThatItHasSeen', () => {
   fc.assert(whatBothKnowIsTheSame)
-  const { note } = Deeds.prototype
-  const begun = new WeakSet<Deeds>()
-  Deeds.prototype.note = function (...entry) {
+  const { note } = EntryHashes.prototype
+  const begun = new WeakSet<EntryHashes>()
+  EntryHashes.prototype.note = function (...entry) {
     // As if it had seen the log from its first entry on.
     if (!begun.has(this)) note.call(this, 1, '', 0)
     begun.add(this)
@@ -138,6 +138,6 @@ test('deeds_ofAReplicaThatBeganWithASnapshot_areThoseThatItHasSeen', () => {
   try {
     expect(fc.check(whatBothKnowIsTheSame).failed).toBe(true)
   } finally {
-    Deeds.prototype.note = note
+    EntryHashes.prototype.note = note
   }
 })

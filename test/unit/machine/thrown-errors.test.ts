@@ -22,11 +22,11 @@ const THROWN: Record<string, [() => unknown, Any]> = {
     { message: '' },
   ],
   'a very long message': [() => new Error('x'.repeat(1_000_000)), { message: 'x'.repeat(10_000) }],
-  'no error': [() => half, { name: 'Error', message: 'a string was thrown' }],
+  'no error': [() => half, { name: 'Error', message: '\ufffd' }],
   nothing: [() => undefined, { name: 'Error', message: 'undefined was thrown' }],
-  'an error of the engine': [
-    () => new TypeError('in its words'),
-    { name: 'TypeError', message: "it has failed with a TypeError: the replicas' logs say more" },
+  'a built-in error with fields': [
+    () => Object.assign(new RangeError('too few'), { code: 409, left: [3], run: () => 1 }),
+    { name: 'RangeError', message: 'too few', fields: { code: 409, left: [3] } },
   ],
 }
 const anything = { '~standard': { validate: (value: unknown) => ({ value }) } } as Any
@@ -91,6 +91,10 @@ test('thrown_aPartOfTheState_isToldAsAText', () => {
       },
     }),
   )
-  expect(there.do('fail', undefined)).toMatchObject({ kind: 'failed', name: 'Error', message: 'something was thrown' })
+  expect(there.do('fail', undefined)).toMatchObject({
+    kind: 'failed',
+    name: 'Error',
+    message: 'an instance of Array was thrown',
+  })
   expect(there.state).toEqual({ items: [1] })
 })

@@ -76,7 +76,7 @@ test('watch_thatWantsWhatIsKeptNoMore_endsWithCompacted', async () => {
 
   await expect(calls.tell({ topic: 'large', bytes: 2 ** 24 })).rejects.toMatchObject({ code: 'TOO_LARGE' })
   await expect(calls.tell({ topic: 'x'.repeat(1_025), bytes: 1 })).rejects.toThrow('above the limit of 1024')
-  await expect(calls.tell({ topic: 7, bytes: 1 })).rejects.toThrow('a topic is a text, not a number')
+  await expect(calls.tell({ topic: 7, bytes: 1 })).rejects.toThrow('a topic must be a string, not a number')
   await cluster.close()
 })
 
@@ -110,6 +110,6 @@ test('watch_underFaults_missesNothing_andRepeatsNothing', async () => {
 test('defineMachine_commandCalledWatch_isRefused', () => {
   const commands = { watch: command(() => 1) }
   expect(() => defineMachine({ name: 'm', version: 1, initial: () => ({}), commands })).toThrow(
-    'no command or query can be called watch',
+    'a command or query cannot be named watch',
   )
 })

@@ -72,7 +72,7 @@ test.each([
 test('call_ofNoCommand_isRefusedWhereItIsMade', async () => {
   const { cluster, calls } = await shopAndBank()
   await expect(calls.call([['bank', undefined, 1]])).rejects.toMatchObject({
-    message: 'a call to bank: undefined is no command',
+    message: expect.stringContaining('a call to bank needs a command name, not undefined'),
   })
   await cluster.close()
 })

@@ -2,7 +2,7 @@
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { Agenda } from '../../../packages/machine/src/core/timers.js'
+import { TimerQueue } from '../../../packages/machine/src/core/timers.js'
 import { hosted } from './hosted.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
@@ -152,7 +152,7 @@ test('timer_ofACommandThatANewVersionHasNoMore_isOver', () => {
 
 test('timers_thatWereCancelled_areForgottenBeforeTheyAreDue', () => {
   const timers = new Map<string, Any>()
-  const agenda = new Agenda()
+  const agenda = new TimerQueue()
   for (let i = 0; i < 100_000; i++) {
     agenda.add(1_000_000 + i, `t${i}`)
     if (i % 1_000 === 0) timers.set(`t${i}`, { at: 1_000_000 + i })

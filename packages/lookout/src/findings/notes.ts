@@ -18,6 +18,8 @@ export function noteFindings(
   return servers.flatMap(({ id, kind, status }) => {
     const { note = '', role } = status ?? {}
     const has = (code: ConditionCode): boolean => findCondition(status, code) !== undefined
+    const poisoned = findCondition(status, 'poisoned-entry')
+    if (poisoned !== undefined) return [{ ...poisonedEntry(poisoned, command), ...groups }]
     const differs = findCondition(status, 'state-differs')
     if (differs !== undefined)
       return [{ ...statesDiffer(`${id}${inGroup}`, differs, eligible[0] ?? 'SPARE', command), ...groups }]
@@ -41,10 +43,21 @@ const statesDiffer = (
 ): Finding => ({
   name: 'states-differ',
   cause: `${who} reports: ${message}`,
-  effect: 'The command is not deterministic, so replicas return different results for the same read',
+  effect:
+    'The command is not deterministic, so the replicas have different states. A backup that differs no longer answers queries',
   next:
     'Run the command under "coppice dev --machine" or in a test with startEmbedded, where the error names the place. When the corrected ' +
     `state machine is deployed, replace each replica that differs: ${command(`replica replace ${server} ${spare}`)}`,
+})
+
+const poisonedEntry = ({ message, index }: StatusCondition, command: Command): Finding => ({
+  name: 'poisoned-entry',
+  cause: message,
+  effect: 'The group rejects all commands and queries',
+  next:
+    `Skip the entry on all members: ${command(`skip ${index}`)}. If the command is merely slow, restart the replicas ` +
+    'with a higher COPPICE_REPLAY_TIME_LIMIT instead',
+  commands: [command(`skip ${index}`)],
 })
 
 const notUpgraded = ({ message }: StatusCondition, command: Command): Finding => ({

@@ -1,25 +1,25 @@
-// What every call to a machine goes through, and what it may be told.
+// The options of a call to a machine, and the services that calls use.
 import { CoppiceError, parseDuration, type AbortSignalLike, type BytesPort, type Duration } from '@coppice/protocol'
 import type { CallOptions as ClerkCallOptions, ClerkLike } from '@coppice/clerk/core'
 
-/** Of every call. */
+/** The options of every command and query. */
 export interface CallOptions {
   readonly signal?: AbortSignalLike | undefined
-  /** Covers the whole call, connecting and retrying included; default: the connection's (10 s). */
+  /** The deadline for the whole call, including connecting and retries. Default: the connection's timeout. */
   readonly timeout?: Duration | undefined
   /** False: the command may overtake earlier commands of this connection, and be overtaken by later ones. */
   readonly ordered?: boolean | undefined
 }
 
-/** The process that calls. */
+/** The calling process. */
 export interface Caller {
-  /** Its own clock, ms since 1970. */
+  /** Returns the Unix time in milliseconds. */
   readonly wallMs: () => number
-  /** Keeps it alive while somebody waits for news. */
+  /** Keeps the process alive while a watch is waiting. The returned function releases it. */
   readonly hold?: (() => () => void) | undefined
 }
 
-/** What a machine's calls go through. */
+/** The services that calls use. */
 export interface CallPorts extends Caller {
   readonly clerk: ClerkLike
   readonly bytes: BytesPort
@@ -29,8 +29,11 @@ export function clerkOptions({ signal, timeout }: CallOptions = {}): ClerkCallOp
   if (timeout === undefined) return { signal }
   const timeoutMs = parseDuration(timeout)
   if (timeoutMs !== undefined) return { signal, timeoutMs }
-  throw new CoppiceError(`timeout: ${JSON.stringify(timeout)} is no duration (use milliseconds, or '10s', '5m')`, {
-    code: 'INVALID_ARGUMENT',
-    outcome: 'not-applied',
-  })
+  throw new CoppiceError(
+    `timeout: ${JSON.stringify(timeout)} is not a valid duration: use milliseconds or a string such as '10s'`,
+    {
+      code: 'INVALID_ARGUMENT',
+      outcome: 'not-applied',
+    },
+  )
 }

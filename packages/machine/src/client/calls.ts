@@ -1,69 +1,102 @@
-// Calls to a machine, typed by its definition: commands are done exactly once, queries are answered by
-// any replica.
+// The client side of a machine, typed by its definition. Commands run exactly once, and any replica answers queries.
 import { WriteSlot } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
-import type { Data } from '../core/data/data.js'
+import { isAtom, isObject, isPlain, putOwn, type Data } from '../core/data/data.js'
+import { copyOf } from '../core/data/copy.js'
 import {
-  parsed,
+  parseInput,
   type AnyCommand,
   type AnyDefinition,
   type AnyQuery,
   type Command,
   type Query,
 } from '../core/definition.js'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, RAW_INPUT, type Reply } from '../core/wire.js'
 import { clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
 type Args<Input> = undefined extends Input
   ? [input?: Input, options?: CallOptions]
   : [input: Input, options?: CallOptions]
+/** A schema that declares no input type, or one that accepts anything, is called with its output type. */
+type ArgumentOf<Input, Argument> = unknown extends Argument ? Input : Argument
 type CallOf<T> =
-  T extends Command<never, infer Input, infer Output>
-    ? (...args: Args<Input>) => Promise<Output>
-    : T extends Query<never, infer Input, infer Output>
-      ? (...args: Args<Input>) => Promise<Output>
+  T extends Command<never, infer Input, infer Output, infer Argument, never>
+    ? (...args: Args<ArgumentOf<Input, Argument>>) => Promise<Output>
+    : T extends Query<never, infer Input, infer Output, infer Argument>
+      ? (...args: Args<ArgumentOf<Input, Argument>>) => Promise<Output>
       : never
 
-/** The commands and queries of a machine, as functions; and `watch`, which no command can be called. */
+/** The commands and queries of a machine as asynchronous functions, and `watch`. */
 export type Calls<Commands, Queries> = { readonly [K in keyof Commands]: CallOf<Commands[K]> } & {
   readonly [K in keyof Queries]: CallOf<Queries[K]>
 } & {
-  /** Tells what commands publish under this topic: all of it, once and in order. */
+  /** Yields every value that commands publish to this topic, exactly once and in order. */
   watch<Value = unknown>(topic: string, options?: TopicWatchOptions): TopicWatch<Value>
 }
 
 /**
- * A command or a query has thrown, and changed nothing. `name`, `message` and `code` are those of what
- * was thrown.
+ * A command or a query has failed and changed nothing. The error has the `name`, the `message`, the `code` and the other
+ * data properties of the error that was thrown.
  */
 export class MachineError extends Error {
   readonly code: string | undefined
   readonly outcome = 'not-applied'
-  constructor({ name, message, code }: { readonly name: string; readonly message: string; readonly code?: unknown }) {
+  /** The properties of the thrown error, such as `error.available`. */
+  readonly [field: string]: unknown
+
+  constructor({
+    name,
+    message,
+    code,
+    fields = {},
+  }: {
+    readonly name: string
+    readonly message: string
+    readonly code?: unknown
+    readonly fields?: object | undefined
+  }) {
     super(message)
     this.name = name
     this.code = typeof code === 'string' ? code : undefined
+    for (const [key, value] of Object.entries(fields)) if (key !== 'outcome') putOwn(this, key, value)
   }
 }
 
-/** The machine of the clerk's group. Throws nothing: whether it is this one shows at the first call. */
+/** Creates the calls. The first call fails if the clerk's group hosts a different machine. */
 export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Calls<C, Q> {
   const calls: Record<string, (input?: unknown, options?: CallOptions) => Promise<unknown>> = {}
   const watch = (topic: string, options?: TopicWatchOptions): TopicWatch<unknown> =>
     new TopicWatch(ports, topic, options)
   for (const [name, command] of Object.entries(definition.commands))
-    calls[name] = async (input, options) => submit(ports, name, inputFor(name, command, input), options)
+    calls[name] = async (input, options) => submit(ports, ...requestFor(name, command, input), options)
   for (const [name, query] of Object.entries(definition.queries ?? {}))
-    calls[name] = async (input, options) => ask(ports, name, inputFor(name, query, input), options)
+    calls[name] = async (input, options) => ask(ports, ...requestFor(name, query, input), options)
   return Object.assign(calls, { watch }) as unknown as Calls<C, Q>
 }
 
-function inputFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): unknown {
-  const result = parsed(schema, input)
-  if ('value' in result) return result.value
-  throw new CoppiceError(`${name}: ${result.problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+/** Validates the input, and returns the name and the value to send. */
+function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): [string, unknown] {
+  const result = parseInput(schema, input)
+  if ('problem' in result)
+    throw new CoppiceError(`${name}: ${result.problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+  const isUnchanged = isAtom(input) && Object.is(input, result.value)
+  return isUnchanged || canSendParsed(schema, result.value) ? [name, result.value] : [RAW_INPUT + name, input]
 }
+
+/** The replica validates a parsed input again, so it must be data that the schema accepts. */
+function canSendParsed(schema: AnyCommand['schema'], parsed: unknown): boolean {
+  try {
+    return 'value' in parseInput(schema, parsed) && (isFlat(parsed) || copyOf(parsed) !== undefined)
+  } catch {
+    // The original input is sent instead, and any error in it is reported then.
+    return false
+  }
+}
+
+/** Spares the usual small input a copy. */
+const isFlat = (value: unknown): boolean =>
+  !isObject(value) || value instanceof Uint8Array || (isPlain(value) && Object.values(value).every(isAtom))
 
 export async function submit(
   { clerk, bytes, wallMs }: CallPorts,
@@ -71,7 +104,7 @@ export async function submit(
   input: unknown,
   options?: CallOptions,
 ): Promise<unknown> {
-  // Each time another operation: the first one was answered.
+  // The call after setting the clock is a new operation, so it needs a new nonce.
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const operation = (): Uint8Array => encodeCall(name, input, nonce(), bytes)
   const call = clerkOptions(options)
@@ -79,7 +112,7 @@ export async function submit(
   try {
     const reply = decodeReply(await slot.submit(operation(), call, isNoClock), bytes)
     if (reply.kind !== 'noClock') return valueOf(reply)
-    // The first caller of all says what time it is: by the servers' clocks, where somebody vouches for them.
+    // The group's first client sets its clock, from the servers' clocks if their error is bounded.
     const { earliest } = (await clerk.time?.(call)) ?? { earliest: 0 }
     await slot.submit(encodeSetClock(Math.floor(earliest > 0 ? earliest : wallMs()), nonce()), call, isNoClock)
     return valueOf(decodeReply(await slot.submit(operation(), call, isNoClock), bytes))
@@ -100,5 +133,5 @@ export async function ask(
 function valueOf(reply: Reply): Data {
   if (reply.kind === 'done') return reply.value
   if (reply.kind === 'failed') throw new MachineError(reply)
-  throw new Error('the group still does not know what time it is')
+  throw new Error("the group's clock could not be set")
 }

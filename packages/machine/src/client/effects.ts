@@ -1,41 +1,42 @@
-// A worker: it does what a machine's commands have asked of the outside world.
-import type { Duration, Millis } from '@coppice/protocol'
-import { parseDuration } from '@coppice/protocol'
+// The worker that handles the effects that a machine's commands emit.
+import { CoppiceError, isPermanent, parseDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
-import type { Data } from '../core/data/data.js'
 import { STREAM_EFFECTS } from '../core/context.js'
+import type { Data } from '../core/data/data.js'
 import type { Taken } from '../core/outbox.js'
 import type { CallPorts } from './call-ports.js'
 import { ask, submit } from './calls.js'
 
-/** What a handler may use beside the payload. */
+/** The second argument of an effect handler. */
 export interface EffectContext {
   /**
-   * The same for every try, and no other effect's: give it to the receiver as its idempotency key, for
-   * a worker may die after the deed and before it has told.
+   * Identifies the effect, and is the same on every attempt. Pass it to the receiver as an idempotency key, because a
+   * worker can crash after doing the work and before reporting it.
    */
   readonly key: string
-  /** How often it has failed before. */
+  /** The number of earlier failed attempts. */
   readonly tries: number
 }
-/** By the names with which commands emit. What a handler throws makes the effect fail. */
+/** The handlers by effect name. An attempt fails if its handler throws or rejects. */
 export type EffectHandlers = Readonly<Record<string, (payload: never, context: EffectContext) => unknown>>
 
-/** How a worker works. */
+/** The options of an effect worker. */
 export interface EffectOptions {
-  /** At one time. Default 10. */
+  /** The number of effects that the worker handles at once. Default: 10. */
   readonly concurrency?: number
-  /** Tries before an effect is given up. Default 12, which takes about an hour. */
+  /** The number of attempts before an effect becomes dead. Default: 12, which takes about half an hour. */
   readonly tries?: number
-  /** The first pause after a failure; each one is twice as long. Default '1s'. */
+  /** The delay after the first failure. It doubles with each further failure. Default: '1s'. */
   readonly backoff?: Duration
-  /** No pause is longer. Default '10m'. */
+  /** The longest delay between two attempts. Default: '10m'. */
+  readonly maxBackoff?: Duration
+  /** @deprecated Use `maxBackoff`. */
   readonly longestPause?: Duration
-  /** Hears why the cluster could not be asked; the worker goes on. */
+  /** Receives errors in talking to the cluster. The worker retries, unless the error is permanent. */
   readonly onError?: (error: unknown) => void
 }
 
-/** An effect that was given up. */
+/** An effect that has exhausted its attempts. */
 export interface DeadEffect {
   readonly id: string
   readonly name: string
@@ -44,174 +45,197 @@ export interface DeadEffect {
   readonly error: string
 }
 
-/** Of the courier, too. */
 interface WorkerOptions extends EffectOptions {
-  /** It begins with what others have, who are gone. */
+  /** Starts by taking the effects that are leased to other workers. A new primary's courier does this. */
   readonly takesOver?: boolean
 }
 
-/** How long a worker that is not heard of keeps what it has. */
-const FOR_MS = 30_000
-const AFTER_ERROR_MS = 1_000
+/** The lease on an effect. The worker renews it while the handler runs. */
+const LEASE_MS = 30_000
+const RETRY_MS = 1_000
 
-/** Works until it is closed. Several workers share the effects. */
+const nothing = (): void => undefined
+
+/** Handles effects until it is closed or its connection fails permanently. Several workers share a group's effects. */
 export class EffectWorker {
   readonly #ports: CallPorts
   readonly #prefix: string
   readonly #handlers: EffectHandlers
-  readonly #most: number
+  readonly #concurrency: number
   readonly #tries: number
   readonly #backoffMs: Millis
-  readonly #longestPauseMs: Millis
+  readonly #maxBackoffMs: Millis
   readonly #onError: (error: unknown) => void
   readonly #running = new Map<string, Promise<void>>()
-  /** Nobody else gets these meanwhile. */
-  readonly #kept = new Set<string>()
+  /** The effects whose leases are being renewed. */
+  readonly #leased = new Set<string>()
   #watch: WatchHandle | undefined
   #takesOver: boolean
-  #isOver = false
-  #isLooking = false
-  #looksAgain = false
-  #cancelLook: () => void = () => undefined
-  #cancelListen: () => void = () => undefined
-  #cancelKeep: () => void = () => undefined
+  #isStopped = false
+  #error: CoppiceError | undefined
+  #isPolling = false
+  #pollsAgain = false
+  #cancelPoll = nothing
+  #cancelWatch = nothing
+  #cancelRenewal = nothing
+  #unsubscribe = nothing
 
   /** @internal */
   constructor(ports: CallPorts, machine: string, handlers: EffectHandlers, options: WorkerOptions = {}) {
-    const { concurrency = 10, tries = 12, backoff = '1s', longestPause = '10m' } = options
-    const { onError = () => undefined, takesOver = false } = options
+    const { concurrency = 10, tries = 12, backoff = '1s', longestPause = '10m', maxBackoff = longestPause } = options
+    const { onError = nothing, takesOver = false } = options
     this.#ports = ports
     this.#prefix = machine
     this.#handlers = handlers
-    this.#most = concurrency
+    this.#concurrency = concurrency
     this.#tries = tries
     this.#backoffMs = parseDuration(backoff) ?? 1_000
-    this.#longestPauseMs = parseDuration(longestPause) ?? 600_000
+    this.#maxBackoffMs = parseDuration(maxBackoff) ?? 600_000
     this.#takesOver = takesOver
     this.#onError = onError
-    this.#listen()
-    this.#keep()
+    this.#startWatch()
+    this.#scheduleRenewal()
+    this.#unsubscribe = this.#clerk.onPermanentError?.(this.#fail) ?? nothing
+  }
+
+  /** The permanent error that has stopped the worker, or undefined. */
+  get error(): CoppiceError | undefined {
+    return this.#error
+  }
+
+  /** Stops taking effects, and resolves when the running handlers have finished. */
+  async close(): Promise<void> {
+    this.#stop()
+    await Promise.all(this.#running.values())
+    this.#cancelRenewal()
   }
 
   get #clerk(): ClerkLike {
     return this.#ports.clerk
   }
 
-  /** Looks now, and whenever there are new effects. */
-  #listen(): void {
-    if (this.#isOver) return
+  #stop(): void {
+    this.#isStopped = true
+    this.#unsubscribe()
+    this.#cancelWatch()
+    this.#watch?.close()
+    this.#cancelPoll()
+  }
+
+  /** Reports an error, and stops the worker if the error is permanent. */
+  readonly #fail = (error: unknown): void => {
+    if (this.#error !== undefined) return
+    if (error instanceof CoppiceError && isPermanent(error)) {
+      this.#error = error
+      this.#stop()
+      this.#cancelRenewal()
+    }
+    this.#onError(error)
+  }
+
+  /** Polls now, and again whenever a command emits an effect. */
+  #startWatch(): void {
+    if (this.#isStopped) return
     const watch = this.#clerk.watch(
       { stream: STREAM_EFFECTS, topic: new Uint8Array(0), exact: false },
       {
         changes: (batch) => {
           watch.consumed(batch.reduce((sum, { size }) => sum + size, 0))
-          this.#look()
+          this.#poll()
         },
-        // One that has missed too much, for instance: what was emitted meanwhile waits.
+        // No effect is lost when a watch ends, because the effects are in the state.
         end: (error) => {
-          if (this.#isOver) return
-          this.#onError(error)
-          this.#cancelListen = this.#clerk.clock.after(AFTER_ERROR_MS, () => this.#listenAgain())
+          if (this.#isStopped) return
+          this.#fail(error)
+          if (!this.#isStopped) this.#cancelWatch = this.#clerk.clock.after(RETRY_MS, () => this.#restartWatch())
         },
       },
     )
     this.#watch = watch
-    this.#look()
+    this.#poll()
   }
 
-  #listenAgain(): void {
+  #restartWatch(): void {
     try {
-      this.#listen()
+      this.#startWatch()
     } catch (error) {
-      // The clerk was closed.
-      this.#onError(error)
+      this.#fail(error)
     }
   }
 
-  /** Takes no more, and resolves when what it has begun has ended. */
-  async close(): Promise<void> {
-    this.#isOver = true
-    this.#cancelListen()
-    this.#watch?.close()
-    this.#cancelLook()
-    await Promise.all(this.#running.values())
-    this.#cancelKeep()
+  #poll(): void {
+    if (this.#isStopped || this.#running.size >= this.#concurrency) return
+    this.#pollsAgain = true
+    if (this.#isPolling) return
+    this.#isPolling = true
+    void this.#takeAvailable().finally(() => (this.#isPolling = false))
   }
 
-  #look(): void {
-    if (this.#isOver || this.#running.size >= this.#most) return
-    this.#looksAgain = true
-    if (this.#isLooking) return
-    this.#isLooking = true
-    void this.#takeAll().finally(() => (this.#isLooking = false))
-  }
-
-  async #takeAll(): Promise<void> {
-    while (this.#looksAgain && !this.#isOver) {
-      this.#looksAgain = false
-      this.#cancelLook()
-      const most = this.#most - this.#running.size
-      const names = Object.keys(this.#handlers)
+  async #takeAvailable(): Promise<void> {
+    while (this.#pollsAgain && !this.#isStopped) {
+      this.#pollsAgain = false
+      this.#cancelPoll()
+      const most = this.#concurrency - this.#running.size
+      const request = { names: Object.keys(this.#handlers), most, forMs: LEASE_MS, takesOver: this.#takesOver }
       try {
-        const { effects, nextMs } = (await submit(this.#ports, '$take', {
-          names,
-          most,
-          forMs: FOR_MS,
-          takesOver: this.#takesOver,
-        })) as unknown as Taken
+        const { effects, nextMs } = (await this.#submit('$take', request)) as Taken
         this.#takesOver = false
-        for (const { id, ...effect } of effects) this.#running.set(id, this.#do(id, effect))
-        if (nextMs !== undefined) this.#later(Math.max(nextMs, 1))
+        for (const { id, ...effect } of effects) this.#running.set(id, this.#handle(id, effect))
+        if (nextMs !== undefined) this.#pollAfter(Math.max(nextMs, 1))
       } catch (error) {
-        this.#onError(error)
-        this.#later(AFTER_ERROR_MS)
+        this.#fail(error)
+        this.#pollAfter(RETRY_MS)
       }
     }
   }
 
-  #later(ms: Millis): void {
-    this.#cancelLook()
-    if (this.#isOver) return
-    this.#cancelLook = this.#clerk.clock.after(ms, () => this.#look())
+  #pollAfter(ms: Millis): void {
+    this.#cancelPoll()
+    if (this.#isStopped) return
+    this.#cancelPoll = this.#clerk.clock.after(ms, () => this.#poll())
   }
 
-  async #do(id: string, { name, payload, tries }: Omit<Taken['effects'][number], 'id'>): Promise<void> {
+  async #handle(id: string, { name, payload, tries }: Omit<Taken['effects'][number], 'id'>): Promise<void> {
     const key = `${this.#prefix}/${id}`
-    this.#kept.add(id)
-    const error = await this.#handled(name, payload, { key, tries }).then(() => undefined, wordsOf)
-    // A word for it that came behind that of its failure would put off the next try.
-    if (error !== undefined) this.#kept.delete(id)
-    const againMs = tries + 1 >= this.#tries ? undefined : Math.min(this.#backoffMs * 2 ** tries, this.#longestPauseMs)
-    const told =
-      error === undefined ? submit(this.#ports, '$done', [id]) : submit(this.#ports, '$failed', { id, error, againMs })
-    // Somebody gets it again when this is not heard.
-    await told.catch(this.#onError)
-    this.#kept.delete(id)
+    this.#leased.add(id)
+    const error = await this.#callHandler(name, payload, { key, tries }).then(nothing, messageOf)
+    // A renewal that arrived after the failure report would delay the next attempt.
+    if (error !== undefined) this.#leased.delete(id)
+    const againMs = tries + 1 >= this.#tries ? undefined : Math.min(this.#backoffMs * 2 ** tries, this.#maxBackoffMs)
+    const report = error === undefined ? this.#submit('$done', [id]) : this.#submit('$failed', { id, error, againMs })
+    // If the report is lost, the lease expires and a worker gets the effect again.
+    await report.catch(this.#fail)
+    this.#leased.delete(id)
     this.#running.delete(id)
-    this.#look()
+    this.#poll()
   }
 
-  async #handled(name: string, payload: Data, context: EffectContext): Promise<void> {
+  async #callHandler(name: string, payload: Data, context: EffectContext): Promise<void> {
     await this.#handlers[name]!(payload as never, context)
   }
 
-  #keep(): void {
-    this.#cancelKeep = this.#clerk.clock.after(FOR_MS / 3, () => {
-      const ids = [...this.#kept]
-      if (ids.length > 0) submit(this.#ports, '$keep', { ids, forMs: FOR_MS }).catch(this.#onError)
-      this.#keep()
+  #scheduleRenewal(): void {
+    if (this.#error !== undefined) return
+    this.#cancelRenewal = this.#clerk.clock.after(LEASE_MS / 3, () => {
+      const ids = [...this.#leased]
+      if (ids.length > 0) this.#submit('$keep', { ids, forMs: LEASE_MS }).catch(this.#fail)
+      this.#scheduleRenewal()
     })
+  }
+
+  #submit(name: string, input: unknown): Promise<unknown> {
+    return submit(this.#ports, name, input, { ordered: false })
   }
 }
 
-const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+/** A lone surrogate would make the failure report invalid. */
+const messageOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).replace(/\p{Surrogate}/gu, '\ufffd')
 
-/** Effects that were given up. */
 export async function deadEffects(ports: CallPorts): Promise<readonly DeadEffect[]> {
   return (await ask(ports, '$dead', undefined)) as unknown as readonly DeadEffect[]
 }
 
-/** Tries them again, or all of them; answers how many there were. */
-export async function reviveEffects(ports: CallPorts, ids?: readonly string[]): Promise<number> {
+export async function retryDeadEffects(ports: CallPorts, ids?: readonly string[]): Promise<number> {
   return (await submit(ports, '$revive', ids)) as number
 }

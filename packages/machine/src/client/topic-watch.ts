@@ -1,4 +1,4 @@
-// Watching what commands publish: `for await (const news of db.machine(hall).watch('seats'))`.
+// Watches the values that commands publish: `for await (const event of db.machine(hall).watch('seats'))`.
 import type { BytesPort, Index } from '@coppice/protocol'
 import { Reader, utf8Of } from '@coppice/protocol'
 import { ToldChanges, type Told } from '@coppice/clerk/core'
@@ -6,34 +6,37 @@ import { decodeData } from '../core/data/decode.js'
 import { STREAM_PUBLISHED } from '../core/context.js'
 import { clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
 
-/** Of a watch. `timeout`: until it has begun at some replica; then it goes on for as long as it takes. */
+/** The options of a watch. `timeout` applies only until the watch has started. */
 export interface TopicWatchOptions extends CallOptions {
-  /** Where it goes on: the `next` of what was told, or of another watch. Default: from now on. */
+  /** The position to resume from: an event's `next`, or a watch's `position`. Default: the present. */
   readonly from?: Index | undefined
-  /** All topics that begin so. Default: this very topic. */
+  /** Watches all topics that start with the given string. Default: false. */
   readonly prefix?: boolean | undefined
 }
 
-/** What a command has published. */
-export interface News<Value> {
+/** @deprecated Use `TopicEvent`. */
+export type News<Value> = TopicEvent<Value>
+
+/** A value that a command has published. */
+export interface TopicEvent<Value> {
   readonly topic: string
   readonly value: Value
-  /** Place of the command in the log. */
+  /** The log index of the command. */
   readonly index: Index
   /**
-   * A watch that begins `from` here goes on behind it. A command that has published several things comes
-   * whole again if it was told in part.
+   * A watch with `from: next` resumes after this event. If a command has published several values and only some
+   * were received, all of them are delivered again.
    */
   readonly next: Index
 }
 
 /**
- * A watch: all that is published, once and in order, through failovers. Leaving the loop, `return`, and
- * aborting its signal end it. It ends with COMPACTED (a CompactedError) when something that it had to tell is kept no
- * more, and with ABORTED, TIMEOUT (it never began), CLOSED or OVERLOADED.
+ * Yields every published value exactly once and in order, across failovers. Leaving the loop, calling `return` or
+ * aborting the signal ends the watch. It throws COMPACTED (a CompactedError) if events that it needs are no longer
+ * retained, and ABORTED, TIMEOUT (if it never started), OVERLOADED or a permanent error of the connection.
  */
-export class TopicWatch<Value> implements AsyncIterableIterator<News<Value>, undefined> {
-  readonly #told: ToldChanges<News<Value> | undefined>
+export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value>, undefined> {
+  readonly #changes: ToldChanges<TopicEvent<Value> | undefined>
   readonly #bytes: BytesPort
   #next: Index
 
@@ -49,32 +52,32 @@ export class TopicWatch<Value> implements AsyncIterableIterator<News<Value>, und
     const filter = { stream: STREAM_PUBLISHED, topic: utf8Of(topic, 'topic', { encode }), exact: !prefix, from }
     this.#bytes = bytes
     this.#next = from
-    this.#told = new ToldChanges(clerk, filter, (told) => this.#newsOf(told), { signal, timeoutMs, hold })
+    this.#changes = new ToldChanges(clerk, filter, (told) => this.#eventOf(told), { signal, timeoutMs, hold })
   }
 
   /**
-   * Settles when the watch has begun: all that is published by calls that begin later is told. Rejects with what
-   * ended the watch before that.
+   * Resolves when the watch has started, so that it sees every call that starts later. Rejects if the watch ends
+   * before that.
    */
   get ready(): Promise<void> {
-    return this.#told.ready
+    return this.#changes.ready
   }
 
-  /** Everything below was told: a later watch goes on `from` here. 0: it has not begun. */
+  /** The position from which another watch can resume, or 0 before the watch has started. */
   get position(): Index {
     return this.#next
   }
 
-  async next(): Promise<IteratorResult<News<Value>, undefined>> {
+  async next(): Promise<IteratorResult<TopicEvent<Value>, undefined>> {
     for (;;) {
-      const { done, value } = await this.#told.next()
+      const { done, value } = await this.#changes.next()
       if (done === true) return { done, value: undefined }
       if (value !== undefined) return { done: false, value }
     }
   }
 
-  async return(): Promise<IteratorResult<News<Value>, undefined>> {
-    await this.#told.return()
+  async return(): Promise<IteratorResult<TopicEvent<Value>, undefined>> {
+    await this.#changes.return()
     return { done: true, value: undefined }
   }
 
@@ -82,8 +85,8 @@ export class TopicWatch<Value> implements AsyncIterableIterator<News<Value>, und
     return this
   }
 
-  /** undefined: only how far it has come. */
-  #newsOf({ change, next }: Told): News<Value> | undefined {
+  /** Returns undefined for a progress notification. */
+  #eventOf({ change, next }: Told): TopicEvent<Value> | undefined {
     this.#next = next
     if (change === undefined) return undefined
     const { topic, payload, index } = change

@@ -1,103 +1,108 @@
-// What a command gets beside the state: time, randomness and names from the log, so that they are the
-// same at every replica; timers; and a word to those who watch.
+// The third argument of a command: time, randomness and ids that derive from the log and are therefore the same on
+// every replica, and the ways to schedule work.
 import {
   isName,
   MAX_TOPIC_BYTES,
   MAX_VALUE_BYTES,
   problemOfText,
   SeededRandom,
+  Writer,
   type BytesPort,
   type Duration,
   type Millis,
 } from '@coppice/protocol'
-import { nameOf, StateError, type Data } from './data/data.js'
+import { copyOf } from './data/copy.js'
+import { describe, StateError, stateError, type Data } from './data/data.js'
+import { encodeData } from './data/encode.js'
+import type { LegacyDraft } from './legacy/draft.js'
 import type { Effect, Outbox } from './outbox.js'
-import type { Due } from './run-command.js'
-import { addCall, type Call } from './sent-calls.js'
+import type { Position } from './run-command.js'
+import { addCall, type GroupCall } from './sent-calls.js'
 import type { Timers } from './timers.js'
 import { encodeCall } from './wire.js'
 
-/** What a command may use beside the state and its input. */
-export interface Context {
-  /** The time of the log, ms since 1970. It never goes back. */
+/** One of a machine's command names. A value of type `string` is accepted too, and is checked when the command runs. */
+export type CommandName<Name extends string, Names extends string> = string extends Name
+  ? Name
+  : Name extends Names
+    ? Name
+    : Names
+
+/** The only source of time, randomness and side effects for a command. Values are copied when they are passed. */
+export interface Context<Names extends string = string> {
+  /** The time of the log entry, in milliseconds since 1970. It never decreases. */
   readonly now: Millis
-  /** Uniform in [0, 1). Not secret: whoever sends a command could know it. */
+  /** Returns a uniformly distributed number in [0, 1). The caller can predict it, so it is not a secret. */
   random(): number
-  /** A text that no other call of `id` ever gives in this group. */
+  /** Returns a string that is unique within the group. */
   id(): string
-  /**
-   * Runs another command later, also when nobody calls and whoever leads then. Answers the timer's
-   * id, for `cancel`.
-   */
-  after(delay: Duration, command: string, input?: Data): string
-  /** The same again and again, first after `period`. */
-  every(period: Duration, command: string, input?: Data): string
-  /** Answers whether there was such a timer. */
+  /** Runs a command after `delay`, even across restarts and failovers. Returns the timer's id for `cancel`. */
+  after<Name extends string>(delay: Duration, command: CommandName<Name, Names>, input?: Data): string
+  /** Runs a command once per `period`, starting one period from now. Returns the timer's id for `cancel`. */
+  every<Name extends string>(period: Duration, command: CommandName<Name, Names>, input?: Data): string
+  /** Cancels a timer. Returns false if there is no such timer. */
   cancel(timer: string): boolean
-  /**
-   * Has a handler in the outside world do something: see `handleEffects`. It waits in the state until that
-   * is done.
-   */
+  /** Queues an effect for a worker (see `handleEffects`). The effect stays in the state until a worker completes it. */
   emit(name: string, payload?: Data): void
   /**
-   * Has the machine of another group do a command, exactly once, after those that were called there before.
-   * `then` names a command of this machine that gets `{ input, result }` or `{ input, error }`, where `input`
-   * is the one given here.
+   * Calls a command of another group's machine, exactly once and in order. `then` names a command of this machine,
+   * which receives `{ input, result }` or `{ input, error }`.
    */
-  call(group: string, command: string, input?: Data, options?: { readonly then?: string }): void
-  /** Tells those who watch the topic, once the command has changed the state. */
+  call<Name extends string = string>(
+    group: string,
+    command: string,
+    input?: Data,
+    options?: { readonly then?: CommandName<Name, Names> },
+  ): void
+  /** Sends a value to the clients that watch `topic`, if the command succeeds. */
   publish(topic: string, value?: Data): void
 }
 
-/** Streams of changes: what is published, and that there are new effects. */
+/** The change streams of a machine: published values, and notifications of new effects. */
 export const STREAM_PUBLISHED = 0
 export const STREAM_EFFECTS = 1
 
-export interface Published {
+export interface PublishedBytes {
   readonly stream: number
   readonly topic: string
-  readonly value: Data
-}
-
-/** What is published as watchers get it. */
-export interface Told extends Published {
   readonly payload: Uint8Array
 }
 
-/** Of one command. */
 export class CommandContext implements Context {
   readonly now: Millis
-  readonly published: Published[] = []
-  readonly #due: Pick<Due, 'index' | 'part' | 'nonce'>
+  readonly #published: { readonly stream: number; readonly topic: string; readonly value: Data }[] = []
+  readonly #position: Position
   readonly #timers: Timers
-  readonly #whole: { readonly outbox: Outbox }
+  readonly #root: { readonly outbox: Outbox }
   readonly #port: BytesPort
+  readonly #legacy: LegacyDraft | undefined
   #random: SeededRandom | undefined
   #ids = 0
 
   constructor(
-    due: Pick<Due, 'index' | 'part' | 'nonce'>,
+    position: Position,
     now: Millis,
     timers: Timers,
-    whole: { readonly outbox: Outbox },
+    root: { readonly outbox: Outbox },
     port: BytesPort,
+    legacy: LegacyDraft | undefined,
   ) {
-    this.#whole = whole
-    this.#port = port
-    this.#due = due
     this.now = now
+    this.#position = position
     this.#timers = timers
+    this.#root = root
+    this.#port = port
+    this.#legacy = legacy
   }
 
   random(): number {
-    // Commands of one client follow each other: their seeds must not.
-    const { index, nonce } = this.#due
+    const { index, nonce } = this.#position
     this.#random ??= new SeededRandom((index * 0x9e37 + nonce) % Number.MAX_SAFE_INTEGER)
     return this.#random.next()
   }
 
   id(): string {
-    const { index, part } = this.#due
+    const { index, part } = this.#position
     const entry = part === 0 ? index.toString(36) : `${index.toString(36)}.${part.toString(36)}`
     return `${entry}-${(this.#ids++).toString(36)}`
   }
@@ -115,45 +120,65 @@ export class CommandContext implements Context {
   }
 
   emit(name: string, payload?: Data): void {
-    if (name.startsWith('$')) throw new StateError(`no effect can be called ${name}: names with $ are taken`)
     checkTopic(name)
-    this.add(this.id(), { name, payload, tries: 0, notBefore: this.now })
+    if (name.startsWith('$')) throw new StateError(`an effect cannot be named ${name}: names with $ are reserved`)
+    const copy = this.#capture(payload, `the payload of ${name}`)
+    this.addEffect(this.id(), { name, payload: copy, tries: 0, notBefore: this.now })
   }
 
   call(group: string, command: string, input?: Data, { then }: { readonly then?: string } = {}): void {
-    if (!isName(group)) throw new StateError(`${JSON.stringify(group)} is no name of a group`)
-    if (typeof command !== 'string') throw new StateError(`a call to ${group}: ${nameOf(command)} is no command`)
-    if (then !== undefined && !this.#timers.knows(then))
-      throw new StateError(`a call of ${command} in ${group}: there is no command ${then} to get the answer`)
-    this.send({ group, command, input, ...(then === undefined ? {} : { then }) })
-  }
-
-  /** `holdsData`: of a call that was given up, whose input may hold the answer to another one. */
-  send({ group, command, input, then }: Call, holdsData = false): void {
-    const call = encodeCall(command, input, 0, this.#port, holdsData)
-    if (call.length > MAX_VALUE_BYTES)
-      throw new StateError(`a call of ${command} with ${call.length} bytes is above the limit of ${MAX_VALUE_BYTES}`)
-    addCall(this.#whole.outbox, group, { call, ...(then === undefined ? {} : { then }) }, this)
-  }
-
-  /** The effect waits from now on, and workers hear of it. */
-  add(id: string, effect: Effect): void {
-    this.#whole.outbox.waiting.set(id, effect)
-    this.published.push({ stream: STREAM_EFFECTS, topic: effect.name, value: undefined })
+    if (!isName(group)) throw new StateError(`${JSON.stringify(group)} is not a valid group name`)
+    if (typeof command !== 'string')
+      throw new StateError(`a call to ${group} needs a command name, not ${describe(command)}`)
+    if (then !== undefined && !this.#timers.hasCommand(then))
+      throw new StateError(`a call of ${command} in ${group}: there is no command ${then} to receive the reply`)
+    this.addCall({ group, command, input, ...(then === undefined ? {} : { then }) })
   }
 
   publish(topic: string, value?: Data): void {
     checkTopic(topic)
-    this.published.push({ stream: STREAM_PUBLISHED, topic, value })
+    this.#published.push({ stream: STREAM_PUBLISHED, topic, value: this.#capture(value, `the value of ${topic}`) })
+  }
+
+  /** `isEnvelope` allows extra nesting, for a retried call whose input wraps the reply to another call. */
+  addCall({ group, command, input, then }: GroupCall, isEnvelope = false): void {
+    const call = encodeCall(command, input, 0, this.#port, isEnvelope)
+    if (call.length > MAX_VALUE_BYTES)
+      throw new StateError(`a call of ${command} with ${call.length} bytes is above the limit of ${MAX_VALUE_BYTES}`)
+    addCall(this.#root.outbox, group, { call, ...(then === undefined ? {} : { then }) }, this)
+  }
+
+  /** Queues an effect and notifies the workers. */
+  addEffect(id: string, effect: Effect): void {
+    this.#root.outbox.waiting.set(id, effect)
+    this.#published.push({ stream: STREAM_EFFECTS, topic: effect.name, value: undefined })
+  }
+
+  /** Encodes everything that the command has published. */
+  finish(): readonly PublishedBytes[] {
+    let bytes = 0
+    return this.#published.map(({ stream, topic, value }) => {
+      const out = new Writer(64)
+      encodeData(this.#legacy === undefined ? value : this.#legacy.copy(value, topic), out, this.#port, topic)
+      bytes += out.length
+      if (bytes > MAX_VALUE_BYTES)
+        throw stateError('TOO_LARGE', `a command can publish ${MAX_VALUE_BYTES} bytes, and ${topic} exceeds that`)
+      return { stream, topic, payload: out.view() }
+    })
+  }
+
+  /** Before log format 5, a value was read when the command ended instead of when it was passed. */
+  #capture(value: Data, path: string): Data {
+    return this.#legacy === undefined ? copyOf(value, path) : value
   }
 }
 
-/** It stands in the log of changes, at every replica. */
 function checkTopic(topic: unknown): void {
-  if (typeof topic !== 'string') throw new StateError(`a topic is a text, not ${nameOf(topic)}`)
+  if (typeof topic !== 'string') throw new StateError(`a topic must be a string, not ${describe(topic)}`)
   const problem = problemOfText(topic)
-  if (problem !== undefined) throw new StateError(`${JSON.stringify(topic.slice(0, 100))} is no topic: ${problem}`)
-  // Four bytes a character at the most.
+  if (problem !== undefined)
+    throw new StateError(`${JSON.stringify(topic.slice(0, 100))} is not a valid topic: ${problem}`)
+  // A character takes at most four bytes.
   if (topic.length > MAX_TOPIC_BYTES / 4)
     throw new StateError(`a topic of ${topic.length} characters is above the limit of ${MAX_TOPIC_BYTES / 4}`)
 }

@@ -1,8 +1,10 @@
-// What a machine is made of, as its author writes it.
+// The parts of a machine definition, as its author writes them.
+import { positiveDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { Context } from './context.js'
-import { StateError } from './data/data.js'
+import { stateError } from './data/data.js'
+import { checkSynchronous } from './promises.js'
 
-/** A schema of zod, valibot, arktype or any other library that keeps to standardschema.dev. */
+/** A schema from zod, valibot, arktype or any other library that implements standardschema.dev. */
 export interface InputSchema<Output = unknown, Input = unknown> {
   readonly '~standard': {
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>
@@ -13,99 +15,124 @@ type SchemaResult<T> =
   | { readonly value: T; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }
 
-/** Changes the state, once for each call. What it answers must be data. */
-export interface Command<State, Input, Output> {
+/**
+ * A function that changes the state, exactly once per call, and returns data. Callers pass an `Argument`, which the
+ * schema turns into the command's `Input`. `Names` lists the commands that its timers can run.
+ */
+export interface Command<State, Input, Output, Argument = Input, Names extends string = string> {
   readonly schema: InputSchema<Input> | undefined
-  readonly run: (state: State, input: Input, context: Context) => Output
+  readonly run: (state: State, input: Input, context: Context<Names>) => Output
+  /** Carries a type for the compiler. It is never set. */
+  readonly argumentType?: readonly [Argument]
 }
-/** Looks at the state, at any replica. */
-export interface Query<State, Input, Output> {
+
+/** A function that reads the state on any replica and returns data. */
+export interface Query<State, Input, Output, Argument = Input> {
   readonly schema: InputSchema<Input> | undefined
   readonly look: (state: State, input: Input, context: Pick<Context, 'now'>) => Output
+  /** Carries a type for the compiler. It is never set. */
+  readonly argumentType?: readonly [Argument]
 }
 
-/** A command, whatever its types are. */
 // oxlint-disable-next-line typescript/no-explicit-any
-export type AnyCommand = Command<any, any, unknown>
-/** A query, whatever its types are. */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type AnyQuery = Query<any, any, unknown>
+type Any = any
 
-/** All that `defineMachine` takes. */
+/** A command with any types. */
+export type AnyCommand = Command<Any, Any, unknown, Any, Any>
+/** A query with any types. */
+export type AnyQuery = Query<Any, Any, unknown>
+
+/** The argument of `defineMachine`. */
 export interface Definition<
   State,
-  Commands extends Readonly<Record<string, AnyCommand>>,
-  Queries extends Readonly<Record<string, AnyQuery>>,
+  Commands extends Readonly<Record<string, { run: object }>>,
+  Queries extends Readonly<Record<string, { look: object }>>,
+  Step = Upgrade,
 > {
-  /** Names the machine in a cluster: letters, digits, `-`, `_` and `.`. */
+  /** Identifies the machine in a cluster. Letters, digits, `-`, `_` and `.` are allowed. */
   readonly name: string
-  /** Grows by one with each change of what commands do, or of the state's form. */
+  /** Must increase with every change to the behavior of a command or to the shape of the state. */
   readonly version: number
-  /** The state of a new group. */
+  /** Returns the state of a new group. */
   readonly initial: () => State
   readonly commands: Commands
   readonly queries?: Queries
-  /** What must hold after each command; one that breaks it fails, and changes nothing. */
+  /** Checked after every command and upgrade. If it returns false, the call fails and changes nothing. */
   readonly invariant?: (state: State) => boolean
   /**
-   * By the version that needs it: changes the state of the version before, or answers a new one. It
-   * runs in the log, at one entry for all replicas.
+   * Upgrade steps by the version that they lead to. A step changes the previous version's state in place, or returns
+   * a new state. It runs at the same log entry on every replica.
    */
-  readonly upgrade?: Readonly<Record<number, Upgrade>>
+  readonly upgrade?: Readonly<Record<number, Step>>
+  /**
+   * How long one command or query may run before it is aborted. An upgrade gets four times as long. The replica does
+   * nothing else meanwhile, so a longer limit needs a longer failure timeout. Default: '1s'.
+   */
+  readonly timeLimit?: Duration
 }
 
-/** What the state was is known to its author alone. */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type Upgrade = (before: any) => unknown
+/** An upgrade step from a state of any type. */
+export type Upgrade = (before: Any) => unknown
 
-/** A definition, whatever its types are. */
+/** A definition with any types. */
 export type AnyDefinition = Definition<
   unknown,
   Readonly<Record<string, AnyCommand>>,
   Readonly<Record<string, AnyQuery>>
 >
 
-/** Names that every object has from birth, as `toString`, are none of the table's. */
+const DEFAULT_TIME_LIMIT_MS = 1_000
+
+export const timeLimitOf = ({ timeLimit }: AnyDefinition): Millis =>
+  (timeLimit === undefined ? undefined : positiveDuration(timeLimit)) ?? DEFAULT_TIME_LIMIT_MS
+
+/** Looks up a name without finding inherited properties such as `toString`. */
 export const namedIn = <T>(table: Readonly<Record<string, T>>, name: string): T | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined
 
-/**
- * A command for whoever was not checked before: it refuses what is no command, and a wrong input, and gets what the
- * schema makes of it.
- */
+/** Wraps a command whose input no client has parsed. The wrapper rejects an unknown name and an invalid input. */
 export function checkedCommand({ name: machine, version, commands }: AnyDefinition, name: string): AnyCommand {
   const known = namedIn(commands, name)
   const run = (state: unknown, input: unknown, context: Context): unknown => {
     if (known === undefined)
-      throw refusal('UNKNOWN_COMMAND', `machine ${machine}/${version} has no command ${JSON.stringify(name)}`)
-    const result = parsed(known.schema, input)
-    if ('problem' in result) throw refusal('INVALID_ARGUMENT', `${name}: ${result.problem}`)
-    return known.run(state, result.value, context)
+      throw stateError('UNKNOWN_COMMAND', `machine ${machine}/${version} has no command ${JSON.stringify(name)}`)
+    checkSynchronous(name, known.run)
+    return known.run(state, parsedOrThrow(name, known.schema, input), context)
   }
   return { schema: undefined, run }
 }
 
-const refusal = (code: string, message: string): Error => Object.assign(new StateError(message), { code })
-
-/** Why an input is not what the schema asks for, with the place; undefined: it is. */
-export function problemOfInput(schema: InputSchema | undefined, input: unknown): string | undefined {
-  const result = parsed(schema, input)
-  return 'value' in result ? undefined : result.problem
+/** Wraps a query whose input the client has not parsed. */
+export function parsingQuery(name: string, { schema, look }: AnyQuery): AnyQuery {
+  return {
+    schema: undefined,
+    look: (state, input, context) => look(state, parsedOrThrow(name, schema, input), context),
+  }
 }
 
-/** The input as the schema makes it, or what is wrong with it. */
-export function parsed(
+function parsedOrThrow(name: string, schema: InputSchema | undefined, input: unknown): unknown {
+  const result = parseInput(schema, input)
+  if ('problem' in result) throw stateError('INVALID_ARGUMENT', `${name}: ${result.problem}`)
+  return result.value
+}
+
+/** Returns the schema's output, or a description of what is wrong with the input. */
+export function parseInput(
   schema: InputSchema | undefined,
   input: unknown,
 ): { readonly value: unknown } | { readonly problem: string } {
   if (schema === undefined) return input === undefined ? { value: undefined } : { problem: 'it takes no input' }
   const result = schema['~standard'].validate(input)
-  if ('then' in result) return { problem: 'its schema answers later, which a machine cannot wait for' }
+  if ('then' in result) {
+    // The input is rejected either way, and an unhandled rejection would end the process.
+    result.then(undefined, () => undefined)
+    return { problem: 'its schema is asynchronous or threw an error, and a machine cannot wait for a promise' }
+  }
   if (result.issues === undefined) return { value: result.value }
-  return { problem: result.issues.map(({ message, path = [] }) => `${placeOf(path)}${message}`).join('; ') }
+  return { problem: result.issues.map(({ message, path = [] }) => `${prefixOf(path)}${message}`).join('; ') }
 }
 
-function placeOf(path: readonly unknown[]): string {
+function prefixOf(path: readonly unknown[]): string {
   const keys = path.map((part) =>
     String(typeof part === 'object' && part !== null ? (part as { key: unknown }).key : part),
   )

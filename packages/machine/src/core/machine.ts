@@ -1,5 +1,5 @@
-// A defined machine as the state machine that replicas host.
-import { DecodeError, unreachable, type BytesPort, type Index, type Millis, Writer } from '@coppice/protocol'
+// Adapts a machine definition to the StateMachine interface that replicas host.
+import { DecodeError, readU32, SeededRandom, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type {
   ChangeSink,
   EntryDeeds,
@@ -8,131 +8,111 @@ import type {
   StateHashing,
   StateLoader,
   StateMachine,
+  Supervision,
   TimerRun,
 } from '@coppice/replica'
 import { copyOf } from './data/copy.js'
-import type { Data } from './data/data.js'
-import { checkedCommand, namedIn, problemOfInput, type AnyDefinition, type AnyQuery } from './definition.js'
-import { CommandRunner, type Done, type Due, type Guard, type MachinePorts, type Whole } from './run-command.js'
-import { Draft } from './state/draft.js'
-import { newOutbox, OUTBOX_COMMANDS, OUTBOX_QUERIES, type Effect } from './outbox.js'
-import { answersTo, isIncoming, RECEIVE, type IncomingCalls } from './received-calls.js'
-import {
-  answeredCalls,
-  deadCall,
-  HEARD,
-  isHeard,
-  OWN_GROUP,
-  type Answer,
-  type Heard,
-  type SentCall,
-} from './sent-calls.js'
+import type { AnyDefinition } from './definition.js'
+import { Entries } from './entries.js'
+import { newOutbox } from './outbox.js'
+import type { MachinePorts } from './ports.js'
+import { RootHolder, type Root } from './root.js'
+import { queryTask } from './run-query.js'
 import { StateBuild } from './state/build.js'
+import { Transaction } from './state/transaction.js'
 import { StateWalk } from './state/walk.js'
-import { Agenda } from './timers.js'
-import { MachineVersions, titleOf } from './versions.js'
-import {
-  decodeOperation,
-  decodeQuery,
-  decodeReply,
-  encodeDone,
-  encodeNoClock,
-  isNoClock,
-  type Operation,
-  type Reply,
-} from './wire.js'
+import { Supervisor, type Task } from './supervisor.js'
+import { TimerQueue } from './timers.js'
+import { firstPoisoned, validate } from './validate.js'
+import { MachineVersions } from './versions.js'
+import { isNoClock } from './wire.js'
 
-const KIND_PUBLISHED = 0
-/** Timers that one tick runs at the most; the rest stays due. */
-const TIMERS_PER_TICK = 100
-const HASHED_BYTES = 64 * 1024
-
-/** What commands of one entry have in common. */
-type Entry = Omit<Due, 'name' | 'command' | 'input'>
-
-/** Name by name: a spread with further names behind it takes longer than all the rest of a command. */
-const dueIn = (
-  { nonce, index, part, elapsedMs }: Entry,
-  name: string,
-  command: Due['command'],
-  input: unknown,
-): Due => ({ name, command, input, nonce, index, part, elapsedMs })
-
-/** Of several commands that one entry runs, each has another seed and other names. */
-const partOf = (entry: Entry, part: number): Entry => ({ ...entry, part, nonce: entry.nonce + part })
-
-type Failure = Extract<Reply, { kind: 'failed' }>
-
-function answerIn(reply: Reply): Answer {
-  if (reply.kind !== 'failed') return { result: reply.kind === 'done' ? reply.value : undefined }
-  const { name, message, code } = reply
-  return { error: { name, message, code } }
-}
-
-/** Throws a DecodeError. */
-function callIn(bytes: Uint8Array, port: BytesPort): Pick<Extract<Operation, { kind: 'call' }>, 'name' | 'input'> {
-  const operation = decodeOperation(bytes, 0, bytes.length, port)
-  if (operation.kind === 'call') return operation
-  throw new DecodeError('no call')
-}
+/** The hash of a state depends on this size, so it must never change. */
+const HASHED_PIECE_BYTES = 64 * 1024
+/** Development mode reloads the state about once in this many entries, plus one entry per RELOAD_BYTES_PER_ENTRY. */
+const RELOAD_ENTRIES = 8
+const RELOAD_BYTES_PER_ENTRY = 64
+const MAX_RELOADED_BYTES = 256 * 1024
 
 export class DefinedMachine implements StateMachine {
+  readonly supervision: Supervision
+  readonly repeats: RepeatRules = {
+    isPossible: () => this.#holder.root.clock === undefined,
+    isNeeded: (_buffer, _start, reply) => isNoClock(reply),
+  }
+  readonly #ports: MachinePorts
+  readonly #holder = new RootHolder()
+  readonly #supervisor: Supervisor
   readonly #versions: MachineVersions
-  readonly #port: BytesPort
-  readonly #guard: Guard
-  readonly #runner: CommandRunner
-  readonly #walks = new Set<StateWalk>()
-  #whole: Whole
-  #agenda = new Agenda()
-  #version: Index = 0
+  readonly #entries: Entries
   #elapsedMs: Millis = 0
-  #timerRuns: TimerRun[] = []
+  #timerRuns: readonly TimerRun[] = []
+  /** The queries of the request that is being answered, and the replies that were computed ahead, by offset. */
+  #queries: { readonly buffer: Uint8Array; readonly end: number; readonly replies: Map<number, Uint8Array> } | undefined
+  #reloadAt: Index = 0
+  /** The initial state under the current rules. Keeping it until the log format changes saves building it again. */
+  #pristine: Root | undefined
 
-  /** `definitions`: all versions that this program has, oldest first. */
+  /** `definitions` holds every version that this program has, oldest first. */
   constructor(definitions: readonly AnyDefinition[], ports: MachinePorts) {
-    const { bytes, guard, report } = ports
-    this.#versions = new MachineVersions(definitions, guard, report)
-    this.#port = bytes
-    this.#guard = guard
-    this.#runner = new CommandRunner(ports)
-    const { initial, version } = definitions[0]!
-    const state = guard('initial', () => copyOf(initial(), undefined, 'initial'))
-    this.#whole = { version, state, timers: new Map(), outbox: newOutbox(), clock: undefined }
+    const supervisor = new Supervisor(ports, this.#holder.install)
+    this.#ports = ports
+    this.#supervisor = supervisor
+    this.#versions = new MachineVersions(definitions, this.#holder, supervisor, ports)
+    this.#entries = new Entries(this.#holder, this.#versions, supervisor, ports)
+    this.supervision = {
+      enable: (isEnabled, index) => this.#enableSupervision(isEnabled, index),
+      replay: (aborts) => supervisor.replay(aborts),
+      takeAborts: () => supervisor.takeAborts(),
+      expect: (index, elapsedMs, buffer, start, end) =>
+        this.#entries.expect(index, elapsedMs, buffer.subarray(start, end)),
+      expectQueries: (ops) => (this.#queries = ops && { buffer: ops.buffer, end: ops.end, replies: new Map() }),
+    }
+    this.#initialize(definitions[0]!)
   }
 
   get digest(): string {
     return this.#versions.title
   }
+
   get versions(): readonly string[] {
     return this.#versions.titles
   }
 
-  readonly repeats: RepeatRules = {
-    isPossible: () => this.#whole.clock === undefined,
-    isNeeded: (_buffer, _start, reply) => isNoClock(reply),
+  get problem(): string | undefined {
+    return this.#versions.problem
   }
 
-  get problem(): string | undefined {
-    return this.#versions.problemOf(this.#whole)
+  get poisonedEntry(): StateMachine['poisonedEntry'] {
+    return firstPoisoned(this.#holder.root.poisoned)
   }
 
   get deeds(): EntryDeeds | undefined {
-    return this.#runner.deeds
+    return this.#entries.hashes
   }
 
-  use(title: string, index = this.#version): void {
-    if (this.#versions.use(title, this.#whole, this.#beforeChange)) this.#version = index
+  get timerRuns(): readonly TimerRun[] {
+    return this.#timerRuns
+  }
+
+  get dueAt(): Millis {
+    const { timers, poisoned } = this.#holder.root
+    return poisoned === undefined ? (this.#entries.timers.next(timers)?.[0] ?? Infinity) : Infinity
+  }
+
+  use(title: string, index?: Index): void {
+    if (index === undefined) return this.#versions.select(title)
+    const before = this.#holder.root.version
+    this.#versions.upgrade(title, index)
+    if (this.#holder.root.version !== before) this.#entries.lastChange = index
   }
 
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.#problemOf(() => {
-      const operation = decodeOperation(buffer, start, end, this.#port)
-      return operation.kind === 'call' ? this.#problemOfCall('command', operation) : undefined
-    })
+    return this.#validate('command', buffer.subarray(start, end))
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.#problemOf(() => this.#problemOfCall('query', decodeQuery(buffer, start, end, this.#port)))
+    return this.#validate('query', buffer.subarray(start, end))
   }
 
   readsTime(): boolean {
@@ -149,125 +129,79 @@ export class DefinedMachine implements StateMachine {
     changes: ChangeSink,
   ): void {
     this.#elapsedMs = elapsedMs
-    const operation = decodeOperation(buffer, start, end, this.#port)
-    switch (operation.kind) {
-      case 'setClock':
-        return this.#setClock(index, operation.unixMs, out)
-      case 'call': {
-        // A client that finds no clock says what time it is, and calls again.
-        if (this.#whole.clock === undefined) return encodeNoClock(out)
-        const { name, input, nonce } = operation
-        const entry: Entry = { nonce, index, part: 0, elapsedMs }
-        if (name === RECEIVE) return this.#receive(input as unknown as IncomingCalls, entry, out, changes)
-        if (name === HEARD) return this.#hear(input as unknown as Heard, entry, out, changes)
-        const definition = this.#definition
-        // One that is none came before the group changed its version.
-        const command =
-          namedIn(OUTBOX_COMMANDS, name) ?? namedIn(definition.commands, name) ?? checkedCommand(definition, name)
-        return this.#run(dueIn(entry, name, command, input), out, changes)
-      }
-      default:
-        return unreachable(operation)
-    }
-  }
-
-  get #definition(): AnyDefinition {
-    return this.#versions.definitionFor(this.#whole)
-  }
-
-  get timerRuns(): readonly TimerRun[] {
-    return this.#timerRuns
-  }
-
-  get dueAt(): Millis {
-    return this.#agenda.next(this.#whole.timers)?.[0] ?? Infinity
+    this.#pristine = undefined
+    this.#entries.apply(index, elapsedMs, buffer.subarray(start, end), out, changes)
+    if (this.#ports.isDevelopment && index >= this.#reloadAt) this.#reload(index)
   }
 
   tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void {
     this.#elapsedMs = elapsedMs
-    this.#timerRuns = []
-    const out = new Writer()
-    for (let i = 0; i < TIMERS_PER_TICK; i++) {
-      const [at, id] = this.#agenda.next(this.#whole.timers) ?? [Infinity, '']
-      if (at > elapsedMs) return
-      const { command: name, input, everyMs } = this.#whole.timers.get(id)!
-      // Commands that a new version has no more are over with their timers.
-      const command = namedIn(this.#definition.commands, name)
-      this.#reset(id, everyMs === 0 || command === undefined ? undefined : at + everyMs)
-      this.#version = index
-      if (command === undefined) continue
-      out.reset()
-      this.#run({ name, command, input, nonce: i + 1, index, part: i, elapsedMs }, out, changes)
-      const reply = decodeReply(out.buffer.subarray(0, out.length), this.#port)
-      const failure = reply.kind === 'failed' ? `${reply.name}: ${reply.message}` : undefined
-      this.#timerRuns.push({ command: name, failure })
-    }
+    this.#timerRuns = this.#entries.tick(index, elapsedMs, changes)
   }
 
   read(buffer: Uint8Array, start: number, end: number, out: Writer): Index {
-    const { name, input } = decodeQuery(buffer, start, end, this.#port)
-    const ofOutbox = Object.hasOwn(OUTBOX_QUERIES, name)
-    const query: AnyQuery = ofOutbox ? OUTBOX_QUERIES[name]! : this.#definition.queries![name]!
-    const { state, outbox } = this.#whole
-    const draft = new Draft(() => undefined, `query ${name}`)
-    const now = (this.#whole.clock ?? 0) + this.#elapsedMs
-    this.#runner.answer(name, out, () =>
-      encodeDone(query.look(draft.of(ofOutbox ? outbox : state), input, { now }), out, this.#port, ofOutbox),
-    )
-    draft.drop()
-    return this.#version
+    const batch = this.#queries?.buffer === buffer ? this.#queries : { end, replies: new Map<number, Uint8Array>() }
+    if (!batch.replies.has(start)) this.#runQueries(buffer, start, end, batch.end, batch.replies)
+    out.raw(batch.replies.get(start)!)
+    batch.replies.delete(start)
+    return this.#entries.lastChange
   }
 
-  /** Shows the program's state, which is not to be changed. */
+  /** Passes a read-only view of the application's state to `see`. */
   look(see: (state: unknown) => void): void {
-    const draft = new Draft(() => undefined, 'who looks at the state')
-    see(draft.of(this.#whole.state))
-    draft.drop()
+    const transaction = new Transaction(this.#holder.root, 'a check')
+    see((transaction.root.view as Root).state)
+    transaction.close()
   }
 
   getState(): StateCapture {
-    const { walk, end } = this.#walk()
-    return { next: (maxBytes) => walk.next(maxBytes), release: end }
+    const snapshot = [this.#holder.root, this.#entries.lastChange, this.#elapsedMs]
+    const walk = new StateWalk(snapshot, this.#ports.bytes, !this.#supervisor.isLegacy)
+    return { next: (maxBytes) => walk.next(maxBytes), release: this.#holder.track(walk) }
   }
 
   setState(): StateLoader {
-    const build = new StateBuild(this.#port)
+    const build = new StateBuild(this.#ports.bytes)
     return {
       add: (piece) => build.add(piece),
       finish: () => {
-        const [whole, version, elapsedMs] = build.finish() as unknown as [Whole, Index, Millis]
-        this.#whole = whole
-        this.#runner.deeds?.forget()
-        this.#version = version
+        const [root, lastChange, elapsedMs] = build.finish() as [Root, Index, Millis]
+        // After a failed upgrade, the state belongs to an older version than the one that the group has agreed on.
+        if (this.#versions.find(root.version) === undefined)
+          throw new DecodeError(
+            `the state needs version ${root.version} of the machine, and this server has only ${this.versions.join(', ')}`,
+          )
+        this.#holder.load(root, build)
+        this.#pristine = undefined
         this.#elapsedMs = elapsedMs
-        this.#agenda = new Agenda()
-        for (const [id, { at }] of whole.timers) this.#agenda.add(at, id)
+        this.#entries.lastChange = lastChange
+        this.#entries.hashes?.forget()
+        this.#entries.timers = new TimerQueue()
+        for (const [id, { at }] of root.timers) this.#entries.timers.add(at, id)
       },
     }
   }
 
   hashing(): StateHashing {
-    const { walk, end } = this.#walk()
+    const capture = this.getState()
     let low = 0
     let high = 0
-    const next = (): boolean => {
-      const piece = walk.next(HASHED_BYTES)
-      if (piece === undefined) return false
-      const crc = this.#port.crc32(piece, 0, piece.length)
-      low = Math.imul(low ^ crc, 0x01000193) >>> 0
-      high = (Math.imul(high, 0x9e3779b1) + crc + piece.length) >>> 0
-      return true
-    }
     return {
       next: () => {
-        const more = next()
-        if (!more) end()
-        return more
+        const piece = capture.next(HASHED_PIECE_BYTES)
+        if (piece === undefined) {
+          capture.release()
+          return false
+        }
+        const crc = this.#ports.bytes.crc32(piece, 0, piece.length)
+        low = Math.imul(low ^ crc, 0x01000193) >>> 0
+        high = (Math.imul(high, 0x9e3779b1) + crc + piece.length) >>> 0
+        return true
       },
       get value() {
         return `${high.toString(16).padStart(8, '0')}${low.toString(16).padStart(8, '0')}`
       },
-      release: end,
+      release: capture.release,
     }
   }
 
@@ -277,133 +211,67 @@ export class DefinedMachine implements StateMachine {
     return hashing.value
   }
 
-  /** Another group calls: what comes again gets the answer that it had. */
-  #receive(sent: IncomingCalls, entry: Entry, out: Writer, changes: ChangeSink): void {
-    const known = this.#whole.received?.get(sent.from)
-    const perform = (call: Uint8Array, part: number): Uint8Array => {
-      const { name, input } = callIn(call, this.#port)
-      return this.#perform(name, input, partOf(entry, part), changes)
+  #initialize({ initial, version }: AnyDefinition): void {
+    const { isLegacy } = this.#supervisor
+    this.#ports.guard({ name: 'initial', isLegacy, hasCreatedPromise: false }, () => {
+      const state = isLegacy ? copyOf(initial(), 'initial') : initial()
+      const fresh: Root = { version, state, timers: new Map(), outbox: newOutbox(), clock: undefined }
+      this.#holder.update((root) => Object.assign(root, fresh))
+    })
+  }
+
+  #enableSupervision(isEnabled: boolean, index?: Index): void {
+    const supervisor = this.#supervisor
+    const holder = this.#holder
+    const { isHosted, isLegacy } = supervisor
+    supervisor.isHosted = true
+    supervisor.isLegacy = !isEnabled
+    // Every group starts in an older log format. If it leaves that format before its first command, the initial state
+    // follows the current rules after all.
+    if (isLegacy === supervisor.isLegacy || holder.root.clock !== undefined) return
+    if (!isHosted) this.#pristine = holder.root
+    else if (index === undefined) return
+    if (isEnabled && this.#pristine?.version === holder.root.version) holder.root = this.#pristine
+    else this.#initialize(this.#versions.definition)
+  }
+
+  #validate(kind: 'command' | 'query', request: Uint8Array): string | undefined {
+    const { definition } = this.#versions
+    const rules = { definition, poisoned: this.#holder.root.poisoned, isLegacy: this.#supervisor.isLegacy }
+    return validate(kind, request, rules, this.#ports)
+  }
+
+  /** Runs the query in [start, end), and in the same batch the valid queries that follow it before `limit`. */
+  #runQueries(buffer: Uint8Array, start: number, end: number, limit: number, replies: Map<number, Uint8Array>): void {
+    const now = (this.#holder.root.clock ?? 0) + this.#elapsedMs
+    const ranges: (readonly [number, number])[] = [[start, end]]
+    const taskAt = (i: number): Task | undefined => {
+      if (i > 0) {
+        const at = ranges[i - 1]![1]
+        if (at >= limit) return undefined
+        ranges[i] = [at + 4, at + 4 + readU32(buffer, at)]
+        if (this.validateQuery(buffer, ...ranges[i]) !== undefined) return undefined
+      }
+      return queryTask(buffer.subarray(...ranges[i]!), now, this.#versions.definition, this.#holder, this.#ports)
     }
-    const { answers, caller } = answersTo(sent, known, perform, this.#port)
-    if (this.#whole.received === undefined) {
-      this.#beforeChange(this.#whole)
-      this.#whole.received = new Map()
+    this.#supervisor.run(taskAt).forEach(({ reply }, i) => replies.set(ranges[i]![0], reply))
+  }
+
+  /** Replaces the state by its own snapshot, so that tests meet the state as a restarted replica would have it. */
+  #reload(index: Index): void {
+    if (this.#supervisor.isLegacy || this.#entries.isAhead) return
+    const capture = this.getState()
+    const loader = this.setState()
+    let bytes = 0
+    for (let piece = capture.next(HASHED_PIECE_BYTES); piece !== undefined; piece = capture.next(HASHED_PIECE_BYTES)) {
+      bytes += piece.length
+      loader.add(piece)
+      // Reloading a large state at once would stall the replica.
+      if (bytes > MAX_RELOADED_BYTES) break
     }
-    this.#beforeChange(this.#whole.received)
-    this.#whole.received.set(sent.from, caller)
-    encodeDone(answers, out, this.#port)
-  }
-
-  /** Calls of this group were answered: that goes to their `then`, and the courier gets the next ones. */
-  #hear(heard: Heard, entry: Entry, out: Writer, changes: ChangeSink): void {
-    const { group } = heard
-    const over = answeredCalls(this.#whole.outbox, heard).map(({ number, sent, reply }, part) => ({
-      number,
-      lost: this.#goOn(group, sent, reply, partOf(entry, part), changes),
-    }))
-    const settled = { group, over, since: this.#whole.clock, index: entry.index }
-    this.#run(dueIn(partOf(entry, over.length), HEARD, OUTBOX_COMMANDS[HEARD]!, settled), out, changes)
-  }
-
-  /** Answers what nobody took: an error without a `then`, or an answer whose `then` has failed. */
-  #goOn(group: string, sent: SentCall, bytes: Uint8Array, entry: Entry, changes: ChangeSink): Effect | undefined {
-    const { then } = sent
-    const reply = decodeReply(bytes, this.#port)
-    if (then === undefined && reply.kind !== 'failed') return undefined
-    const { name: command, input } = callIn(sent.call, this.#port)
-    if (then === undefined) return deadCall({ group, command, input }, (reply as Failure).message)
-    const asked = { input, ...answerIn(reply) }
-    const taken = decodeReply(this.#perform(then, copyOf(asked), entry, changes), this.#port)
-    return taken.kind === 'failed'
-      ? deadCall({ group: OWN_GROUP, command: then, input: asked }, taken.message)
-      : undefined
-  }
-
-  /** Runs a command that no client has sent, and answers its reply. */
-  #perform(name: string, input: Data, entry: Entry, changes: ChangeSink): Uint8Array {
-    const out = new Writer()
-    const command = checkedCommand(this.#definition, name)
-    this.#run(dueIn(entry, name, command, input), out, changes)
-    return out.take()
-  }
-
-  #run(due: Due, out: Writer, changes: ChangeSink): void {
-    const done = this.#runner.run(this.#definition, this.#whole, due, out, this.#beforeChange)
-    if (done === undefined) return
-    if (done.hasChanged) this.#version = due.index
-    for (const [at, id] of done.timers) this.#agenda.add(at, id)
-    this.#tell(done, changes)
-  }
-
-  #tell({ published }: Done, changes: ChangeSink): void {
-    for (const { stream, topic, payload } of published) {
-      const name = new Writer()
-      name.grow(this.#port.utf8Length(topic))
-      this.#port.writeUtf8(name.buffer, topic, 0)
-      changes.change(stream, KIND_PUBLISHED, name.buffer, 0, name.length, payload, 0, payload.length)
-    }
-  }
-
-  #setClock(index: Index, unixMs: Millis, out: Writer): void {
-    encodeDone(undefined, out, this.#port)
-    // The first word counts: time never goes back.
-    if (this.#whole.clock !== undefined) return
-    this.#beforeChange(this.#whole)
-    this.#whole.clock = unixMs - this.#elapsedMs
-    this.#version = index
-  }
-
-  /** The timer is due again `at`, or over. */
-  #reset(id: string, at: Millis | undefined): void {
-    const { timers } = this.#whole
-    this.#beforeChange(timers)
-    if (at === undefined) return void timers.delete(id)
-    timers.set(id, { ...timers.get(id)!, at })
-    this.#agenda.add(at, id)
-  }
-
-  readonly #beforeChange = (container: object): void => {
-    for (const walk of this.#walks) walk.keep(container)
-  }
-
-  #walk(): { readonly walk: StateWalk; readonly end: () => void } {
-    const walk = new StateWalk([this.#whole, this.#version, this.#elapsedMs], this.#port)
-    this.#walks.add(walk)
-    return { walk, end: () => void this.#walks.delete(walk) }
-  }
-
-  #problemOfCall(
-    kind: 'command' | 'query',
-    { name, input }: Pick<Extract<Operation, { kind: 'call' }>, 'name' | 'input'>,
-  ): string | undefined {
-    const { commands, queries = {} } = this.#definition
-    if (kind === 'command' && (name === RECEIVE || name === HEARD)) return this.#problemOfCourier(name, input)
-    if (Object.hasOwn(kind === 'command' ? OUTBOX_COMMANDS : OUTBOX_QUERIES, name)) return undefined
-    const known = kind === 'command' ? commands : queries
-    if (!Object.hasOwn(known, name)) return this.#unknown(kind, name)
-    const problem = this.#guard(name, () => problemOfInput(known[name]!.schema, input))
-    return problem === undefined ? undefined : `${name}: ${problem}`
-  }
-
-  /** What is no data is found before it is in the log. */
-  #problemOfCourier(name: string, input: Data): string | undefined {
-    if (name === RECEIVE && isIncoming(input)) for (const [, call] of input.calls) callIn(call, this.#port)
-    else if (name === HEARD && isHeard(input))
-      for (const [, reply] of input.answers ?? []) decodeReply(reply, this.#port)
-    else return `${name} is for calls between groups, and this is none`
-    return undefined
-  }
-
-  #unknown(kind: 'command' | 'query', name: string): string {
-    return `machine ${titleOf(this.#definition)} has no ${kind} ${JSON.stringify(name.slice(0, 100))}`
-  }
-
-  #problemOf(look: () => string | undefined): string | undefined {
-    try {
-      return look()
-    } catch (error) {
-      if (error instanceof DecodeError) return `this group hosts the machine ${this.digest}, and that is no call of it`
-      throw error
-    }
+    capture.release()
+    if (bytes <= MAX_RELOADED_BYTES) loader.finish()
+    const meanInterval = RELOAD_ENTRIES + bytes / RELOAD_BYTES_PER_ENTRY
+    this.#reloadAt = index + 2 * meanInterval * new SeededRandom(index).next()
   }
 }

@@ -1,35 +1,34 @@
-// What the outside world is to be told, or to do, because of a command. It waits in the state, so that
-// none is lost, until some worker says that it was done. A worker has it for a while; when it is not
-// heard of again, the next one gets it, under the same id.
+// The transactional outbox. An effect stays in the state until a worker reports that it is complete. A worker leases
+// an effect for a limited time; if the lease expires, another worker gets the effect under the same id.
 import type { Millis } from '@coppice/protocol'
 import type { CommandContext } from './context.js'
 import type { Data } from './data/data.js'
 import type { AnyCommand, AnyQuery } from './definition.js'
-import { DEAD_CALL, HEARD, nextCalls, type Call, type SentCalls, type Settled } from './sent-calls.js'
+import { DEAD_CALL, HEARD, nextCalls, type GroupCall, type SentCalls, type Settled } from './sent-calls.js'
 
-/** An effect that was not done yet. */
+/** An effect that is not complete yet. */
 export interface Effect {
   readonly name: string
   readonly payload: Data
-  /** How often it has failed. */
+  /** The number of failed attempts. */
   readonly tries: number
-  /** Nobody gets it before: somebody has it, or it has just failed. By `context.now`. */
+  /** The end of the current lease or backoff, on the clock of `context.now`. */
   readonly notBefore: Millis
-  /** Why it failed last. */
+  /** The message of the last failure. */
   readonly error?: string
 }
 
 export interface Outbox {
   readonly waiting: Map<string, Effect>
-  /** Given up: they wait for a person. */
+  /** Effects that have exhausted their attempts and wait for an operator. */
   readonly dead: Map<string, Effect>
-  /** undefined: no other group was ever called. */
+  /** Absent until this group calls another one. */
   calls?: SentCalls
 }
 
 export const newOutbox = (): Outbox => ({ waiting: new Map(), dead: new Map() })
 
-/** What a worker gets. */
+/** The reply to `$take`. The field names of the built-in commands are part of the wire protocol. */
 export interface Taken {
   readonly effects: readonly {
     readonly id: string
@@ -37,33 +36,33 @@ export interface Taken {
     readonly payload: Data
     readonly tries: number
   }[]
-  /** In how many ms the next one can be had; undefined: there is none. */
+  /** The time until the next effect becomes available, or undefined if there is none. */
   readonly nextMs: Millis | undefined
 }
 interface Take {
   readonly names: readonly string[]
   readonly most: number
   readonly forMs: Millis
-  /** Also those that somebody has or that have just failed: who had them is gone. */
+  /** Also takes effects that are leased or backing off, because their previous worker is known to be gone. */
   readonly takesOver?: boolean
 }
 interface Failure {
   readonly id: string
   readonly error: string
-  /** When it may be tried again; undefined: it is given up. */
+  /** The backoff before the next attempt, or undefined to give up. */
   readonly againMs: Millis | undefined
 }
 
-const own = <Input, Output>(
-  run: (outbox: Outbox, input: Input, context: Pick<CommandContext, 'id' | 'now' | 'add' | 'send'>) => Output,
+const builtIn = <Input, Output>(
+  run: (outbox: Outbox, input: Input, context: Pick<CommandContext, 'id' | 'now' | 'addEffect' | 'addCall'>) => Output,
 ): AnyCommand => ({
   schema: undefined,
   run: (outbox: Outbox, input: Input, context) => run(outbox, input, context as CommandContext),
 })
 
-/** Of every machine; their names are no names of commands. */
+/** Built into every machine. Applications cannot use names that start with `$`. */
 export const OUTBOX_COMMANDS: Readonly<Record<string, AnyCommand>> = {
-  $take: own(({ waiting }, { names, most, forMs, takesOver = false }: Take, { now }): Taken => {
+  $take: builtIn(({ waiting }, { names, most, forMs, takesOver = false }: Take, { now }): Taken => {
     const effects: { id: string; name: string; payload: Data; tries: number }[] = []
     let next = Infinity
     for (const [id, effect] of waiting) {
@@ -79,17 +78,17 @@ export const OUTBOX_COMMANDS: Readonly<Record<string, AnyCommand>> = {
     }
     return { effects, nextMs: next === Infinity ? undefined : next }
   }),
-  /** Somebody still works at these. */
-  $keep: own(({ waiting }, { ids, forMs }: { ids: readonly string[]; forMs: Millis }, { now }) => {
+  /** Renews the leases of effects that a worker is still handling. */
+  $keep: builtIn(({ waiting }, { ids, forMs }: { ids: readonly string[]; forMs: Millis }, { now }) => {
     for (const id of ids) {
       const effect = waiting.get(id)
       if (effect !== undefined) waiting.set(id, { ...effect, notBefore: now + forMs })
     }
   }),
-  $done: own(({ waiting }, ids: readonly string[]) => {
+  $done: builtIn(({ waiting }, ids: readonly string[]) => {
     for (const id of ids) waiting.delete(id)
   }),
-  $failed: own(({ waiting, dead }, { id, error, againMs }: Failure, { now }) => {
+  $failed: builtIn(({ waiting, dead }, { id, error, againMs }: Failure, { now }) => {
     const effect = waiting.get(id)
     if (effect === undefined) return
     const failed = { ...effect, tries: effect.tries + 1, error }
@@ -97,16 +96,16 @@ export const OUTBOX_COMMANDS: Readonly<Record<string, AnyCommand>> = {
     waiting.delete(id)
     dead.set(id, failed)
   }),
-  [HEARD]: own((outbox, settled: Settled, context) => nextCalls(outbox, settled, context)),
-  /** Tries those again that were given up; answers how many there were. */
-  $revive: own((outbox, ids: readonly string[] | undefined, context) => {
+  [HEARD]: builtIn((outbox, settled: Settled, context) => nextCalls(outbox, settled, context)),
+  /** Retries dead effects, and returns their number. */
+  $revive: builtIn((outbox, ids: readonly string[] | undefined, context) => {
     const { dead } = outbox
     const revived = ids === undefined ? [...dead.keys()] : ids.filter((id) => dead.has(id))
     for (const id of revived) {
       const effect = dead.get(id)!
       dead.delete(id)
-      if (effect.name === DEAD_CALL) context.send(effect.payload as unknown as Call, true)
-      else context.add(id, { ...effect, tries: 0, notBefore: context.now })
+      if (effect.name === DEAD_CALL) context.addCall(effect.payload as unknown as GroupCall, true)
+      else context.addEffect(id, { ...effect, tries: 0, notBefore: context.now })
     }
     return revived.length
   }),

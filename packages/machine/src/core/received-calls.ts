@@ -1,38 +1,35 @@
-// Calls of other groups, each done once however often it comes, and in order. They come together, and the next
-// ones when the answers to these were heard: so long their answers are kept.
+// Runs calls from other groups exactly once and in order. Calls arrive in batches, and their replies are kept until
+// the next batch shows that the calling group has received them.
 import { MAX_VALUE_BYTES, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import { isNumbered, OWN_GROUP, type Numbered } from './sent-calls.js'
 import { failedReply } from './wire.js'
 
-/** The command by which calls arrive. */
+/** The built-in command that delivers a batch of calls. */
 export const RECEIVE = '$receive'
 
-/** Once the answers have so many bytes, the calls behind them come again. */
-const ANSWER_BYTES = 64 * 1024
+/** Once the replies reach this size, the remaining calls are left for the next batch. */
+const MAX_REPLY_BYTES = 64 * 1024
 
-/** What is known of a caller. */
+/** The deduplication state for one calling group. */
 interface Caller {
-  /** Of its newest call that was done. */
+  /** The number of the last call that has run. */
   readonly number: number
-  /** By number, as they were sent: to that one, and to those before it whose answers may not have been heard. */
+  /** The replies that the caller may not have received yet, by call number. */
   readonly replies: ReadonlyMap<number, Uint8Array>
 }
 
 export type ReceivedCalls = Map<string, Caller>
 
-/** How calls arrive. The answers to all before the first of them were heard. */
+/** A batch of calls. The caller has received the replies to all earlier calls. */
 export interface IncomingCalls {
-  /**
-   * The caller's group, with the moment at which its log began, and where it began anew from a backup: another
-   * group of that name is another caller.
-   */
+  /** The caller's identity: see `callerOf`. */
   readonly from: string
   readonly calls: Numbered
 }
 
 /**
- * Who calls: its group, as one that another cluster or another life of it cannot be. What a group has from itself to
- * itself (`to` is OWN_GROUP) has a row of its own, so that it is another caller than the row by its name.
+ * Identifies a caller by its group name, the start of its log and its last restore, so that a recreated or restored
+ * group is a new caller. A group's queue to OWN_GROUP is numbered separately from its queue to its own name.
  */
 export const callerOf = (
   group: string,
@@ -40,15 +37,15 @@ export const callerOf = (
   { since, born }: { readonly since: Millis; readonly born?: Index },
 ): string => [to === OWN_GROUP ? `${group}/` : group, since, ...(born === undefined ? [] : [born])].join('/')
 
-/** Whether a courier could have sent this. */
+/** Returns true if `sent` is a well-formed batch. */
 export function isIncoming(sent: unknown): sent is IncomingCalls {
   const { from, calls } = (sent ?? {}) as Partial<IncomingCalls>
   return typeof from === 'string' && isNumbered(calls) && calls.length > 0
 }
 
 /**
- * Does those calls that were not done yet. Gives the answers in their order, to the last calls none where they would
- * be too long together, and what is known of the caller now.
+ * Runs the calls that have not run yet. Returns the replies in order, possibly for only a prefix of the batch, and the
+ * caller's new deduplication state.
  */
 export function answersTo(
   { calls }: IncomingCalls,
@@ -62,7 +59,7 @@ export function answersTo(
   const answers: Uint8Array[] = []
   let bytes = 0
   for (const [number, call] of calls) {
-    if (bytes > ANSWER_BYTES) break
+    if (bytes > MAX_REPLY_BYTES) break
     let reply = replies.get(number)
     if (reply === undefined && number <= newest) reply = failedReply(PASSED, port)
     else if (reply === undefined) {
@@ -76,14 +73,14 @@ export function answersTo(
   return { answers, caller: { number: newest, replies } }
 }
 
-/** What is said to a courier that comes with an older call: its group has gone on. */
+/** The reply to a stale courier. This message and the next are replicated state and must not change. */
 const PASSED = {
   name: 'StateError',
   code: 'CALL_PASSED',
   message: 'a later call of this group was done already, and the answer to this one is kept no more',
 }
 
-/** A courier must be able to tell it. */
+/** A reply must fit into the courier's next command. */
 function withinLimits(reply: Uint8Array, port: BytesPort): Uint8Array {
   if (reply.length <= MAX_VALUE_BYTES) return reply
   const message = `the call was done, and its answer of ${reply.length} bytes is above the limit of ${MAX_VALUE_BYTES}`

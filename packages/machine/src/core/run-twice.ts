@@ -1,76 +1,61 @@
-// In development each command runs twice on the same state, and must come to the same: one that goes by
-// anything else would part the replicas one day.
-import type { BytesPort } from '@coppice/protocol'
-import type { Published } from './context.js'
-import { placeIn } from './data/data.js'
+// Development mode runs every command twice on the same state and compares the outcomes. A command that depends on
+// anything but its state, input and context would make the replicas diverge in production.
+import { Reader, type BytesPort } from '@coppice/protocol'
+import { equalBytes } from './data/bytes.js'
+import { copyOf } from './data/copy.js'
+import { pathOf } from './data/data.js'
+import { decodeData } from './data/decode.js'
 import { brief, differenceIn, type Difference } from './data/difference.js'
-import type { Touched } from './state/touched.js'
-import { decodeReply } from './wire.js'
+import { Transaction } from './state/transaction.js'
+import type { Outcome } from './supervisor.js'
+import { decodeReply, failedReply } from './wire.js'
 
-/** What one run has come to. */
-export interface Outcome {
-  readonly reply: Uint8Array
-  /** undefined: it has failed, and has changed nothing. */
-  readonly left: { readonly touched: Touched; readonly published: readonly Published[] } | undefined
+interface Run {
+  readonly transaction: Transaction
+  readonly outcome: Outcome
 }
 
-/** Where two runs differ first. */
-export interface TwoOutcomes extends Difference {
-  readonly in: 'state' | 'published' | 'result' | 'error'
-  /** Of the state: `path` begins there. */
-  readonly container?: object
-}
-
-const PLACES = { state: '', published: 'published', result: 'result', error: 'the error that it throws' } as const
-
-/** A command came to two things. */
-export class UnrepeatableError extends Error {
-  override readonly name = 'UnrepeatableError'
-  readonly code = 'NOT_REPEATABLE'
-  /** Both values, for the log alone: each replica has its own. */
-  readonly values: string
-
-  /** `whole`: the state as it was before the command. */
-  constructor(command: string, { in: where, container, path, one, two }: TwoOutcomes, whole: object) {
-    const above = container === undefined ? [] : pathTo(container, whole)!
-    const place = where === 'error' ? PLACES.error : wordsOf(PLACES[where], [...above, ...path])
-    super(
-      `${command} was run twice on the same state and came to two different things, first at ${place}: ` +
-        'a command may go by its state, its input and its context only',
-    )
-    this.values = `${brief(one)}, then ${brief(two)}`
+export function runTwice(name: string, root: object, run: (on: Transaction) => Outcome, port: BytesPort): Outcome {
+  const once = (): Run => {
+    const transaction = new Transaction(root)
+    return { transaction, outcome: run(transaction) }
+  }
+  const [first, second] = [once(), once()]
+  const isSame =
+    first.outcome.checksum === second.outcome.checksum && equalBytes(first.outcome.reply, second.outcome.reply)
+  const difference = isSame ? undefined : differenceBetween(first, second, port)
+  first.transaction.close()
+  second.transaction.close()
+  if (difference === undefined) return second.outcome
+  const message =
+    `${name} was run twice on the same state with different results, first at ${difference.place}: ` +
+    'a command may depend only on its state, its input and its context'
+  return {
+    reply: failedReply({ name: 'UnrepeatableError', message, code: 'NOT_REPEATABLE' }, port),
+    // The values differ between replicas, so they appear only in the log.
+    report: `${message} (${brief(difference.one)}, then ${brief(difference.two)})`,
   }
 }
 
-export function differenceBetween(one: Outcome, two: Outcome, port: BytesPort): TwoOutcomes | undefined {
-  if (one.left !== undefined && two.left !== undefined) {
-    const state = one.left.touched.differenceFrom(two.left.touched)
-    if (state !== undefined) return { in: 'state', ...state }
-    const published = differenceIn(one.left.published, two.left.published, [])
-    if (published !== undefined) return { in: 'published', ...published }
+function differenceBetween(one: Run, two: Run, port: BytesPort): (Difference & { place: string }) | undefined {
+  const [first, second] = [decodeReply(one.outcome.reply, port), decodeReply(two.outcome.reply, port)]
+  if (first.kind !== 'done' || second.kind !== 'done') {
+    const found = differenceIn(first, second, [])
+    return found && { ...found, place: 'the error that it throws' }
   }
-  const [first, second] = [decodeReply(one.reply, port), decodeReply(two.reply, port)]
-  const both = first.kind === 'done' && second.kind === 'done'
-  const found = both ? differenceIn(first.value, second.value, []) : differenceIn(first, second, [])
-  return found && { in: both ? 'result' : 'error', ...found }
+  const published = ({ outcome }: Run) =>
+    outcome.published?.map(({ topic, payload }) => ({ topic, value: decodeData(new Reader(payload), port) }))
+  const found =
+    differenceIn(stateAfter(one), stateAfter(two), []) ??
+    differenceIn(published(one), published(two), ['published']) ??
+    differenceIn(first.value, second.value, ['result'])
+  if (found === undefined) return undefined
+  const [area, part, ...rest] = found.path
+  return { ...found, place: pathOf('', area === 'outbox' && part === 'waiting' ? ['effects', ...rest] : found.path) }
 }
 
-/** Effects are called what their authors call them. */
-function wordsOf(place: string, path: readonly unknown[]): string {
-  const [first, second, ...rest] = path
-  const known = first === 'outbox' && second === 'waiting' ? ['effects', ...rest] : path
-  return known.reduce<string>((above, key) => placeIn(above, key), place)
-}
-
-/** Keys that lead to a container of the state. Looks at everything: it is for errors. */
-function pathTo(container: object, from: object): readonly unknown[] | undefined {
-  if (from === container) return []
-  const parts: Iterable<[unknown, unknown]> =
-    from instanceof Map ? from : Array.isArray(from) ? from.entries() : Object.entries(from)
-  for (const [key, part] of parts) {
-    if (typeof part !== 'object' || part === null) continue
-    const path = pathTo(container, part)
-    if (path !== undefined) return [key, ...path]
-  }
-  return undefined
+/** Copies the whole state, which is acceptable because the runs are already known to differ. */
+function stateAfter({ transaction }: Run): unknown {
+  transaction.resume()
+  return copyOf(transaction.root.view, '', undefined, Infinity)
 }

@@ -1,88 +1,89 @@
-// Calls to other groups. They wait in the outbox, one row for each group. A courier takes the first of a row
-// together and brings their answers back together.
+// Calls to other groups. They wait in the outbox, in one queue per group. A courier delivers the head of a queue as a
+// batch, and brings the replies back as a batch.
 import { INDEXES_OF_A_LIFE, type Index, type Millis } from '@coppice/protocol'
 import type { CommandContext } from './context.js'
 import type { Data } from './data/data.js'
 import type { Effect, Outbox } from './outbox.js'
 
-/** What one group asks of another. */
-export interface Call {
-  /** OWN_GROUP: the caller itself. */
+/** A call from one group to another. */
+export interface GroupCall {
+  /** The target group, or OWN_GROUP. */
   readonly group: string
   readonly command: string
   readonly input: Data
-  /** The caller's command that gets the answer. */
+  /** The caller's command that receives the reply. */
   readonly then?: string
 }
 
-/** A call that waits in the row of its group. */
+/** A queued call. */
 export interface SentCall {
-  /** As `encodeCall` makes it: what couriers carry needs no room of its own in their messages' data. */
+  /** Already encoded, so that the courier's envelope does not count against the input's nesting limit. */
   readonly call: Uint8Array
   readonly then?: string
 }
 
 export interface SentCalls {
-  /** The newest call has this number. */
+  /** The number of the newest call. */
   last: number
+  /** The queues by target group. The property names here are part of the snapshot format. */
   readonly rows: Map<string, Map<number, SentCall>>
   /**
-   * The first entry by which this group sent calls after it was restored from a backup: it gives numbers
-   * again that it has given before, and others must not take it for who it was. undefined: it never was.
+   * The first entry that sent calls after the group was last restored from a backup file. A restored group reuses
+   * call numbers, so other groups must treat it as a new caller. Absent if it was never restored.
    */
   born?: Index
 }
 
-/** Calls or answers by the numbers of the calls, in their order. */
+/** Calls or replies with their call numbers, in ascending order. */
 export type Numbered = readonly (readonly [number: number, bytes: Uint8Array])[]
 
-/** What a call came to, as its `then` is told. */
+/** The outcome of a call, as its `then` command receives it. */
 export type Answer =
   | { readonly result: Data }
   | { readonly error: { readonly name: string; readonly message: string; readonly code?: Data } }
 
-/** So many calls go together, and so many bytes: a larger one goes alone. */
-export const MOST_TOGETHER = 64
-const TOGETHER_BYTES = 64 * 1024
+/** The limits of one batch. A larger call is sent alone. */
+const MAX_BATCH_CALLS = 64
+const MAX_BATCH_BYTES = 64 * 1024
 
-/** Names no group. */
+/** Addresses the calling group itself. It is not a valid group name. */
 export const OWN_GROUP = ''
-/** The effect that has a row delivered: the courier does it. */
+/** The effect that makes the courier deliver a queue. */
 export const DELIVER = '$deliver'
-/** The command by which a courier tells answers and asks for the next calls. */
+/** The built-in command with which a courier reports replies and fetches the next batch. */
 export const HEARD = '$heard'
-/** What a call is named among effects that were given up. */
+/** The name of a failed call among the dead effects. */
 export const DEAD_CALL = '$call'
 
-/** What a courier has heard, if it has asked already. */
+/** The input of HEARD. The courier's first request has no replies. */
 export interface Heard {
   readonly group: string
-  /** Replies as `encodeDone` and `encodeFailed` make them. */
+  /** Encoded replies. */
   readonly answers?: Numbered
 }
-/** The first calls of a row. */
+/** The next batch of a queue. */
 export interface NextCalls {
   readonly calls: Numbered
-  /** When the calling group's log began. */
+  /** The Unix time at which the calling group's log began. */
   readonly since: Millis
   /** See SentCalls. */
   readonly born?: Index
 }
-/** What was heard, once each `then` has run. */
+/** The replies of one batch, after their `then` commands have run. */
 export interface Settled {
   readonly group: string
-  /** Calls that are over, with what nobody took: that waits for a person. */
-  readonly over: readonly { readonly number: number; readonly lost: Effect | undefined }[]
+  /** The finished calls, each with a dead effect if its outcome was not handled. */
+  readonly finished: readonly { readonly number: number; readonly dead: Effect | undefined }[]
   readonly since: Millis
-  /** Of the entry that tells it. */
+  /** The entry that reports the replies. */
   readonly index: Index
 }
 
-/** Whether they could be calls or answers in the order of a row. */
-export function isNumbered(said: unknown): said is Numbered {
-  if (!Array.isArray(said) || said.length > MOST_TOGETHER) return false
+/** Returns true for a well-formed batch of calls or replies. */
+export function isNumbered(input: unknown): input is Numbered {
+  if (!Array.isArray(input) || input.length > MAX_BATCH_CALLS) return false
   let last = 0
-  return said.every((each: unknown) => {
+  return input.every((each: unknown) => {
     if (!Array.isArray(each)) return false
     const [number, bytes] = each as [unknown, unknown]
     const isNext = Number.isSafeInteger(number) && (number as number) > last
@@ -91,9 +92,9 @@ export function isNumbered(said: unknown): said is Numbered {
   })
 }
 
-/** Whether a courier could have said this. */
-export function isHeard(said: unknown): said is Heard {
-  const { group, answers = [] } = (said ?? {}) as Partial<Heard>
+/** Returns true for a well-formed input of HEARD. */
+export function isHeard(input: unknown): input is Heard {
+  const { group, answers = [] } = (input ?? {}) as Partial<Heard>
   return typeof group === 'string' && isNumbered(answers)
 }
 
@@ -101,19 +102,19 @@ export function addCall(
   outbox: Outbox,
   group: string,
   call: SentCall,
-  context: Pick<CommandContext, 'id' | 'now' | 'add'>,
+  context: Pick<CommandContext, 'id' | 'now' | 'addEffect'>,
 ): void {
   outbox.calls ??= { last: 0, rows: new Map() }
   const { calls } = outbox
-  const row = calls.rows.get(group)
+  const queue = calls.rows.get(group)
   calls.last++
-  if (row !== undefined) return void row.set(calls.last, call)
+  if (queue !== undefined) return void queue.set(calls.last, call)
   calls.rows.set(group, new Map([[calls.last, call]]))
-  context.add(context.id(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
+  context.addEffect(context.id(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
 }
 
-/** A call that waits for a person. */
-export const deadCall = (call: Call, error: string): Effect => ({
+/** A failed call that waits for an operator. */
+export const deadCall = (call: GroupCall, error: string): Effect => ({
   name: DEAD_CALL,
   payload: { ...call },
   tries: 1,
@@ -121,52 +122,49 @@ export const deadCall = (call: Call, error: string): Effect => ({
   error,
 })
 
-/**
- * The calls that answers belong to: the first of the row. What comes before its turn is not heard, and what was
- * heard already is in no row.
- */
+/** Matches replies to the head of the queue. Repeated and out-of-order replies are ignored. */
 export function answeredCalls(
   outbox: Outbox,
   { group, answers = [] }: Heard,
 ): readonly { readonly number: number; readonly sent: SentCall; readonly reply: Uint8Array }[] {
-  const row = outbox.calls?.rows.get(group)?.entries()
+  const queue = outbox.calls?.rows.get(group)?.entries()
   const answered = []
-  let first = row?.next().value
+  let first = queue?.next().value
   for (const [number, reply] of answers) {
     if (first?.[0] !== number) continue
     answered.push({ number, sent: first[1], reply })
-    first = row!.next().value
+    first = queue!.next().value
   }
   return answered
 }
 
-/** What was answered is over; gives what comes next. */
+/** Removes the finished calls from their queue, and returns the next batch. */
 export function nextCalls(
   { calls, dead }: Outbox,
-  { group, over, since, index }: Settled,
+  { group, finished, since, index }: Settled,
   context: Pick<CommandContext, 'id'>,
 ): NextCalls | undefined {
-  const row = calls?.rows.get(group)
-  if (row === undefined) return undefined
-  for (const { number, lost } of over) {
-    row.delete(number)
-    if (lost !== undefined) dead.set(context.id(), lost)
+  const queue = calls?.rows.get(group)
+  if (queue === undefined) return undefined
+  for (const { number, dead: effect } of finished) {
+    queue.delete(number)
+    if (effect !== undefined) dead.set(context.id(), effect)
   }
-  if (row.size === 0) {
+  if (queue.size === 0) {
     calls!.rows.delete(group)
     return undefined
   }
-  if (lifeOf(index) > lifeOf(calls!.born ?? 0)) calls!.born = index
-  const together: (readonly [number, Uint8Array])[] = []
+  if (restoresBefore(index) > restoresBefore(calls!.born ?? 0)) calls!.born = index
+  const batch: (readonly [number, Uint8Array])[] = []
   let bytes = 0
-  for (const [number, { call }] of row) {
+  for (const [number, { call }] of queue) {
     bytes += call.length
-    if (together.length > 0 && bytes > TOGETHER_BYTES) break
-    together.push([number, call])
-    if (together.length === MOST_TOGETHER) break
+    if (batch.length > 0 && bytes > MAX_BATCH_BYTES) break
+    batch.push([number, call])
+    if (batch.length === MAX_BATCH_CALLS) break
   }
-  return { calls: together, since, ...(calls!.born === undefined ? {} : { born: calls!.born }) }
+  return { calls: batch, since, ...(calls!.born === undefined ? {} : { born: calls!.born }) }
 }
 
-/** 0 for a log that goes back to the first entry of its group. */
-const lifeOf = (index: Index): number => Math.floor(index / INDEXES_OF_A_LIFE)
+/** Counts the restores before an entry, since each restore skips ahead to a new range of indexes. */
+const restoresBefore = (index: Index): number => Math.floor(index / INDEXES_OF_A_LIFE)

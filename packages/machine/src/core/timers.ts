@@ -1,30 +1,29 @@
-// Commands that run later. Timers are a part of the state; the agenda only finds the next of them.
+// Commands that run later. The timers are part of the state, and the queue is only an index to find the next one.
 import { positiveDuration, type Duration, type Millis } from '@coppice/protocol'
 import { copyOf } from './data/copy.js'
 import { StateError, type Data } from './data/data.js'
-import { parsed, type AnyDefinition } from './definition.js'
+import { parseInput, type AnyDefinition } from './definition.js'
 
-/** A command that is due. */
+/** A scheduled command. */
 export interface Timer {
-  /** By the log's time, ms since the group began. */
+  /** The log's time at which it is due, in milliseconds since the group began. */
   readonly at: Millis
   readonly command: string
   readonly input: Data
-  /** It comes again after this; 0: once only. */
+  /** The period, or 0 if the timer runs once. */
   readonly everyMs: Millis
 }
 
-/** The timers as one command sees them. */
+/** The timer functions of one command's context. */
 export class Timers {
-  /** Those that it has set. */
+  /** The timers that the command has set. */
   readonly added: (readonly [Millis, string])[] = []
-  readonly #whole: { readonly timers: Map<string, Timer> }
+  readonly #root: { readonly timers: Map<string, Timer> }
   readonly #elapsedMs: Millis
   readonly #commands: AnyDefinition['commands']
 
-  /** `whole` is only looked at by commands that set or cancel a timer. */
-  constructor(whole: { readonly timers: Map<string, Timer> }, elapsedMs: Millis, commands: AnyDefinition['commands']) {
-    this.#whole = whole
+  constructor(root: { readonly timers: Map<string, Timer> }, elapsedMs: Millis, commands: AnyDefinition['commands']) {
+    this.#root = root
     this.#elapsedMs = elapsedMs
     this.#commands = commands
   }
@@ -32,38 +31,35 @@ export class Timers {
   set(id: string, delay: Duration, command: string, input: Data, repeats: boolean): string {
     const ms = positiveDuration(delay)
     if (ms === undefined)
-      throw new StateError(`${JSON.stringify(delay)} is no time to wait: write '60s' or milliseconds`)
-    const result = this.knows(command)
-      ? parsed(this.#commands[command]!.schema, input)
+      throw new StateError(`${JSON.stringify(delay)} is not a valid delay: use milliseconds or a string such as '60s'`)
+    const result = this.hasCommand(command)
+      ? parseInput(this.#commands[command]!.schema, input)
       : { problem: 'there is no such command' }
     if ('problem' in result) throw new StateError(`a timer for ${command}: ${result.problem}`)
-    this.put(id, { at: this.#elapsedMs + ms, command, input: copyOf(result.value), everyMs: repeats ? ms : 0 })
+    const at = this.#elapsedMs + ms
+    this.#root.timers.set(id, { at, command, input: copyOf(result.value), everyMs: repeats ? ms : 0 })
+    this.added.push([at, id])
     return id
   }
 
-  knows(command: string): boolean {
+  hasCommand(command: string): boolean {
     return Object.hasOwn(this.#commands, command)
   }
 
-  put(id: string, timer: Timer): void {
-    this.#whole.timers.set(id, timer)
-    this.added.push([timer.at, id])
-  }
-
   cancel(id: string): boolean {
-    return this.#whole.timers.delete(id)
+    return this.#root.timers.delete(id)
   }
 }
 
-/** More that were cancelled or replaced are forgotten before they would be due. */
-const MOST_PASSED_OVER = 1_000
+/** The queue is rebuilt when it has this many more cancelled or rescheduled entries than live ones. */
+const MAX_STALE_ENTRIES = 1_000
 
-/** Finds the timer that is due next. What was cancelled or replaced is passed over. */
-export class Agenda {
-  /** A binary heap: the earliest stands first, of equal ones the lesser id. */
+/** Finds the timer that is due next. Entries of cancelled or rescheduled timers are discarded lazily. */
+export class TimerQueue {
+  /** A binary min-heap, ordered by time and then by id. */
   readonly #heap: (readonly [Millis, string])[] = []
 
-  /** With those that were cancelled and are not forgotten yet. */
+  /** Includes stale entries. */
   get size(): number {
     return this.#heap.length
   }
@@ -73,17 +69,17 @@ export class Agenda {
     const entry = [at, id] as const
     let i = heap.push(entry) - 1
     while (i > 0) {
-      const above = (i - 1) >> 1
-      if (!isBefore(entry, heap[above]!)) break
-      heap[i] = heap[above]!
-      i = above
+      const parent = (i - 1) >> 1
+      if (!isBefore(entry, heap[parent]!)) break
+      heap[i] = heap[parent]!
+      i = parent
     }
     heap[i] = entry
   }
 
-  /** The next one of these timers; undefined: there is none. */
+  /** Returns the due time and the id of the earliest of `timers`. */
   next(timers: ReadonlyMap<string, Timer>): readonly [Millis, string] | undefined {
-    if (this.#heap.length > 2 * timers.size + MOST_PASSED_OVER) {
+    if (this.#heap.length > 2 * timers.size + MAX_STALE_ENTRIES) {
       this.#heap.length = 0
       for (const [id, { at }] of timers) this.add(at, id)
     }
@@ -100,12 +96,12 @@ export class Agenda {
     if (heap.length === 0) return
     let i = 0
     for (;;) {
-      let below = 2 * i + 1
-      if (below >= heap.length) break
-      if (below + 1 < heap.length && isBefore(heap[below + 1]!, heap[below]!)) below++
-      if (!isBefore(heap[below]!, last)) break
-      heap[i] = heap[below]!
-      i = below
+      let child = 2 * i + 1
+      if (child >= heap.length) break
+      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++
+      if (!isBefore(heap[child]!, last)) break
+      heap[i] = heap[child]!
+      i = child
     }
     heap[i] = last
   }

@@ -1,43 +1,51 @@
-// Operations, queries and replies of a machine as bytes.
+// The binary encoding of a machine's operations, queries and replies.
 import { DecodeError, Reader, Writer, type BytesPort, type Millis } from '@coppice/protocol'
-import { LEVELS_AROUND, type Data } from './data/data.js'
+import { ENVELOPE_DEPTH, type Data } from './data/data.js'
 import { decodeData, decodeName } from './data/decode.js'
-import { encodeData, encodeText } from './data/encode.js'
+import { encodeData, Encoder } from './data/encode.js'
+import type { Failure } from './failure.js'
 
 const CALL = 1
 const SET_CLOCK = 2
-/** Most calls fit: to make room costs as much as all the rest. */
-const ROOM = 256
+/** Most calls fit, and growing the buffer would cost as much as encoding the call. */
+const INITIAL_CAPACITY = 256
 
-/** What enters the log. */
-export type Operation =
-  | {
-      readonly kind: 'call'
-      /** Seed of the command's randomness, chosen by the caller. */
-      readonly nonce: number
-      readonly name: string
-      readonly input: Data
-    }
-  /** Says what time it is, once in the life of a group. */
-  | { readonly kind: 'setClock'; readonly unixMs: Millis }
+/**
+ * Precedes a command's or query's name if the replica must parse the input. Normally the client sends the schema's
+ * output, but that is impossible when the schema does not accept its own output.
+ */
+export const RAW_INPUT = '$raw:'
+/** The built-in command that skips a poisoned entry. Its input is the entry's index. */
+export const SKIP = '$skip'
 
-/** `holdsData`: see `encodeDone`. */
+export interface Call {
+  readonly kind: 'call'
+  /** The seed of the command's randomness, chosen by the client. */
+  readonly nonce: number
+  readonly name: string
+  readonly input: Data
+}
+
+/** A log entry. The clock is set once in the life of a group. */
+export type Operation = Call | { readonly kind: 'setClock'; readonly unixMs: Millis }
+
+/** For `isEnvelope`, see `encodeDone`. */
 export function encodeCall(
   name: string,
   input: unknown,
   nonce: number,
   port: BytesPort,
-  holdsData = false,
+  isEnvelope = false,
 ): Uint8Array {
-  const out = new Writer(ROOM)
+  const out = new Writer(INITIAL_CAPACITY)
   out.u8(CALL)
   out.u32(nonce)
-  encodeText(name, out, port, 'name')
-  encodeData(input, out, port, '', holdsData ? -LEVELS_AROUND : 0)
+  new Encoder(out, port, 'name').text(name)
+  encodeData(input, out, port, '', isEnvelope ? -ENVELOPE_DEPTH : 0)
   return out.view()
 }
 
-/** `nonce`: tells the words of two callers apart. */
+/** `nonce` distinguishes the operations of two clients. */
 export function encodeSetClock(unixMs: Millis, nonce: number): Uint8Array {
   const out = new Writer(16)
   out.u8(SET_CLOCK)
@@ -51,7 +59,7 @@ export function decodeOperation(bytes: Uint8Array, start: number, end: number, p
   const from = new Reader(bytes, start, end)
   const kind = from.u8()
   let operation: Operation
-  if (kind !== CALL && kind !== SET_CLOCK) throw new DecodeError('no operation of a machine')
+  if (kind !== CALL && kind !== SET_CLOCK) throw new DecodeError('not an operation of a machine')
   const nonce = from.u32()
   if (kind === SET_CLOCK) operation = { kind: 'setClock', unixMs: from.u53() }
   else operation = { kind: 'call', nonce, name: decodeName(from, port), input: decodeData(from, port) }
@@ -59,9 +67,16 @@ export function decodeOperation(bytes: Uint8Array, start: number, end: number, p
   return operation
 }
 
+/** Throws a DecodeError. */
+export function decodeCall(bytes: Uint8Array, port: BytesPort): Call {
+  const operation = decodeOperation(bytes, 0, bytes.length, port)
+  if (operation.kind === 'call') return operation
+  throw new DecodeError('not a call')
+}
+
 export function encodeQuery(name: string, input: unknown, port: BytesPort): Uint8Array {
-  const out = new Writer(ROOM)
-  encodeText(name, out, port, 'name')
+  const out = new Writer(INITIAL_CAPACITY)
+  new Encoder(out, port, 'name').text(name)
   encodeData(input, out, port)
   return out.view()
 }
@@ -79,12 +94,12 @@ export function decodeQuery(
   return query
 }
 
-/** What a command or a query came to. */
+/** The outcome of a command or a query. */
 export type Reply =
   | { readonly kind: 'done'; readonly value: Data }
-  /** It has thrown this, and changed nothing. */
-  | { readonly kind: 'failed'; readonly name: string; readonly message: string; readonly code: Data }
-  /** The group does not know what time it is; nothing was done. */
+  /** The call has thrown and changed nothing. */
+  | ({ readonly kind: 'failed' } & Failure)
+  /** The group's clock is not set yet, and the command did not run. */
   | { readonly kind: 'noClock' }
 
 const DONE = 0
@@ -92,27 +107,19 @@ const FAILED = 1
 const NO_CLOCK = 2
 
 /**
- * `value` may be drafts of the state. Throws a NoDataError, and has written something then. `holdsData`: data of the
- * program's stands somewhere within.
+ * Throws a NoDataError for an invalid result, after writing a part of it. `isEnvelope` allows extra nesting, for an
+ * internal value that wraps the application's data.
  */
-export function encodeDone(value: unknown, out: Writer, port: BytesPort, holdsData = false): void {
+export function encodeDone(value: unknown, out: Writer, port: BytesPort, isEnvelope = false): void {
   out.u8(DONE)
-  encodeData(value, out, port, 'result', holdsData ? -LEVELS_AROUND : 0)
+  encodeData(value, out, port, 'result', isEnvelope ? -ENVELOPE_DEPTH : 0)
 }
 
-export function encodeFailed(
-  { name, message, code }: Omit<Extract<Reply, { kind: 'failed' }>, 'kind'>,
-  out: Writer,
-  port: BytesPort,
-): void {
-  out.u8(FAILED)
-  encodeData([name, message, code], out, port)
-}
-
-/** The same as a reply of its own. */
-export function failedReply(failure: Parameters<typeof encodeFailed>[0], port: BytesPort): Uint8Array {
+export function failedReply({ name, message, code, fields }: Failure, port: BytesPort): Uint8Array {
   const out = new Writer()
-  encodeFailed(failure, out, port)
+  out.u8(FAILED)
+  // Older clients ignore the fourth element.
+  encodeData(fields === undefined ? [name, message, code] : [name, message, code, fields], out, port)
   return out.take()
 }
 
@@ -131,7 +138,7 @@ export function decodeReply(bytes: Uint8Array, port: BytesPort): Reply {
   if (kind === NO_CLOCK) return { kind: 'noClock' }
   const value = decodeData(from, port)
   if (kind === DONE) return { kind: 'done', value }
-  if (kind !== FAILED || !Array.isArray(value)) throw new DecodeError('no reply of a machine')
-  const [name, message, code] = value as [string, string, Data]
-  return { kind: 'failed', name, message, code }
+  if (kind !== FAILED || !Array.isArray(value)) throw new DecodeError('not a reply of a machine')
+  const [name, message, code, fields] = value as [string, string, Data, Failure['fields']]
+  return { kind: 'failed', name, message, code, ...(fields === undefined ? {} : { fields }) }
 }

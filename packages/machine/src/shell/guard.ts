@@ -1,54 +1,74 @@
-// Keeps commands to what is the same at every replica: while one runs, clocks, randomness, timers and
-// the network refuse by name. That costs a command a fraction of a microsecond.
-import type { Guard } from '../core/run-command.js'
-
-/** A command has used what differs from replica to replica. */
-export class ForbiddenError extends Error {
-  override readonly name = 'ForbiddenError'
-  readonly code = 'FORBIDDEN'
-}
+// Keeps user code deterministic. While it runs, clocks, randomness, timers and the network throw a ForbiddenError, and
+// dates and locales behave the same on every host.
+import { promiseHooks } from 'node:v8'
+import type { Guard, GuardScope } from '../core/ports.js'
+import { cloneState } from './clone.js'
+import { forbidden, running } from './forbidden.js'
+import { fixedDate, fixedIntl, patchPrototypes } from './locale.js'
 
 const TIME = 'use context.now, the time of the log'
 const RANDOM = 'use context.random() or context.id()'
-const LATER = 'use context.after(), or leave it to the program that calls'
+const LATER = 'use context.after(), or context.emit() for work outside the machine'
+const EXIT = 'throw an error instead'
 
-let running = ''
+/** Errors that user code has constructed, as opposed to those that the engine throws. */
+const constructed = new WeakSet<object>()
 
-const refusing = (what: string, instead: string) => (): never => {
-  throw new ForbiddenError(`${running} uses ${what}, which is not the same at every replica: ${instead}`)
-}
-const REFUSED = {
-  now: refusing('Date.now', TIME),
-  performanceNow: refusing('performance.now', TIME),
-  hrtime: refusing('process.hrtime', TIME),
-  random: refusing('Math.random', RANDOM),
-  randomUUID: refusing('crypto.randomUUID', RANDOM),
-  getRandomValues: refusing('crypto.getRandomValues', RANDOM),
-  setTimeout: refusing('setTimeout', LATER),
-  setInterval: refusing('setInterval', LATER),
-  setImmediate: refusing('setImmediate', LATER),
-  queueMicrotask: refusing('queueMicrotask', LATER),
-  fetch: refusing('fetch', LATER),
-  newDate: refusing('new Date()', TIME),
-} as unknown as Surroundings & { newDate: () => never }
-
-/** What differs from replica to replica. */
-interface Surroundings {
-  now: typeof Date.now
-  performanceNow: typeof performance.now
-  hrtime: typeof process.hrtime
-  random: typeof Math.random
-  randomUUID: typeof crypto.randomUUID
-  getRandomValues: typeof crypto.getRandomValues
-  setTimeout: typeof setTimeout
-  setInterval: typeof setInterval
-  setImmediate: typeof setImmediate
-  queueMicrotask: typeof queueMicrotask
-  fetch: typeof fetch
+function recording<T extends ErrorConstructor>(native: T): T {
+  const record = (args: unknown[], as: object): object => {
+    const error = Reflect.construct(native, args, as as T) as object
+    constructed.add(error)
+    return error
+  }
+  const proxy: T = new Proxy(native, {
+    construct: (_, args, as) => record(args, as === proxy ? native : as),
+    apply: (_, __, args) => record(args, native),
+  })
+  return proxy
 }
 
-// Named one by one: a loop over names would take ten times as long.
-function surroundings(): Surroundings {
+const ENGINE_ERRORS: ReadonlySet<unknown> = new Set(
+  [TypeError, RangeError, SyntaxError, ReferenceError, URIError].map(({ prototype }) => prototype),
+)
+
+const nativeNextTick = process.nextTick
+
+/** The console needs `nextTick`, so it stays available. An error in the callback must not end every replica. */
+function containedNextTick(callback: (...args: unknown[]) => void, ...args: unknown[]): void {
+  const { name } = running.scope!
+  nativeNextTick(() => {
+    try {
+      callback(...args)
+    } catch (error) {
+      process.emitWarning(`a process.nextTick callback of ${name} failed: ${String(error)}`)
+    }
+  })
+}
+
+const RESTRICTED = {
+  now: forbidden('Date.now', TIME),
+  performanceNow: forbidden('performance.now', TIME),
+  hrtime: Object.assign(forbidden('process.hrtime', TIME), { bigint: forbidden('process.hrtime', TIME) }),
+  random: forbidden('Math.random', RANDOM),
+  randomUUID: forbidden('crypto.randomUUID', RANDOM),
+  getRandomValues: forbidden('crypto.getRandomValues', RANDOM),
+  setTimeout: forbidden('setTimeout', LATER),
+  setInterval: forbidden('setInterval', LATER),
+  setImmediate: forbidden('setImmediate', LATER),
+  queueMicrotask: forbidden('queueMicrotask', LATER),
+  fetch: forbidden('fetch', LATER),
+  exit: forbidden('process.exit', EXIT),
+  abort: forbidden('process.abort', EXIT),
+  nextTick: containedNextTick,
+  TypeError: recording(TypeError),
+  RangeError: recording(RangeError),
+  SyntaxError: recording(SyntaxError),
+} as unknown as Globals
+
+type Globals = ReturnType<typeof readGlobals>
+
+// The globals are listed one by one, because a loop over their names would take ten times as long.
+function readGlobals() {
   return {
     now: Date.now,
     performanceNow: performance.now,
@@ -61,50 +81,76 @@ function surroundings(): Surroundings {
     setImmediate: globalThis.setImmediate,
     queueMicrotask: globalThis.queueMicrotask,
     fetch: globalThis.fetch,
+    exit: process.exit,
+    abort: process.abort,
+    nextTick: process.nextTick,
+    TypeError: globalThis.TypeError,
+    RangeError: globalThis.RangeError,
+    SyntaxError: globalThis.SyntaxError,
   }
 }
 
-function surroundWith(those: Surroundings): void {
-  Date.now = those.now
-  performance.now = those.performanceNow
-  process.hrtime = those.hrtime
-  Math.random = those.random
-  crypto.randomUUID = those.randomUUID
-  crypto.getRandomValues = those.getRandomValues
-  globalThis.setTimeout = those.setTimeout
-  globalThis.setInterval = those.setInterval
-  globalThis.setImmediate = those.setImmediate
-  globalThis.queueMicrotask = those.queueMicrotask
-  globalThis.fetch = those.fetch
+function writeGlobals(globals: Globals): void {
+  Date.now = globals.now
+  performance.now = globals.performanceNow
+  process.hrtime = globals.hrtime
+  Math.random = globals.random
+  crypto.randomUUID = globals.randomUUID
+  crypto.getRandomValues = globals.getRandomValues
+  globalThis.setTimeout = globals.setTimeout
+  globalThis.setInterval = globals.setInterval
+  globalThis.setImmediate = globals.setImmediate
+  globalThis.queueMicrotask = globals.queueMicrotask
+  globalThis.fetch = globals.fetch
+  process.exit = globals.exit
+  process.abort = globals.abort
+  process.nextTick = globals.nextTick
+  globalThis.TypeError = globals.TypeError
+  globalThis.RangeError = globals.RangeError
+  globalThis.SyntaxError = globals.SyntaxError
 }
 
-/** Runs a command without them. */
-export const guard: Guard = (name, run) => {
-  // A schema or an invariant within a command.
-  if (running !== '') return run()
-  const RealDate = globalThis.Date
-  const before = surroundings()
-  running = name
-  surroundWith(REFUSED)
-  globalThis.Date = dateWithoutNow(RealDate)
+const promises: Promise<unknown>[] = []
+
+function onPromise(promise: Promise<unknown>): void {
+  running.scope!.hasCreatedPromise = true
+  promises.push(promise)
+}
+
+function run<T>(scope: GuardScope, task: () => T): T {
+  if (running.scope !== undefined) return task()
+  patchPrototypes()
+  const { Date: hostDate, Intl: hostIntl, structuredClone: hostClone } = globalThis
+  const host = readGlobals()
+  running.scope = scope
+  writeGlobals(RESTRICTED)
+  globalThis.Date = fixedDate(hostDate)
+  if (!scope.isLegacy) {
+    globalThis.Intl = fixedIntl
+    globalThis.structuredClone = cloneState
+  }
+  const stopWatchingPromises = promiseHooks.onInit(onPromise)
   try {
-    return run()
+    return task()
   } finally {
-    globalThis.Date = RealDate
-    surroundWith(before)
-    running = ''
+    stopWatchingPromises()
+    globalThis.Date = hostDate
+    globalThis.Intl = hostIntl
+    globalThis.structuredClone = hostClone
+    writeGlobals(host)
+    running.scope = undefined
+    // The call has already failed because of the promise. An unhandled rejection would also end the process.
+    while (promises.length > 0) void Promise.prototype.then.call(promises.pop(), undefined, () => undefined)
   }
 }
 
-let known: { readonly real: DateConstructor; readonly without: DateConstructor } | undefined
-
-/** Dates of a given time are welcome; the present time is not. */
-function dateWithoutNow(real: DateConstructor): DateConstructor {
-  if (known?.real === real) return known.without
-  const without = new Proxy(real, {
-    construct: (_, args) => (args.length === 0 ? REFUSED.newDate() : Reflect.construct(real, args)),
-    apply: () => REFUSED.newDate(),
-  })
-  known = { real, without }
-  return without
+function isEngineError(error: unknown): boolean {
+  try {
+    return ENGINE_ERRORS.has(Object.getPrototypeOf(error)) && !constructed.has(error as object)
+  } catch {
+    // The thrown value is null, undefined or a revoked proxy.
+    return false
+  }
 }
+
+export const guard: Guard = Object.assign(run, { isEngineError })

@@ -1,4 +1,4 @@
-// While a replica leads its group, its process sends the calls that the group's commands make to others.
+// Runs the courier in the primary's process. The courier delivers the calls that commands make to other groups.
 import { connectClerk, type Clerk } from '@coppice/clerk'
 import type { Leading } from '@coppice/replica/server'
 import { clearTimeout, nodeBytes, setTimeout } from '@coppice/runtime'
@@ -9,7 +9,7 @@ import { OWN_GROUP } from '../core/sent-calls.js'
 
 const RETRY_MS = 1_000
 
-/** Works until the answered function is called; that one waits for nothing but its own connections. */
+/** Runs until the returned function is called. Stopping waits only for the courier's own connections to close. */
 export function sendCalls({ group, configServers, dial, warn }: Leading): () => Promise<void> {
   const ending = new AbortController()
   const clerks = new Map<string, Promise<Clerk>>()
@@ -27,7 +27,7 @@ export function sendCalls({ group, configServers, dial, warn }: Leading): () => 
     wallMs: Date.now,
   })
   const onError = (error: unknown): void => {
-    if (!ending.signal.aborted) warn(`calls to other groups wait: ${(error as Error).message}`)
+    if (!ending.signal.aborted) warn(`calls to other groups are delayed: ${(error as Error).message}`)
   }
   let worker: EffectWorker | undefined
   let begun = Promise.resolve()
@@ -46,7 +46,7 @@ export function sendCalls({ group, configServers, dial, warn }: Leading): () => 
     ending.abort()
     await begun
     cancelRetry()
-    // What is under way ends with its connection; the next courier begins with it.
+    // Calls in flight end with their connections, and the next primary's courier repeats them.
     const ended = worker?.close()
     await Promise.allSettled([...clerks.values()].map(async (clerk) => (await clerk).close()))
     await ended

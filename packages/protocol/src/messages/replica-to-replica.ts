@@ -24,6 +24,8 @@ const fetchSnapshot = z.strictObject({
   /** '' asks for the newest usable one. */
   snapshotId: tag,
   chunk: index,
+  /** Only a snapshot at or above this index will do. The source takes one if necessary. */
+  minIndex: index.optional(),
 })
 const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),
@@ -55,6 +57,17 @@ const otherDeeds = z.strictObject({
   from: index,
   hashes: z.array(index).max(DEED_BLOCK),
 })
+/** A member's machine has done the same as the primary's, up to `to`. */
+const sameDeeds = z.strictObject({ kind: z.literal('sameDeeds'), group, epoch: index, to: index })
+/** The primary tells a member that its state differs since `index`. `rebuild` is true if a majority has outvoted it. */
+const diverged = z.strictObject({
+  kind: z.literal('diverged'),
+  group,
+  epoch: index,
+  index,
+  command: z.string().max(64),
+  rebuild: z.boolean(),
+})
 /** The primary asks its members which versions their programs have. */
 const askVersions = z.strictObject({ kind: z.literal('askVersions'), group, epoch: index, round: index })
 const versionsAnswer = z.strictObject({ kind: z.literal('versions'), group, epoch: index, round: index, versions })
@@ -67,6 +80,8 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   hashAt,
   deeds,
   otherDeeds,
+  sameDeeds,
+  diverged,
   askAccess,
   access,
 ])

@@ -42,7 +42,9 @@ export const processStatusSchema = z.strictObject({
   /** Plain words about anything an operator should know; '' when all is well. */
   note: text,
   /** The same with a code for each part; read them with `conditionsOf`. Since protocol 8. */
-  conditions: z.array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional() })).optional(),
+  conditions: z
+    .array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional(), index: index.optional() }))
+    .optional(),
   version: z.string(),
   /**
    * Highest version of the wire protocol that it speaks; released servers before 4 do not say it.

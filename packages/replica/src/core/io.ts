@@ -65,6 +65,8 @@ export interface ReplicaMeta {
    * may lack entries that it once acknowledged (P8).
    */
   readonly rewoundIn?: Epoch
+  /** A majority of the members has had a different state since this entry. Absent again once a snapshot replaces it. */
+  readonly diverged?: { readonly index: Index; readonly command: string } | undefined
   /** Its state was restored from a backup of this cluster, which ended at this index. */
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
 }

@@ -44,7 +44,7 @@ import { Shared } from './shared.js'
 import type { Recovered } from './shared.js'
 import { Snapshots } from './transfer/snapshots.js'
 import type { StateMachine } from './state/state-machine.js'
-import { DeedComparison } from './writes/compare-deeds.js'
+import { DivergenceCheck } from './writes/divergence.js'
 import { StateHash, stateHash } from './writes/state-hash.js'
 import { SpaceAlarms } from './space-alarms.js'
 import { statusOf } from './status.js'
@@ -85,7 +85,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   readonly #primary: Primary
   readonly #writes: WritesByZone
   readonly #hash: StateHash
-  readonly #deeds: DeedComparison
+  readonly #divergence: DivergenceCheck
   readonly #backup: Backup
   readonly #reads: Reads
   readonly #snapshots: Snapshots
@@ -123,7 +123,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#writes = new WritesByZone(s)
     this.#primary = new Primary(s, open, this.#replication, this.#pending, this.#lease, this.#writes)
     this.#hash = new StateHash(s, this.#replication)
-    this.#deeds = new DeedComparison(s)
+    this.#divergence = new DivergenceCheck(s, this.#lease)
     this.#backup = new Backup(s, this.#hash)
     this.#reads = new Reads(s, this.#lease, this.#primary)
     this.#snapshots = new Snapshots(s, this.#replication)
@@ -152,7 +152,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   /** Where a backup would end now. */
   get end(): ReplicaEnd {
     const { log, disk, commitIndex, meta, stateless, reloading, versions } = this.#s
-    const isWhole = meta.epoch > 0 && !stateless && !reloading
+    const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
     const { durableIndex } = disk
     return { isWhole, nextIndex: log.nextIndex, commitIndex, durableIndex, version: versions.current }
   }
@@ -321,9 +321,12 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'hashAt':
         return this.#hash.onHashAt(from, m)
       case 'deeds':
-        return this.#deeds.onDeeds(from, m)
+        return this.#divergence.onChecksums(from, m)
+      case 'sameDeeds':
       case 'otherDeeds':
-        return this.#deeds.onOtherDeeds(from, m)
+        return this.#divergence.onAnswer(from, m)
+      case 'diverged':
+        return this.#divergence.onDiverged(from, m)
       case 'askVersions':
         return this.#switch.onAsk(from, m)
       case 'versions':
@@ -495,7 +498,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#fetch.tick()
     this.#upkeep.tick()
     this.#switch.tick()
-    this.#deeds.tick()
+    this.#divergence.tick()
     this.#primary.machineTime.tick()
     this.#quiescence.tick()
     this.#snapshots.maybeCommit()

@@ -150,6 +150,12 @@ export class Reporter {
     return ms * (1 - JITTER + 2 * JITTER * this.#s.random())
   }
 
+  /** A diverged member leaves the group if the group can do without it, and rejoins from a snapshot. */
+  get #leavesToRebuild(): boolean {
+    const { meta, activated, members, params } = this.#s
+    return meta.diverged !== undefined && activated && members.length > (params.minReplicas ?? 1)
+  }
+
   #report(): Report {
     const s = this.#s
     const { id, address, zone, wanted } = s.options
@@ -157,7 +163,12 @@ export class Reporter {
     const meta = s.disk.durableMeta // what is told is on disk
     const entered = meta.epoch > 0 && meta.epoch === s.meta.epoch
     const asks =
-      entered && !s.quiescent && !s.reloading && s.params.leaseReads && this.#lease.noLeaseBelow <= meta.epoch
+      entered &&
+      meta.diverged === undefined &&
+      !s.quiescent &&
+      !s.reloading &&
+      s.params.leaseReads &&
+      this.#lease.noLeaseBelow <= meta.epoch
     const trouble = this.#trouble()
     const writes = this.#writes.due()
     return {
@@ -183,7 +194,7 @@ export class Reporter {
       ...(s.diskMs === undefined ? {} : { diskMs: s.diskMs }),
       ...(trouble === undefined ? {} : { trouble }),
       ...(writes === undefined ? {} : { writes }),
-      ...(s.leaving ? { leaving: true as const } : {}),
+      ...(s.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
       ...(s.resting ? { rests: true as const } : {}),
       ...(s.quiescent && !s.resting ? { idle: true as const } : {}),
       // Later the register knows it.

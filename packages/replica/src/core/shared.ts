@@ -38,7 +38,8 @@ import type {
 } from './io.js'
 import { Space } from './space.js'
 import type { EntryDeeds, MachineRules, MachineSize, StateMachine } from './state/state-machine.js'
-import type { Versions } from './state/versions.js'
+import type { Supervision } from './state/supervision.js'
+import { ABORTS_LOG_FORMAT, type Versions } from './state/versions.js'
 
 /** What recovery found on the disk and rebuilt from it. */
 export interface Recovered {
@@ -53,10 +54,20 @@ export interface Recovered {
   readonly time: KeptTime | undefined
 }
 
+/** A member that the primary knows to have a different state since the entry at `index`. */
+export interface DivergedMember {
+  readonly id: NodeId
+  readonly index: Index
+  readonly command: string
+  /** True if a majority has outvoted the member. */
+  readonly rebuild: boolean
+}
+
 export class Shared extends EpochState {
   readonly options: ReplicaOptions
   /** What of the state machine does not depend on its state. */
   readonly rules: MachineRules
+  readonly supervision: Supervision | undefined
   readonly bytes: BytesPort
   /** Entries of the log that the state does not hold yet. */
   readonly due: DueEntries
@@ -88,6 +99,7 @@ export class Shared extends EpochState {
     this.counts = options.counts ?? new Counts()
     this.#machine = machine
     this.rules = machine
+    this.supervision = machine.supervision
     this.bytes = bytes
     this.recovered = recovered
     this.due = new DueEntries(recovered.applier)
@@ -155,11 +167,36 @@ export class Shared extends EpochState {
   get machineDeeds(): EntryDeeds | undefined {
     return this.#machine.deeds
   }
-  /**
-   * Servers whose machines have done something else, by their stores: who leaves and comes back brings its
-   * state along.
-   */
-  readonly unlike = new Map<StoreId, { readonly id: NodeId; readonly first: string }>()
+
+  /** The members whose states this replica, as primary, has found to differ. A server that rejoins keeps its store. */
+  readonly divergedMembers = new Map<StoreId, DivergedMember>()
+  /** The epoch whose primary has a different state than this replica, while no majority agrees with either. */
+  differsInEpoch = 0
+
+  /** Returns true if the state must not be shown to clients (writes/divergence.ts). */
+  get isDiverged(): boolean {
+    return this.meta.diverged !== undefined || (this.differsInEpoch > 0 && this.differsInEpoch === this.meta.epoch)
+  }
+
+  /** The time before which the primary admits no command, because it is asking whether the log can have aborts. */
+  admitsFrom: Millis = -Infinity
+
+  /** Called by a new primary. A command that ran before the log format changed would run without limits. */
+  awaitSupervision(): void {
+    if (this.supervision === undefined || this.versions.logFormat >= ABORTS_LOG_FORMAT) return
+    if (this.versions.next !== undefined) this.admitsFrom = this.now + this.params.failMs
+  }
+
+  #requestedSnapshot: Index = 0
+
+  /** The lowest snapshot index that another replica can use. A snapshot is taken promptly while the own one is older. */
+  get requiredSnapshot(): Index {
+    return Math.max(this.#requestedSnapshot, this.versions.switchIndex + 1)
+  }
+
+  requireSnapshot(index: Index): void {
+    if (index <= this.log.nextIndex) this.#requestedSnapshot = Math.max(this.#requestedSnapshot, index)
+  }
 
   /** How large the machine's state is, as far as entries are applied. */
   get machineSize(): MachineSize | undefined {

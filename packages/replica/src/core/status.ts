@@ -43,13 +43,15 @@ function conditionsNow(s: Shared): StatusCondition[] {
   if (shortage !== undefined) conditions.push({ code: 'no-space', message: `${s.options.id} ${shortage}` })
   // Only the current primary has compared its state with that of the current members.
   if (!s.leading) return conditions
-  for (const [storeId, { id, first }] of s.unlike) {
+  for (const [storeId, { id, command, index }] of s.divergedMembers) {
     if (!s.isMember({ id, storeId })) continue
-    const message = `${STATE_DIFFERS} that of ${id}, first by the command ${first}`
+    const message = `${STATE_DIFFERS} that of ${id}, first by the command ${command} at index ${index}`
     conditions.push({ code: 'state-differs', message, server: id })
   }
   const { problem } = s.versions
   if (problem !== undefined) conditions.push({ code: 'upgrade-failed', message: problem })
+  const { poisonedEntry } = s.versions
+  if (poisonedEntry !== undefined) conditions.push({ code: 'poisoned-entry', ...poisonedEntry })
   return conditions
 }
 
@@ -57,6 +59,11 @@ function conditionsNow(s: Shared): StatusCondition[] {
 function phaseOf(s: Shared): StatusCondition | undefined {
   if (s.reloading) return { code: 'rebuilding', message: 'rebuilding its state from disk' }
   if (s.stateless) return { code: 'rebuilding', message: 'rebuilding its state from a snapshot on its way here' }
+  const { diverged } = s.meta
+  if (diverged !== undefined) {
+    const message = `diverged from the majority at index ${diverged.index} (command ${diverged.command}), and waits to be rebuilt`
+    return { code: 'rebuilding', message }
+  }
   if (s.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
   if (s.sealed) return { code: 'sealed', message: `sealed for epoch ${s.meta.sealedFor}` }
   if (s.draining)

@@ -9,6 +9,7 @@ import { Applier } from './state/apply.js'
 import { ChangeLog } from './state/change-log.js'
 import { ClerkTable } from './state/exactly-once.js'
 import type { StateMachine } from './state/state-machine.js'
+import { scanRecord } from './state/supervision.js'
 import { Versions } from './state/versions.js'
 import { SnapshotLoader } from './transfer/snapshot-loader.js'
 
@@ -71,6 +72,8 @@ export class StoredState {
     this.begin()
     const header = openRecord(bytes, this.#bytes.crc32)
     const end = header.firstIndex + header.entries
+    if (end <= this.log.snapshotIndex && this.machine.supervision !== undefined)
+      for (const { index } of scanRecord(header.firstIndex, bytes).switches) this.versions.noteSwitch(index)
     if (end <= this.log.snapshotIndex) return this.log.foundBelowSnapshot(header.firstIndex, bytes.length)
     const { nextIndex } = this.log
     assert(header.firstIndex === nextIndex, `the log has a record at ${header.firstIndex} where ${nextIndex} follows`)

@@ -27,7 +27,7 @@ export interface Surroundings {
    * The machine of a program that starts; `isNew`: a program that speaks the newest version.
    * undefined: the key-value store, with witnesses.
    */
-  readonly makeMachine: ((isNew: boolean) => StateMachine) | undefined
+  readonly makeMachine: ((id: string) => StateMachine) | undefined
   /** Programs that speak the newest version have a second one of the machine, too. */
   readonly hasTwoVersions: boolean
   /** For how long a granted lease lasts. */

@@ -148,7 +148,7 @@ export class ReplicaHost extends Host {
     this.generation++
     this.guarded(() => {
       const machine =
-        this.around.makeMachine?.(this.speaks === NEWEST_PROTOCOL) ??
+        this.around.makeMachine?.(this.id) ??
         new WitnessedMachine(this.#bytes, this.#witness(), isNew, options.changeLogBytes)
       const fromDisk = this.#recovered(options, machine)
       this.#node = rebuilt === undefined ? fromDisk : this.#recovered(options, rebuilt)

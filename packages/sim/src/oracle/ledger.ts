@@ -75,6 +75,7 @@ export class Ledger {
         }
         continue
       }
+      if (run.kind === 'abort') continue
       if (run.kind === 'skip') this.skips++
       else if (run.kind === 'touch') this.touches++
       else if (run.kind === 'expire') for (const clerkId of run.clerkIds) this.#removedAt.set(clerkId, index)

@@ -73,9 +73,6 @@ export class Truth {
         this.#machine.tick?.(index, elapsedMs, changes)
         this.#look(index)
       },
-      use: (version: string) => {
-        this.#machine.use?.(version)
-      },
     }
     return overlaid(this.#machine, own)
   }

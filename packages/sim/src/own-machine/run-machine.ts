@@ -1,7 +1,6 @@
-// One run of a machine of one's own: its replicas and clients on a simulated cluster, faults, healing,
-// and then the judgement.
+// One run of a user-defined machine: its replicas and clients on a simulated cluster, then faults, healing and checks.
 import type { ClerkLike } from '@coppice/clerk/core'
-import { CoppiceError, PROTOCOL_VERSION, type BytesPort, type Index, type Millis } from '@coppice/protocol'
+import { CoppiceError, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import type { StateMachine, TimerRun } from '@coppice/replica'
 import { Cluster, type SimPorts } from '../cluster.js'
 import { Prng } from '../kernel/prng.js'
@@ -12,48 +11,55 @@ import { Nemesis } from '../nemesis.js'
 import { planOf, type Plan } from '../plan.js'
 import { ClientTasks } from '../workload/client-tasks.js'
 import { judge, overlaid, Truth } from './judge.js'
+import { factoryOf, Programs } from './programs.js'
 import { Record, recorded } from './recorded-clerk.js'
 
-/** A machine as the simulator sees it; `defineMachine` of @coppice/machine makes such. */
-export interface MachineToSimulate<Calls> {
+/** A machine as the simulator uses it. `defineMachine` returns one. */
+export interface MachineToSimulate<Calls, State = unknown> {
   (bytes: BytesPort, report?: (words: string) => void): StateMachine
-  /** The same, which refuses commands that do not always come to the same. */
+  /** Carries the state's type for the compiler. It is never set. */
+  readonly stateType?: State
+  /** The development variant without time limits, which would make runs unrepeatable. */
+  readonly inSimulation?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
+  /** The simulation variant with only the newest version, as a server that joins after an upgrade has it. */
+  readonly onNewServer?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
+  /** The development variant, which rejects nondeterministic commands. */
   readonly inDevelopment?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
   calls(clerk: ClerkLike, caller?: { readonly wallMs: () => number }): Calls
-  /** What a call or its answer says, for people. */
+  /** Formats an encoded call or reply for a transcript. */
   inWords(what: 'command' | 'query' | 'answer', bytes: Uint8Array): string
 }
 
-/** What a client's work may use beside the calls. */
+/** The second argument of a workload. */
 export interface ClientContext {
-  /** app1, app2, … */
+  /** The client's name: app1, app2, and so on. */
   readonly client: string
-  /** Uniform in [0, 1), from the seed. */
+  /** Returns a seeded, uniformly distributed number in [0, 1). */
   random(): number
-  /** Whole and below `n`. */
+  /** Returns a seeded integer from 0 to `n` − 1. */
   int(n: number): number
   pick<T>(of: readonly T[]): T
-  /** Waits, in simulated time. */
+  /** Waits in simulated time. */
   sleep(ms: number): Promise<void>
 }
 
 export interface MachineRun<Calls> {
   readonly ports: SimPorts
   readonly machine: MachineToSimulate<Calls>
-  /** The programs that run first; those of `machine` take their place one by one. */
+  /** The version that runs first. The replicas restart with `machine` one by one. */
   readonly upgradeFrom?: MachineToSimulate<unknown> | undefined
-  /** What one client does; it is called again and again. A rejection other than of a call ends the run. */
+  /** Each client calls this repeatedly. Any error other than a failed call ends the run. */
   readonly workload: (calls: Calls, context: ClientContext) => Promise<void>
-  /** Called with the state behind each committed entry; what it throws ends the run. */
+  /** Called after each committed entry. An error ends the run. */
   readonly onEntry: (machine: StateMachine, index: Index) => void
   readonly plan: Partial<Plan>
-  /** How long timers go on after the clients have ended. */
-  readonly lastsMs: Millis
+  /** How long timers keep running after the clients have finished. */
+  readonly durationMs: Millis
 }
 
 export interface MachineResult {
   readonly plan: Plan
-  /** undefined: all was well. */
+  /** Undefined if the run found nothing. */
   readonly violation: Violation | undefined
   readonly transcript: readonly string[]
   readonly calls: number
@@ -62,18 +68,17 @@ export interface MachineResult {
 
 const STEP_MS = 1_500
 
-/** Never rejects for what the machine does. */
+/** Reports the machine's faults in the result, and never rejects because of them. */
 export async function runMachine<Calls>(seed: number, run: MachineRun<Calls>, traced: boolean): Promise<MachineResult> {
   const random = new Prng(seed)
-  const upgrades = run.upgradeFrom === undefined ? {} : { programs: 'oldAtFirst' as const }
-  const plan: Plan = { ...planOf(random.fork()), ...QUIET, ...upgrades, ...run.plan }
+  const plan: Plan = { ...planOf(random.fork()), ...QUIET, ...run.plan }
   const trace = new Trace(traced, true)
   const reports: string[] = []
   const report = (words: string): void => void reports.push(words)
-  const timers = new ToldTimers(trace)
-  const cluster = new Cluster(plan, random, trace, run.ports, (oracle, isNew) => {
-    const make = isNew ? run.machine : (run.upgradeFrom ?? run.machine)
-    const machine = (make.inDevelopment ?? make)(run.ports.bytes, report)
+  const timers = new TimerTranscript(trace)
+  const programs = new Programs(run)
+  const cluster = new Cluster(plan, random, trace, run.ports, (oracle, id) => {
+    const machine = programs.of(id)(run.ports.bytes, report)
     return overlaid(machine, {
       apply: (index, elapsedMs, buffer, start, end, out, changes) => {
         oracle.applied(index, run.ports.bytes.latin1(buffer, start, end))
@@ -85,7 +90,7 @@ export async function runMachine<Calls>(seed: number, run: MachineRun<Calls>, tr
       },
     })
   })
-  const words = wordsFor(run)
+  const words = formatterFor(run)
   const record = new Record((call) => {
     const answer = call.answer === undefined ? '' : ` → ${words('answer', call.answer)}`
     if (traced) trace.line(cluster.kernel.now, call.client, `${words(call.kind, call.asked)}${answer}`)
@@ -93,9 +98,9 @@ export async function runMachine<Calls>(seed: number, run: MachineRun<Calls>, tr
   const removeTraps = setTraps()
   let violation: Violation | undefined
   try {
-    await play(cluster, run, record, reports, timers)
+    await play(cluster, run, record, reports, timers, programs)
   } catch (error) {
-    violation = error instanceof Violation ? error : new Violation('check', inWords(error))
+    violation = error instanceof Violation ? error : new Violation('check', formatError(error))
   } finally {
     removeTraps()
   }
@@ -103,8 +108,8 @@ export async function runMachine<Calls>(seed: number, run: MachineRun<Calls>, tr
   return { plan, violation, transcript: trace.lines(), calls: record.calls.length, simulatedMs }
 }
 
-/** What was thrown, with the places in the program that was simulated. */
-function inWords(error: unknown): string {
+/** Formats an error with the application's stack frames only. */
+function formatError(error: unknown): string {
   return withoutOwnLines(error instanceof Error ? (error.stack ?? error.message) : String(error))
 }
 
@@ -117,7 +122,7 @@ function withoutOwnLines(stack: string): string {
     .join('\n')
 }
 
-/** The clients of the store have nothing to do here. */
+/** Disables the workloads of the key-value store. */
 const QUIET: Partial<Plan> = {
   bank: false,
   locks: false,
@@ -139,7 +144,8 @@ async function play<Calls>(
   run: MachineRun<Calls>,
   record: Record,
   reports: string[],
-  timers: ToldTimers,
+  timers: TimerTranscript,
+  programs: Programs,
 ): Promise<void> {
   const { kernel, plan, oracle, answerBoundMs } = cluster
   const tasks = new ClientTasks(cluster)
@@ -154,7 +160,7 @@ async function play<Calls>(
   cluster.start()
   for (let i = 1; i <= plan.clients; i++) spawn(tasks, `app${i}`, run, record)
   nemesis.start()
-  if (run.upgradeFrom !== undefined) upgradeAll(cluster)
+  programs.scheduleUpgrades(cluster)
   for (let time = STEP_MS; time < plan.healMs; time += STEP_MS) {
     await until(time)
     oracle.compareHashes()
@@ -164,36 +170,37 @@ async function play<Calls>(
   nemesis.heal()
   tasks.stopping = true
   await until(kernel.now + 2 * answerBoundMs, () => tasks.running === 0)
-  check(tasks.running === 0, 'I10', () => `clients wait for ever after everything healed: ${tasks.names}`)
+  check(tasks.running === 0, 'I10', () => `clients wait forever after everything healed: ${tasks.names}`)
   await until(kernel.now + 1_000)
+  await programs.addNewServer(cluster, until)
   oracle.compareHashes()
-  const machine = (run.machine.inDevelopment ?? run.machine)(run.ports.bytes, (words) => void reports.push(words))
+  const machine = factoryOf(run.machine)(run.ports.bytes, (words) => void reports.push(words))
   const truth = new Truth(machine, record.calls, run.ports.bytes, (index) => run.onEntry(machine, index))
   oracle.commits.applyTo(truth.listening, run.ports.bytes)
-  const words = wordsFor(run)
+  const words = formatterFor(run)
   judge(record.calls, truth, ({ client, kind, asked, answer }) => {
     return `${client}'s ${words(kind, asked)}${answer === undefined ? '' : `, answered ${words('answer', answer)},`}`
   })
-  truth.goOn(run.lastsMs, (afterMs, done) => {
+  truth.goOn(run.durationMs, (afterMs, done) => {
     timers.line(kernel.now + afterMs, done)
     const found = failure()
     if (found !== undefined) throw found
   })
 }
 
-/** Lines of the transcript for what timers have done. */
-class ToldTimers {
+/** Writes the runs of timers to the transcript. */
+class TimerTranscript {
   readonly #trace: Trace
-  /** Every replica runs them. */
-  readonly #told = new Set<string>()
+  /** Every replica runs each timer, but the transcript shows it once. */
+  readonly #written = new Set<string>()
 
   constructor(trace: Trace) {
     this.#trace = trace
   }
 
   ran(now: Millis, entry: string, runs: readonly TimerRun[] = []): void {
-    if (!this.#trace.enabled || runs.length === 0 || this.#told.has(entry)) return
-    this.#told.add(entry)
+    if (!this.#trace.enabled || runs.length === 0 || this.#written.has(entry)) return
+    this.#written.add(entry)
     for (const run of runs) this.line(now, run)
   }
 
@@ -202,7 +209,7 @@ class ToldTimers {
   }
 }
 
-function wordsFor<Calls>({ machine, ports }: MachineRun<Calls>) {
+function formatterFor<Calls>({ machine, ports }: MachineRun<Calls>) {
   return (what: 'command' | 'query' | 'answer', text: string): string => {
     const bytes = new Uint8Array(text.length)
     ports.bytes.writeLatin1(bytes, text, 0)
@@ -210,24 +217,9 @@ function wordsFor<Calls>({ machine, ports }: MachineRun<Calls>) {
   }
 }
 
-/** A call that fails ends this round, as the program that made it would; all else is a finding. */
-function unlessOfACall(error: unknown): void {
+/** A failed call only ends the client's round. Any other error is a finding. */
+function ignoreFailedCall(error: unknown): void {
   if (!(error instanceof CoppiceError) && (error as { outcome?: unknown }).outcome === undefined) throw error
-}
-
-/**
- * Every server gets the new program once: a group waits for its config servers, too. All that in the first half of the
- * faults, as the new version has to bear them as well.
- */
-function upgradeAll({ kernel, plan, random, hosts }: Cluster): void {
-  const halfMs = (plan.faultsFromMs + plan.healMs) / 2
-  for (const host of hosts) {
-    kernel.at(random.between(plan.faultsFromMs, halfMs), () => {
-      if (host.speaks !== PROTOCOL_VERSION) return
-      host.crash('upgrade')
-      kernel.after(random.between(20, 300), () => host.start())
-    })
-  }
 }
 
 function spawn<Calls>(tasks: ClientTasks, name: string, run: MachineRun<Calls>, record: Record): void {
@@ -246,7 +238,7 @@ function spawn<Calls>(tasks: ClientTasks, name: string, run: MachineRun<Calls>, 
   }
   tasks.run(host, async () => {
     while (!tasks.stopping) {
-      await run.workload(calls, context).catch(unlessOfACall)
+      await run.workload(calls, context).catch(ignoreFailedCall)
       await host.sleep(host.random.exponential(cluster.plan.thinkMs))
     }
     await clerk.close()

@@ -1,60 +1,63 @@
-// A copy of ordinary data that shares nothing with it, and is checked on the way.
-import { dateOf, isDate } from './dates.js'
-import { putOwn } from './decode.js'
+// Deep copies of data, validated on the way.
+import { copyBytes } from './bytes.js'
 import {
-  checkText,
+  CIRCULAR,
+  illFormed,
   isAtom,
   isPlain,
-  LEVELS_AROUND,
-  MOST_LEVELS,
-  nameOf,
-  noData,
+  isWellFormed,
+  MAX_COPY_DEPTH,
   NoDataError,
-  placeIn,
+  notAtom,
+  notData,
+  pathOf,
+  putOwn,
   TOO_DEEP,
   type Atom,
   type Data,
 } from './data.js'
+import { dateOf, isDate } from './dates.js'
 
-/** `inner`: the data behind an object that stands for other data; itself where it stands for itself. */
-export type Inner = (value: object) => object
+/** Returns the object to read in place of a wrapper, or the object itself. */
+export type Unwrap = (value: object) => object
 
-const itself: Inner = (value) => value
-
-/** Answers to calls come with the calls' input around them. */
-const MOST_COPIED = MOST_LEVELS + LEVELS_AROUND / 2
-
-/** Throws a NoDataError that names the place of what is no data, or contains itself. */
-export function copyOf(value: unknown, inner = itself, path = '', above: readonly object[] = []): Data {
-  if (typeof value === 'string') checkText(value, path)
-  if (value === undefined || isAtom(value)) return value
-  if (typeof value !== 'object') throw noData(path, value)
-  const source = inner(value)
-  if (above.includes(source)) throw new NoDataError(path, 'it contains itself')
-  // How deep the engine could go differs from replica to replica.
-  if (above.length > MOST_COPIED) throw new NoDataError(path.slice(0, 100), TOO_DEEP)
-  if (isDate(source)) return dateOf(source.getTime())
-  if (source instanceof Uint8Array) return source.slice()
-  const within = [...above, source]
-  const part = (each: unknown, key: unknown): Data => copyOf(each, inner, placeIn(path, key), within)
-  if (Array.isArray(source)) return Array.from(source, part)
-  if (source instanceof Map) {
-    const map = new Map<Atom, Data>()
-    for (const [key, each] of source) map.set(atomOf(key, path), part(each, key))
-    return map
+/** Returns a copy that shares nothing with `value`. Throws a NoDataError that names the path of an invalid part. */
+export function copyOf(value: unknown, root = '', unwrap?: Unwrap, maxDepth = MAX_COPY_DEPTH): Data {
+  const keys: unknown[] = []
+  const ancestors: object[] = []
+  const path = (): string => pathOf(root, keys)
+  const atom = (each: unknown): Atom => {
+    if (!isAtom(each)) throw notAtom(path(), each)
+    return copy(each) as Atom
   }
-  if (source instanceof Set) return new Set(Array.from(source, (each) => atomOf(each, path)))
-  if (!isPlain(source)) throw noData(path, source)
-  const object: Record<string, Data> = {}
-  for (const name of Object.keys(source)) {
-    checkText(name, path)
-    putOwn(object, name, part((source as Record<string, unknown>)[name], name))
+  const child = (each: unknown, key: unknown): Data => {
+    keys.push(key)
+    const result = copy(each)
+    keys.pop()
+    return result
   }
-  return object
-}
-
-export function atomOf(value: unknown, path = ''): Atom {
-  if (typeof value === 'string') checkText(value, path)
-  if (isAtom(value)) return value
-  throw new NoDataError(path, `${nameOf(value)} cannot be a key or an element: use texts or numbers`)
+  const container = (source: object): Data => {
+    if (Array.isArray(source)) return Array.from(source, child)
+    if (source instanceof Map) return new Map(Array.from(source, ([key, each]) => [atom(key), child(each, key)]))
+    if (source instanceof Set) return new Set(Array.from(source, atom))
+    if (!isPlain(source)) throw notData(path(), source)
+    const object: Record<string, Data> = {}
+    for (const [name, each] of Object.entries(source)) putOwn(object, atom(name) as string, child(each, name))
+    return object
+  }
+  const copy = (each: unknown): Data => {
+    if (typeof each === 'string' && !isWellFormed(each)) throw illFormed(path(), each)
+    if (each === undefined || isAtom(each)) return each
+    if (typeof each !== 'object') throw notData(path(), each)
+    const source = unwrap?.(each) ?? each
+    if (ancestors.includes(source)) throw new NoDataError(path(), CIRCULAR)
+    if (ancestors.length > maxDepth) throw new NoDataError(path().slice(0, 100), TOO_DEEP)
+    if (isDate(source)) return dateOf(source.getTime())
+    if (source instanceof Uint8Array) return copyBytes(source)
+    ancestors.push(source)
+    const result = container(source)
+    ancestors.pop()
+    return result
+  }
+  return copy(value)
 }

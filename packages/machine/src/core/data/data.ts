@@ -1,11 +1,10 @@
-// What the state, the inputs and the results of a machine consist of: ordinary data, which has the
-// same bytes everywhere.
+// The types that states, inputs and results consist of, and the errors for values outside these types.
 import { problemOfText } from '@coppice/protocol'
 
-/** What may be a key of a Map and an element of a Set: equal ones are the same. */
+/** A value that can be a Map key or a Set element. Atoms are compared by value. */
 export type Atom = null | boolean | number | bigint | string
 
-/** Ordinary data. Objects are plain, and nothing stands at two places. */
+/** A value that a machine can store and send: atoms, dates, bytes, and plain objects, arrays, Maps and Sets of them. */
 export type Data =
   | Atom
   | undefined
@@ -16,37 +15,47 @@ export type Data =
   | ReadonlyMap<Atom, Data>
   | ReadonlySet<Atom>
 
-/** Data nested deeper than this is a mistake, or contains itself. */
-export const MOST_LEVELS = 200
-/** So many lists and objects the machine's own messages have around a program's data. */
-export const LEVELS_AROUND = 20
-export const TOO_DEEP = 'it is nested too deeply, or contains itself'
+/** The deepest nesting of an input or a result. A fixed limit fails alike on every replica; a stack overflow does not. */
+export const MAX_DEPTH = 200
+/** Extra nesting allowed in internal messages, which wrap the application's data. */
+export const ENVELOPE_DEPTH = 20
+/** The deepest nesting of a value that is copied. The reply to a call is copied together with the call's input. */
+export const MAX_COPY_DEPTH = MAX_DEPTH + ENVELOPE_DEPTH / 2
+export const TOO_DEEP = 'the value is nested too deeply, or contains itself'
+export const NO_PROPERTIES = 'a named property cannot be stored on a Map, a Set, an array or a date'
+export const CIRCULAR = 'the value contains itself'
 
-/** The state is not used as it can be. */
+/** A command, a query or an upgrade step used the state or its context in an unsupported way. */
 export class StateError extends Error {
   override readonly name = 'StateError'
 }
 
-/** Something that is no data, with the place where it stands. */
+/** A value cannot be stored or sent. The message starts with the path to the value. */
 export class NoDataError extends Error {
   override readonly name = 'NoDataError'
-  constructor(path: string, what: string) {
-    super(path === '' ? what : `${path}: ${what}`)
+  constructor(path: string, reason: string) {
+    super(path === '' ? reason : `${path}: ${reason}`)
   }
 }
 
-/** What was found at `path` in place of data. */
-export function noData(path: string, value: unknown): NoDataError {
-  const what = nameOf(value)
-  const why = what === PROMISE ? ': a command answers at once, and "context.emit" has others do what takes time' : ''
-  return new NoDataError(path, `${what} is no data${why}`)
+export const stateError = (code: string, message: string): StateError =>
+  Object.assign(new StateError(message), { code })
+
+/** The error for a function, a symbol or a class instance at `path`. */
+export function notData(path: string, value: unknown): NoDataError {
+  const kind = describe(value)
+  const advice = kind === PROMISE ? ': commands are synchronous, so use context.emit() for asynchronous work' : ''
+  return new NoDataError(path, `${kind} is not plain data${advice}`)
 }
 
-/** Throws a NoDataError for a text that has no bytes. */
-export function checkText(text: string, path: string): void {
-  const problem = problemOfText(text)
-  if (problem !== undefined) throw new NoDataError(path, `a text cannot be stored: ${problem}`)
-}
+export const notAtom = (path: string, value: unknown): NoDataError =>
+  new NoDataError(path, `${describe(value)} cannot be a Map key or a Set element: use a string or a number`)
+
+export const isWellFormed = (text: string): boolean => problemOfText(text) === undefined
+
+/** The error for a string with a lone surrogate, which UTF-8 cannot represent. */
+export const illFormed = (path: string, text: string): NoDataError =>
+  new NoDataError(path, `the string cannot be stored: ${problemOfText(text)}`)
 
 export function isAtom(value: unknown): value is Atom {
   switch (typeof value) {
@@ -60,23 +69,34 @@ export function isAtom(value: unknown): value is Atom {
   }
 }
 
+export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+
 export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   return prototype === Object.prototype || prototype === null
 }
 
-/** The place below `path`, as a program would write it. */
-export function placeIn(path: string, key: unknown): string {
+/** Creates or sets an own property, even one named `__proto__`. */
+export function putOwn(object: Record<string, unknown>, name: string, value: unknown): void {
+  if (name === '__proto__')
+    Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true })
+  else object[name] = value
+}
+
+/** Appends keys to a path in JavaScript notation, such as `orders[3].price`. */
+export const pathOf = (root: string, keys: readonly unknown[]): string => keys.reduce<string>(childPath, root)
+
+function childPath(path: string, key: unknown): string {
   if (typeof key === 'number') return `${path}[${key}]`
-  const name = String(key)
+  const name = String(key).slice(0, 100)
   if (/^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(name)) return path === '' ? name : `${path}.${name}`
   return `${path}[${JSON.stringify(name)}]`
 }
 
 const PROMISE = 'a promise'
 
-/** What a value is called in an error. */
-export function nameOf(value: unknown): string {
+/** Names the kind of a value for an error message. */
+export function describe(value: unknown): string {
   if (value === undefined || value === null) return String(value)
   if (typeof value === 'function') return `a function${value.name === '' ? '' : ` (${value.name})`}`
   if (typeof value !== 'object') return `a ${typeof value}`

@@ -1,8 +1,8 @@
-// Dates as data: no present time comes from here.
+// Dates as values. Nothing in this file reads the clock.
 
-/** While a command runs, the global one refuses the present time, and takes long to be compared with. */
-const OwnDate = Date
+/** The built-in constructor. The global `Date` is replaced while a command runs. */
+export const NativeDate = Date
 
-export const isDate = (value: unknown): value is Date => value instanceof OwnDate
+export const isDate = (value: unknown): value is Date => value instanceof NativeDate
 
-export const dateOf = (unixMs: number): Date => new OwnDate(unixMs)
+export const dateOf = (unixMs: number): Date => new NativeDate(unixMs)

@@ -1,17 +1,17 @@
-// Ordinary data from its bytes.
+// Decodes the binary encoding of data (see encode.ts).
 import { DecodeError, type BytesPort, type Reader } from '@coppice/protocol'
-import { isAtom, type Atom, type Data } from './data.js'
+import { isAtom, putOwn, type Atom, type Data } from './data.js'
 import { dateOf } from './dates.js'
 import { TAG } from './encode.js'
 import { nameFrom } from './names.js'
 
-const MOST_LEVELS = 250
+const MAX_DECODED_DEPTH = 250
 const double = new Float64Array(1)
 const doubleBytes = new Uint8Array(double.buffer)
 
-/** Throws a DecodeError for what is no data. Nothing of the bytes is kept. */
+/** Throws a DecodeError for malformed input. The result shares no memory with the input. */
 export function decodeData(from: Reader, port: BytesPort, level = 0): Data {
-  if (level > MOST_LEVELS) throw new DecodeError('data nested too deeply')
+  if (level > MAX_DECODED_DEPTH) throw new DecodeError('data nested too deeply')
   switch (from.u8()) {
     case TAG.undefined:
       return undefined
@@ -32,7 +32,7 @@ export function decodeData(from: Reader, port: BytesPort, level = 0): Data {
     case TAG.date:
       return dateOf(decodeDouble(from))
     case TAG.bytes:
-      return from.bytes().slice()
+      return new Uint8Array(from.bytes())
     case TAG.array: {
       const array: Data[] = []
       for (let left = countIn(from); left > 0; left--) array.push(decodeData(from, port, level + 1))
@@ -60,7 +60,7 @@ export function decodeData(from: Reader, port: BytesPort, level = 0): Data {
       return set
     }
     default:
-      throw new DecodeError('unknown kind of data')
+      throw new DecodeError('unknown data tag')
   }
 }
 
@@ -70,27 +70,20 @@ export function decodeText(from: Reader, port: BytesPort): string {
   return port.utf8(from.buffer, at, at + length)
 }
 
-/** The same for what names something. */
+/** Decodes a command or property name. Short names are interned. */
 export function decodeName(from: Reader, port: BytesPort): string {
   const length = from.u32()
   const at = from.skip(length)
   return nameFrom(from.buffer, at, at + length, port)
 }
 
-/** Also where the name is one that objects have from birth, as `__proto__`. */
-export function putOwn(object: Record<string, unknown>, name: string, value: unknown): void {
-  if (name === '__proto__')
-    Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true })
-  else object[name] = value
-}
-
 export function decodeAtom(from: Reader, port: BytesPort): Atom {
   const value = decodeData(from, port)
-  if (!isAtom(value)) throw new DecodeError('a key that is no atom')
+  if (!isAtom(value)) throw new DecodeError('a Map key or Set element is not an atom')
   return value
 }
 
-/** Each element has a byte at least, so no count can make more than was sent. */
+/** Every element takes at least one byte, so a count above the remaining length is malformed. */
 function countIn(from: Reader): number {
   const count = from.u32()
   if (count > from.end - from.at) throw new DecodeError(`${count} elements in ${from.end - from.at} bytes`)
@@ -104,6 +97,6 @@ function decodeDouble(from: Reader): number {
 }
 
 function decodeBigint(text: string): bigint {
-  if (!/^-?\d+$/.test(text)) throw new DecodeError('no integer')
+  if (!/^-?\d+$/.test(text)) throw new DecodeError('malformed bigint')
   return BigInt(text)
 }

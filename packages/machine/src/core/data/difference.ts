@@ -1,18 +1,18 @@
-// Where two data differ first.
+// Finds the first difference between two values.
 import { isDate } from './dates.js'
-import { isAtom, nameOf } from './data.js'
+import { describe, isAtom } from './data.js'
 
-/** Nothing stands there. */
+/** Marks a key that one of the two values lacks. */
 export const ABSENT = Symbol('absent')
 
 export interface Difference {
-  /** Keys and indexes that lead there. */
+  /** The keys and indexes that lead to the difference. */
   readonly path: readonly unknown[]
   readonly one: unknown
   readonly two: unknown
 }
 
-/** Also where only the order of names, keys or elements differs: they are stored in it. */
+/** The order of properties, keys and elements counts, because it is part of the state. */
 export function differenceIn(one: unknown, two: unknown, path: readonly unknown[]): Difference | undefined {
   const here = { path, one, two }
   if (Object.is(one, two)) return undefined
@@ -28,7 +28,7 @@ export function differenceIn(one: unknown, two: unknown, path: readonly unknown[
   for (const [key, value] of parts.all) {
     const { done, value: other } = rest.next()
     if (done === true) return { path: [...path, key], one: value, two: ABSENT }
-    if (!Object.is(key, other[0])) return { path: [...path, key], one: value, two: ABSENT }
+    if (!Object.is(key, other[0])) return { path, one: key, two: other[0] }
     const found = differenceIn(value, other[1], [...path, key])
     if (found !== undefined) return found
   }
@@ -43,11 +43,11 @@ function partsOf(value: object): { readonly kind: string; readonly all: Iterable
   return { kind: 'object', all: Object.entries(value) }
 }
 
-/** A value in a few words, for a log. */
+/** Formats a value briefly for a log message. */
 export function brief(value: unknown): string {
   if (value === ABSENT) return 'nothing'
   if (value === undefined) return 'undefined'
-  if (!isAtom(value)) return nameOf(value)
+  if (!isAtom(value)) return describe(value)
   const text = typeof value === 'string' ? JSON.stringify(value) : String(value)
   return text.length <= 60 ? text : `${text.slice(0, 60)}…`
 }

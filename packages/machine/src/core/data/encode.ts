@@ -1,7 +1,18 @@
-// Ordinary data as bytes: a tag, then the content. Equal data in equal order has equal bytes, on every
-// machine.
-import type { BytesPort, Writer } from '@coppice/protocol'
-import { checkText, isAtom, isPlain, MOST_LEVELS, nameOf, noData, NoDataError, placeIn, TOO_DEEP } from './data.js'
+// The binary encoding of data: a tag, then the content. Equal data in equal order has equal bytes on every host.
+import { MAX_OPERATION_BYTES, type BytesPort, type Writer } from '@coppice/protocol'
+import {
+  illFormed,
+  isAtom,
+  isPlain,
+  isWellFormed,
+  MAX_DEPTH,
+  NoDataError,
+  notAtom,
+  notData,
+  pathOf,
+  stateError,
+  TOO_DEEP,
+} from './data.js'
 import { isDate } from './dates.js'
 
 export const TAG = {
@@ -9,7 +20,7 @@ export const TAG = {
   null: 1,
   false: 2,
   true: 3,
-  /** Whole and in 0…2^32−1. */
+  /** An integer from 0 to 2^32 − 1. */
   u32: 4,
   double: 5,
   bigint: 6,
@@ -20,6 +31,12 @@ export const TAG = {
   object: 11,
   map: 12,
   set: 13,
+  // The remaining tags appear only in snapshots, from log format 5 on.
+  buffer: 14,
+  /** An object without a prototype. */
+  dictionary: 15,
+  /** A missing element of a sparse array. */
+  hole: 16,
 } as const
 
 const TWO_32 = 0x1_0000_0000
@@ -27,92 +44,136 @@ const TWO_32 = 0x1_0000_0000
 const double = new Float64Array(1)
 const doubleBytes = new Uint8Array(double.buffer)
 
-/** Throws a NoDataError that names the place of what is no data. */
-export function encodeData(value: unknown, out: Writer, port: BytesPort, path = '', level = 0): void {
-  switch (typeof value) {
-    case 'undefined':
-      return out.u8(TAG.undefined)
-    case 'boolean':
-      return out.u8(value ? TAG.true : TAG.false)
-    case 'number':
-      return encodeNumber(value, out)
-    case 'string':
-      out.u8(TAG.text)
-      return encodeText(value, out, port, path)
-    case 'bigint':
-      out.u8(TAG.bigint)
-      return encodeText(value.toString(), out, port, path)
-    case 'object':
-      if (value === null) return out.u8(TAG.null)
-      if (level > MOST_LEVELS) throw new NoDataError(path.slice(0, 100), TOO_DEEP)
-      return encodeObject(value, out, port, path, level + 1)
-    default:
-      throw noData(path, value)
+/**
+ * Appends `value` to `out`. Throws a NoDataError that names the path of an invalid part, or a StateError if the
+ * encoding would not fit into a message. `root` starts the path, and `depth` is the nesting level of `value`.
+ */
+export function encodeData(value: unknown, out: Writer, port: BytesPort, root = '', depth = 0): void {
+  new Encoder(out, port, root).value(value, depth)
+}
+
+export class Encoder {
+  readonly #out: Writer
+  readonly #port: BytesPort
+  readonly #root: string
+  readonly #limit: number
+  /** The path from the root to the current value. The string form is built only for an error. */
+  readonly #keys: unknown[] = []
+
+  constructor(out: Writer, port: BytesPort, root = '', maxBytes = MAX_OPERATION_BYTES) {
+    this.#out = out
+    this.#port = port
+    this.#root = root
+    this.#limit = out.length + maxBytes
   }
-}
 
-function encodeNumber(value: number, out: Writer): void {
-  // −0 is a number of its own.
-  if (value >= 0 && value < TWO_32 && Number.isInteger(value) && !Object.is(value, -0)) {
-    out.u8(TAG.u32)
-    return out.u32(value)
-  }
-  out.u8(TAG.double)
-  encodeDouble(value, out)
-}
-
-function encodeDouble(value: number, out: Writer): void {
-  double[0] = value
-  out.raw(doubleBytes)
-}
-
-export function encodeText(text: string, out: Writer, port: BytesPort, path: string): void {
-  checkText(text, path)
-  const length = port.utf8Length(text)
-  out.u32(length)
-  const at = out.grow(length)
-  port.writeUtf8(out.buffer, text, at)
-}
-
-function encodeObject(value: object, out: Writer, port: BytesPort, path: string, level: number): void {
-  if (Array.isArray(value)) {
-    out.u8(TAG.array)
-    out.u32(value.length)
-    for (let i = 0; i < value.length; i++) encodeData(value[i], out, port, placeIn(path, i), level)
-  } else if (value instanceof Map) {
-    out.u8(TAG.map)
-    out.u32(value.size)
-    for (const [key, each] of value) {
-      encodeAtom(key, out, port, path)
-      encodeData(each, out, port, placeIn(path, key), level)
+  value(value: unknown, depth = 0): void {
+    const out = this.#out
+    switch (typeof value) {
+      case 'undefined':
+        return out.u8(TAG.undefined)
+      case 'boolean':
+        return out.u8(value ? TAG.true : TAG.false)
+      case 'number':
+        return this.#number(value)
+      case 'string':
+        out.u8(TAG.text)
+        return this.text(value)
+      case 'bigint':
+        out.u8(TAG.bigint)
+        return this.text(value.toString())
+      case 'object':
+        if (value === null) return out.u8(TAG.null)
+        if (depth > MAX_DEPTH) throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+        return this.#object(value, depth + 1)
+      default:
+        throw notData(this.#path, value)
     }
-  } else if (value instanceof Set) {
-    out.u8(TAG.set)
-    out.u32(value.size)
-    for (const each of value) encodeAtom(each, out, port, path)
-  } else if (value instanceof Uint8Array) {
-    out.u8(TAG.bytes)
-    out.bytes(value)
-  } else if (isDate(value)) {
-    out.u8(TAG.date)
-    encodeDouble(value.getTime(), out)
-  } else if (isPlain(value)) {
-    const names = Object.keys(value)
-    out.u8(TAG.object)
-    out.u32(names.length)
-    for (const name of names) {
-      const place = placeIn(path, name)
-      encodeText(name, out, port, place)
-      encodeData((value as Record<string, unknown>)[name], out, port, place, level)
-    }
-  } else {
-    throw noData(path, value)
   }
-}
 
-/** A key of a Map or an element of a Set. */
-export function encodeAtom(value: unknown, out: Writer, port: BytesPort, path: string): void {
-  if (!isAtom(value))
-    throw new NoDataError(path, `${nameOf(value)} cannot be a key or an element: use texts or numbers`)
-  encodeData(value, out, port, path)
+  /** Writes a string without a tag. */
+  text(text: string): void {
+    this.#reserve(text.length)
+    if (!isWellFormed(text)) throw illFormed(this.#path, text)
+    const out = this.#out
+    const length = this.#port.utf8Length(text)
+    this.#reserve(length)
+    out.u32(length)
+    const at = out.grow(length)
+    this.#port.writeUtf8(out.buffer, text, at)
+  }
+
+  get #path(): string {
+    return pathOf(this.#root, this.#keys)
+  }
+
+  #reserve(bytes: number): void {
+    if (this.#out.length + bytes <= this.#limit) return
+    const subject = this.#root === '' ? 'the value' : this.#root
+    throw stateError('TOO_LARGE', `${subject} exceeds the message size limit of ${MAX_OPERATION_BYTES} bytes`)
+  }
+
+  #number(value: number): void {
+    const isU32 = value >= 0 && value < TWO_32 && Number.isInteger(value) && !Object.is(value, -0)
+    this.#out.u8(isU32 ? TAG.u32 : TAG.double)
+    if (isU32) this.#out.u32(value)
+    else this.#double(value)
+  }
+
+  #double(value: number): void {
+    // The bits of a computed NaN depend on the CPU.
+    double[0] = Number.isNaN(value) ? NaN : value
+    this.#out.raw(doubleBytes)
+  }
+
+  #atom(value: unknown): void {
+    if (!isAtom(value)) throw notAtom(this.#path, value)
+    this.value(value)
+  }
+
+  #child(key: unknown, value: unknown, depth: number): void {
+    this.#keys.push(key)
+    this.value(value, depth)
+    this.#keys.pop()
+    this.#reserve(0)
+  }
+
+  #header(tag: number, count: number): void {
+    this.#reserve(count)
+    this.#out.u8(tag)
+    this.#out.u32(count)
+  }
+
+  #object(value: object, depth: number): void {
+    if (Array.isArray(value)) {
+      const { length } = value
+      this.#header(TAG.array, length)
+      for (let i = 0; i < length; i++) this.#child(i, value[i], depth)
+    } else if (value instanceof Map) {
+      this.#header(TAG.map, value.size)
+      for (const [key, each] of value) {
+        this.#atom(key)
+        this.#child(key, each, depth)
+      }
+    } else if (value instanceof Set) {
+      this.#header(TAG.set, value.size)
+      for (const each of value) this.#atom(each)
+      this.#reserve(0)
+    } else if (value instanceof Uint8Array) {
+      this.#header(TAG.bytes, value.length)
+      this.#out.raw(value)
+    } else if (isDate(value)) {
+      this.#out.u8(TAG.date)
+      this.#double(value.getTime())
+    } else if (isPlain(value)) {
+      const names = Object.keys(value)
+      this.#header(TAG.object, names.length)
+      for (const name of names) {
+        this.text(name)
+        this.#child(name, (value as Record<string, unknown>)[name], depth)
+      }
+    } else {
+      throw notData(this.#path, value)
+    }
+  }
 }

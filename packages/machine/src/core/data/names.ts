@@ -1,27 +1,27 @@
-// Names of commands and of properties as texts. There are few, and they come again and again: each is made once, as
-// whatever is looked up by a text that was just made from bytes is looked up slowly.
+// A cache of decoded command and property names. The same few names recur, and V8 looks up a property faster with a
+// string that it has seen before than with a newly decoded one.
 import type { BytesPort } from '@coppice/protocol'
 
-/** Longer ones are made each time. */
-const LONGEST = 32
-const PLACES = 1_024
+/** Longer names are not cached. */
+const MAX_CACHED_BYTES = 32
+const SLOTS = 1_024
 
 interface Known {
   readonly bytes: Uint8Array
   readonly text: string
 }
-/** By a hash of the bytes; another name with the same one takes its place. */
-const known: (Known | undefined)[] = Array.from({ length: PLACES }, () => undefined)
+/** Indexed by a hash of the bytes. A collision replaces the older name. */
+const known: (Known | undefined)[] = Array.from({ length: SLOTS }, () => undefined)
 
 export function nameFrom(bytes: Uint8Array, start: number, end: number, port: BytesPort): string {
-  if (end - start > LONGEST) return port.utf8(bytes, start, end)
+  if (end - start > MAX_CACHED_BYTES) return port.utf8(bytes, start, end)
   let hash = 0
   for (let i = start; i < end; i++) hash = (Math.imul(hash, 31) + bytes[i]!) | 0
-  const place = hash & (PLACES - 1)
-  const found = known[place]
+  const slot = hash & (SLOTS - 1)
+  const found = known[slot]
   if (found !== undefined && isSame(found.bytes, bytes, start, end)) return found.text
   const text = port.utf8(bytes, start, end)
-  known[place] = { bytes: bytes.slice(start, end), text }
+  known[slot] = { bytes: new Uint8Array(bytes.subarray(start, end)), text }
   return text
 }
 

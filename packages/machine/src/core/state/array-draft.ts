@@ -1,154 +1,218 @@
-// An array of the state, as a command sees it.
+// Drafts of arrays. A large array records `push`, `pop`, `shift` and element assignments without being copied. Any
+// other write, and every write to a small array, works on a private copy.
 import { StateError } from '../data/data.js'
-import type { Draft } from './draft.js'
+import type { Commit } from './commit.js'
+import { DELETED, DRAFT, draftOf, INSPECT, ProxyDraft, type Draft } from './draft.js'
+import { iterate } from './overlay.js'
+import { dataProperty, elementsOf, keyOf, MAX_SMALL_ARRAY, storedArray } from './stored.js'
+import type { Transaction } from './transaction.js'
 
-type Method = (this: unknown, ...args: never[]) => unknown
+/** See TARGET in object-draft.ts. This target is an array, so that `Array.isArray` accepts the proxy. */
+const TARGET: object = Object.assign([], {
+  [INSPECT](this: unknown[]): unknown {
+    return this.slice()
+  },
+})
 
-export function draftOfArray(target: unknown[], draft: Draft): object {
-  return new Proxy(target, new ArrayDraft(draft))
-}
+/** The array consists of `#items[#start … #end)` with `#updated` applied, followed by `#tail`. */
+export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
+  readonly #items: unknown[]
+  #start = 0
+  #end: number
+  /** Assigned values by their index in `#items`. */
+  #updated: Map<number, unknown> | undefined
+  #tail: unknown[] = []
+  /** True once all elements have been copied into `#tail`. */
+  #isCopied = false
 
-class ArrayDraft implements ProxyHandler<unknown[]> {
-  readonly #draft: Draft
-
-  constructor(draft: Draft) {
-    this.#draft = draft
+  constructor(transaction: Transaction, base: readonly unknown[], parent: Draft | undefined, key: unknown) {
+    super(transaction, base, parent, key)
+    this.#items = elementsOf(base)
+    this.#end = this.#items.length
+    this.view = new Proxy(TARGET, this)
   }
 
-  get(target: unknown[], name: string | symbol): unknown {
-    this.#draft.checkOpen()
-    const at = indexOf(name)
-    if (at !== undefined) return this.#draft.of(target[at], target)
-    return (
-      (Object.hasOwn(CHANGING, name) ? this.#changing(target, name as keyof typeof CHANGING) : undefined) ??
-      Reflect.get(target, name)
-    )
+  get length(): number {
+    this.transaction.checkOpen()
+    return this.#end - this.#start + this.#tail.length
   }
 
-  getOwnPropertyDescriptor(target: unknown[], name: string | symbol): PropertyDescriptor | undefined {
-    const found = Reflect.getOwnPropertyDescriptor(target, name)
-    return found === undefined ? undefined : { ...found, value: this.#draft.of(found.value, target) }
+  /** Returns the element that the command sees at `index`. */
+  element(index: number): unknown {
+    return this.reveal(this.#contentAt(index), this.#start + index)
   }
 
-  set(target: unknown[], name: string | symbol, value: unknown): boolean {
-    this.#draft.checkChange()
-    const at = indexOf(name)
-    if (at === undefined && name !== 'length')
-      throw new StateError(`${String(name)}: an array of the state has elements only`)
-    if (name === 'length') this.#setLength(target, Number(value))
-    else this.#setAt(target, at!, value)
-    return true
+  get(_: object, name: string | symbol, receiver: unknown): unknown {
+    this.transaction.checkOpen()
+    if (name === 'length') return this.length
+    if (name === DRAFT) return this
+    const key = typeof name === 'string' ? keyOf(name) : name
+    return typeof key === 'number' ? this.element(key) : Reflect.get(METHODS, key, receiver)
   }
 
-  deleteProperty(_: unknown[], name: string | symbol): boolean {
-    throw new StateError(`${String(name)}: an array of the state has no holes: use splice`)
+  has(_: object, name: string | symbol): boolean {
+    const key = typeof name === 'string' ? keyOf(name) : name
+    return typeof key === 'number' ? this.#hasElement(key) : key in Array.prototype
   }
 
-  defineProperty(_: unknown[], name: string | symbol): boolean {
-    throw new StateError(`${String(name)}: an array of the state has elements only: assign one`)
+  ownKeys(): string[] {
+    const names: string[] = []
+    for (let i = 0; i < this.length; i++) if (this.#hasElement(i)) names.push(String(i))
+    return [...names, 'length']
   }
 
-  preventExtensions(): boolean {
-    throw new StateError('the state cannot be frozen')
+  getOwnPropertyDescriptor(_: object, name: string | symbol): PropertyDescriptor | undefined {
+    if (name === 'length') return { value: this.length, writable: true, enumerable: false, configurable: false }
+    const key = typeof name === 'string' ? keyOf(name) : name
+    return typeof key === 'number' && this.#hasElement(key) ? dataProperty(this.element(key)) : undefined
   }
 
-  #setAt(target: unknown[], at: number, value: unknown): void {
-    const { changes } = this.#draft
-    if (at >= target.length) {
-      this.#setLength(target, at)
-      return this.#splice(target, at, 0, [value]) as never
+  deleteProperty(_: object, name: string | symbol): boolean {
+    const key = typeof name === 'string' ? keyOf(name) : name
+    if (typeof key !== 'number') return name !== 'length'
+    this.willWrite(key, DELETED)
+    this.release(this.#contentAt(key))
+    return delete this.#copy()[key]
+  }
+
+  push(values: readonly unknown[]): number {
+    for (const value of values) {
+      this.willWrite(this.length, value)
+      this.#tail.push(value)
     }
-    const before = target[at]
-    changes.changing(target, () => (target[at] = before))
-    this.#draft.splicing(at, 1)
-    changes.removed(before)
-    target[at] = this.#draft.put(target, at, value)
+    return this.length
   }
 
-  #setLength(target: unknown[], length: number): void {
-    if (!Number.isInteger(length) || length < 0 || length > 2 ** 32 - 1)
-      throw new StateError(`${length} is no length of an array`)
-    if (length < target.length) this.#splice(target, length, target.length - length, [])
-    // Holes are no data.
-    else if (length > target.length)
-      this.#splice(target, target.length, 0, new Array(length - target.length).fill(undefined))
+  /** Removes the first or the last element and returns it. */
+  remove(end: 'first' | 'last'): unknown {
+    this.willWrite(end, DELETED)
+    if (this.length === 0) return undefined
+    const index = end === 'first' ? 0 : this.length - 1
+    const element = this.element(index)
+    this.release(this.#contentAt(index))
+    if (end === 'last' && this.#tail.length > 0) this.#tail.pop()
+    else if (this.#start === this.#end) this.#tail.shift()
+    else {
+      const at = end === 'first' ? this.#start++ : --this.#end
+      this.#updated?.delete(at)
+    }
+    return element
   }
 
-  /** All that moves elements goes this way. Answers what was removed. */
-  #splice(target: unknown[], from: number, count: number, values: readonly unknown[]): unknown[] {
-    const draft = this.#draft
-    const removed: unknown[] = target.slice(from, from + count)
-    // What is no data ends the command before anything has moved.
-    let isDone = false
-    draft.changes.changing(target, () => {
-      if (isDone) target.splice(from, values.length, ...removed)
+  /** Runs the built-in `splice` on the copy, which is much faster than moving each element through the traps. */
+  splice(args: readonly unknown[]): unknown[] {
+    this.willWrite(args[0], DELETED)
+    this.transaction.checksum.add(args[1])
+    for (const value of args.slice(2)) this.willWrite(undefined, value)
+    const removed = this.#copy().splice(...(args as [number, number]))
+    return removed.map((content, i) => {
+      const element = this.reveal(content, i)
+      this.release(content)
+      return element
     })
-    draft.splicing(from, count)
-    for (const each of removed) draft.changes.removed(each)
-    target.splice(from, count, ...values.map((value, i) => draft.put(target, from + i, value)))
-    isDone = true
-    return removed.map((each) => draft.of(each))
   }
 
-  #changing(target: unknown[], name: keyof typeof CHANGING): Method {
-    const draft = this.#draft
-    return (...args: unknown[]): unknown => {
-      draft.checkChange()
-      return CHANGING[name](
-        {
-          target,
-          splice: (from, count, values) => this.#splice(target, from, count, values),
-          reorder: (order) => {
-            const before = [...target]
-            draft.changes.changing(target, () => void target.splice(0, target.length, ...before))
-            const after = order(before.map((each) => draft.of(each, target)))
-            for (const [i, each] of after.entries())
-              target[i] = typeof each === 'object' && each !== null ? draft.innerOf(each) : each
-            draft.reordered(before, target)
-            return draft.of(target)
-          },
-        },
-        args,
-      )
+  settle(commit: Commit): object {
+    const { length } = this
+    commit.checkSize(length)
+    const isLarge = this.#items !== this.base && length > MAX_SMALL_ARRAY
+    if (isLarge && !this.#isCopied) return this.#settleInPlace(commit)
+    const elements = this.#copy().slice()
+    for (let i = 0; i < length; i++) {
+      const content = elements[i]
+      if (content !== undefined && typeof content !== 'number') elements[i] = commit.child(i, content)
     }
+    return storedArray(elements)
+  }
+
+  protected write(name: string, value: unknown): void {
+    if (name === 'length') return this.#setLength(value as number)
+    const index = keyOf(name)
+    if (typeof index !== 'number') throw new StateError(`${name}: an array in the state can only have elements`)
+    if (index === this.length) return void this.push([value])
+    this.willWrite(index, value)
+    this.release(this.#contentAt(index))
+    if (this.#items === this.base || index > this.length) this.#copy()
+    const inItems = this.#end - this.#start
+    if (index >= inItems) this.#tail[index - inItems] = value
+    else (this.#updated ??= new Map()).set(this.#start + index, value)
+  }
+
+  #setLength(length: number): void {
+    this.willWrite(length, DELETED)
+    if (length === this.length) return
+    const copy = this.#copy()
+    const removed = copy.slice(length)
+    // Throws the usual RangeError for an invalid length.
+    copy.length = length
+    removed.forEach((content) => this.release(content))
+  }
+
+  #settleInPlace(commit: Commit): object {
+    const items = this.#items
+    const [start, end] = [this.#start, this.#end]
+    const put = (index: number, stored: unknown): void => commit.update(items, () => (items[index] = stored))
+    for (const { key, base } of this.changedChildren) {
+      const stored = commit.child((key as number) - start, base)
+      if (stored !== base) put(key as number, stored)
+    }
+    for (const [index, value] of this.#updated ?? []) put(index, commit.child(index - start, value))
+    if (end < items.length) commit.update(items, () => (items.length = end))
+    // The length check makes the step safe to repeat.
+    if (start > 0)
+      commit.update(items, () => items.length === end && (start === 1 ? items.shift() : items.splice(0, start)))
+    this.#tail.forEach((value, i) => put(end - start + i, commit.child(end - start + i, value)))
+    return this.base
+  }
+
+  #contentAt(index: number): unknown {
+    const at = this.#start + index
+    if (at >= this.#end) return this.#tail[at - this.#end]
+    return this.#updated?.has(at) === true ? this.#updated.get(at) : this.#items[at]
+  }
+
+  #hasElement(index: number): boolean {
+    this.transaction.checkOpen()
+    const at = this.#start + index
+    return at >= this.#end ? at - this.#end in this.#tail : at in this.#items || this.#updated?.has(at) === true
+  }
+
+  #copy(): unknown[] {
+    if (this.#isCopied) return this.#tail
+    const copy = this.#items.slice(this.#start, this.#end)
+    for (const [index, value] of this.#updated ?? []) copy[index - this.#start] = value
+    for (const value of this.#tail) copy.push(value)
+    this.#start = this.#end = 0
+    this.#updated = undefined
+    this.#isCopied = true
+    return (this.#tail = copy)
   }
 }
 
-interface Changing {
-  readonly target: readonly unknown[]
-  splice(from: number, count: number, values: readonly unknown[]): unknown[]
-  /** The same elements in another order. */
-  reorder(order: (elements: unknown[]) => unknown[]): unknown
+/** Returns a method that takes a shortcut on a draft, and behaves like the built-in one on any other receiver. */
+function shortcut(name: keyof unknown[], run: (draft: ArrayDraft, args: unknown[]) => unknown): PropertyDescriptor {
+  const native = Array.prototype[name] as (...args: unknown[]) => unknown
+  return dataProperty(function (this: unknown, ...args: unknown[]) {
+    const draft = draftOf(this)
+    return draft instanceof ArrayDraft ? run(draft, args) : native.apply(this, args)
+  })
 }
 
-/** Methods that would move each element by itself. */
-const CHANGING = {
-  push: ({ target, splice }: Changing, values: unknown[]) => {
-    splice(target.length, 0, values)
-    return target.length
-  },
-  pop: ({ target, splice }: Changing) => (target.length === 0 ? undefined : splice(target.length - 1, 1, [])[0]),
-  shift: ({ splice }: Changing) => splice(0, 1, [])[0],
-  unshift: ({ target, splice }: Changing, values: unknown[]) => {
-    splice(0, 0, values)
-    return target.length
-  },
-  splice: ({ target, splice }: Changing, args: unknown[]) => {
-    const [start, count, ...values] = args
-    const from = Math.trunc(Number(start)) || 0
-    const at = from < 0 ? Math.max(0, target.length + from) : Math.min(from, target.length)
-    const most = target.length - at
-    const removed = args.length === 1 ? most : Math.min(Math.max(Math.trunc(Number(count)) || 0, 0), most)
-    return splice(at, removed, values)
-  },
-  sort: ({ reorder }: Changing, [compare]: unknown[]) =>
-    reorder((elements) => elements.sort(compare as (a: unknown, b: unknown) => number)),
-  reverse: ({ reorder }: Changing) => reorder((elements) => elements.reverse()),
-} as const
-
-/** undefined: it names no element. */
-function indexOf(name: string | symbol): number | undefined {
-  if (typeof name === 'symbol') return undefined
-  const at = Number(name)
-  return at >= 0 && Number.isInteger(at) && String(at) === name ? at : undefined
+function values(draft: ArrayDraft): unknown {
+  let index = 0
+  return iterate(() => {
+    if (index < draft.length) return { value: draft.element(index++), done: false }
+    index = Infinity
+    return { value: undefined, done: true }
+  })
 }
+
+const METHODS = Object.create(Array.prototype, {
+  push: shortcut('push', (draft, args) => draft.push(args)),
+  pop: shortcut('pop', (draft) => draft.remove('last')),
+  shift: shortcut('shift', (draft) => draft.remove('first')),
+  unshift: shortcut('unshift', (draft, args) => (draft.splice([0, 0, ...args]), draft.length)),
+  splice: shortcut('splice', (draft, args) => draft.splice(args)),
+  values: shortcut('values', values),
+  [Symbol.iterator]: shortcut('values', values),
+}) as object

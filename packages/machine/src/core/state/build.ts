@@ -1,67 +1,102 @@
-// Builds the state again from the pieces of a walk.
+// Rebuilds the stored state from the pieces that a StateWalk has written.
 import { DecodeError, Reader, type BytesPort } from '@coppice/protocol'
-import type { Atom, Data } from '../data/data.js'
-import { decodeAtom, decodeData, decodeText, putOwn } from '../data/decode.js'
+import { asBuffer } from '../data/bytes.js'
+import { isDate } from '../data/dates.js'
+import { decodeAtom, decodeData, decodeName } from '../data/decode.js'
 import { TAG } from '../data/encode.js'
+import { Mark, newStoredMap, newStoredSet, ObjectBuilder, putEntry, storedArray, storedDate } from './stored.js'
 
+/** A container that is being filled. */
 interface Open {
-  readonly container: Data[] | Map<Atom, Data> | Set<Atom> | Record<string, Data>
-  left: number
+  readonly target: unknown[] | Map<unknown, unknown> | Set<unknown> | ObjectBuilder
+  /** The key of the entry that is being read. */
+  key: unknown
+  remaining: number
 }
 
 export class StateBuild {
+  /** True if the application's state contains a byte array. */
+  storesBytes = false
   readonly #port: BytesPort
   readonly #open: Open[] = []
-  #root: { readonly value: Data } | undefined
+  #root: { readonly value: unknown } | undefined
 
   constructor(port: BytesPort) {
     this.#port = port
   }
 
-  /** Takes one piece as the walk gave it. Throws a DecodeError for what is none. */
+  /** Takes the next piece. Throws a DecodeError if it is malformed. */
   add(piece: Uint8Array): void {
     const from = new Reader(piece)
-    while (from.at < from.end) this.#take(from)
+    while (from.at < from.end) this.#readEntry(from)
   }
 
-  /** The whole; throws a DecodeError when something is missing. */
-  finish(): Data {
-    if (this.#root === undefined || this.#open.length > 0) throw new DecodeError('the state is not complete')
+  /** Returns the stored value. Throws a DecodeError if pieces are missing. */
+  finish(): unknown {
+    if (this.#root === undefined) throw new DecodeError('the state is incomplete')
     return this.#root.value
   }
 
-  #take(from: Reader): void {
+  #readEntry(from: Reader): void {
+    if (this.#root !== undefined) throw new DecodeError('unexpected bytes after the end of the state')
     const open = this.#open.at(-1)
-    if (open === undefined) {
-      if (this.#root !== undefined) throw new DecodeError('bytes behind the state')
-      this.#root = { value: this.#value(from) }
-    } else {
-      const { container } = open
-      open.left--
-      if (container instanceof Set) container.add(decodeAtom(from, this.#port))
-      else if (Array.isArray(container)) container.push(this.#value(from))
-      else if (container instanceof Map) container.set(decodeAtom(from, this.#port), this.#value(from))
-      else putOwn(container, decodeText(from, this.#port), this.#value(from))
+    if (open !== undefined && !Array.isArray(open.target)) {
+      open.key = open.target instanceof ObjectBuilder ? decodeName(from, this.#port) : decodeAtom(from, this.#port)
+      if (open.target instanceof Set) return this.#put(undefined)
     }
-    while (this.#open.at(-1)?.left === 0) this.#open.pop()
+    const tag = from.buffer[from.at]
+    if (tag === TAG.hole && Array.isArray(open?.target)) {
+      from.u8()
+      return this.#put(HOLE)
+    }
+    if (!CONTAINERS.has(tag)) return this.#put(this.#readLeaf(from))
+    from.u8()
+    const size = from.u32()
+    const target = targetFor(tag!, size)
+    if (size === 0) this.#put(finished(target))
+    else this.#open.push({ target, key: undefined, remaining: size })
   }
 
-  /** Containers are filled by what follows. */
-  #value(from: Reader): Data {
+  #readLeaf(from: Reader): unknown {
     const tag = from.buffer[from.at]
-    const container =
-      tag === TAG.array
-        ? []
-        : tag === TAG.map
-          ? new Map<Atom, Data>()
-          : tag === TAG.set
-            ? new Set<Atom>()
-            : tag === TAG.object
-              ? {}
-              : undefined
-    if (container === undefined) return decodeData(from, this.#port)
+    if (tag !== TAG.bytes && tag !== TAG.buffer) {
+      const value = decodeData(from, this.#port)
+      return isDate(value) ? storedDate(value.getTime()) : value
+    }
     from.u8()
-    this.#open.push({ container, left: from.u32() })
-    return container
+    // A snapshot is an array whose first element is the root object.
+    this.storesBytes ||= this.#open[1]?.key === 'state'
+    const bytes = new Uint8Array(from.bytes())
+    return Mark.add(tag === TAG.buffer ? asBuffer(bytes) : bytes)
   }
+
+  /** Adds a value to the innermost container, and closes every container that is complete. */
+  #put(stored: unknown): void {
+    let value = stored
+    for (let open = this.#open.at(-1); open !== undefined; open = this.#open.at(-1)) {
+      const { target, key } = open
+      if (target instanceof ObjectBuilder) target.put(key as string, value)
+      else if (!Array.isArray(target)) putEntry(target, key, value)
+      else if (value === HOLE) target.length++
+      else target.push(value)
+      if (--open.remaining > 0) return
+      this.#open.pop()
+      value = finished(target)
+    }
+    this.#root = { value }
+  }
+}
+
+const HOLE = Symbol('hole')
+const CONTAINERS: ReadonlySet<unknown> = new Set([TAG.array, TAG.map, TAG.set, TAG.object, TAG.dictionary])
+
+function targetFor(tag: number, size: number): Open['target'] {
+  if (tag === TAG.array) return []
+  if (tag === TAG.map) return newStoredMap()
+  return tag === TAG.set ? newStoredSet() : new ObjectBuilder(size, tag === TAG.object)
+}
+
+function finished(target: Open['target']): unknown {
+  if (target instanceof ObjectBuilder) return target.finish()
+  return Array.isArray(target) ? storedArray(target) : target
 }

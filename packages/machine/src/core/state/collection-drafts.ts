@@ -1,210 +1,194 @@
-// A Map and a Set of the state, as a command sees them. What it deletes stays in them until the
-// command has ended, so that a command which fails leaves their order as it was.
-import { atomOf } from '../data/copy.js'
-import type { Atom } from '../data/data.js'
-import type { Draft } from './draft.js'
+// Drafts of Maps and Sets. Their views extend the built-in classes, because libraries test for those, but the entries
+// are in an Overlay.
+import { NO_PROPERTIES, StateError } from '../data/data.js'
+import type { Commit } from './commit.js'
+import { Draft, DRAFT, INSPECT } from './draft.js'
+import { iterate, Overlay, type Collection } from './overlay.js'
+import type { Transaction } from './transaction.js'
 
-/** Keys that are deleted once the command has ended. */
-class Leaving<T extends Map<Atom, unknown> | Set<Atom>> {
-  readonly #target: T
-  readonly #draft: Draft
-  #gone: Set<Atom> | undefined
+export class CollectionDraft extends Draft<Collection> {
+  readonly overlay: Overlay
 
-  constructor(target: T, draft: Draft) {
-    this.#target = target
-    this.#draft = draft
+  constructor(transaction: Transaction, base: Collection, parent: Draft | undefined, key: unknown) {
+    super(transaction, base, parent, key)
+    this.overlay = new Overlay(this, base)
+    this.view = base instanceof Map ? new MapView(this) : new SetView(this)
   }
 
-  get size(): number {
-    return this.#gone?.size ?? 0
+  /** No trap sees an assignment such as `map.key = value`, so the view is checked when the command ends. */
+  detectWrite(): void {
+    const [name] = Object.keys(this.view)
+    if (name !== undefined) throw new StateError(`${String(this.key)}.${name}: ${NO_PROPERTIES}`)
   }
 
-  has(key: Atom): boolean {
-    return this.#gone !== undefined && this.#gone.has(key)
-  }
-
-  /** The key is there, and is to go. */
-  add(key: Atom): void {
-    const target = this.#target
-    this.#draft.changes.changing(target, () => this.#gone?.delete(key), key)
-    this.#gone ??= this.#draft.leaveAtEnd(
-      target,
-      () => {
-        for (const each of this.#gone!) target.delete(each)
-      },
-      new Set<Atom>(),
-    )
-    this.#gone.add(key)
-  }
-
-  /**
-   * It was deleted and comes again: it moves to the end. Rare, so the way back may cost more. Answers
-   * whether it was so.
-   */
-  comeBack(key: Atom): boolean {
-    if (!this.has(key)) return false
-    const target = this.#target
-    const before = [...(target as Map<Atom, unknown>)]
-    this.#draft.changes.changing(
-      target,
-      () => {
-        target.clear()
-        for (const each of before)
-          if (target instanceof Map) target.set(...(each as [Atom, unknown]))
-          else target.add(each as unknown as Atom)
-        this.#gone!.add(key)
-      },
-      key,
-    )
-    this.#gone!.delete(key)
-    target.delete(key)
-    return true
+  settle(commit: Commit): object {
+    this.overlay.settle(commit, this.changedChildren)
+    return this.base
   }
 }
 
-export class MapDraft extends Map<Atom, unknown> {
-  readonly #target: Map<Atom, unknown>
-  readonly #draft: Draft
-  readonly #leaving: Leaving<Map<Atom, unknown>>
+/**
+ * The only built-in entry of a view. Native serializers such as `v8.serialize` bypass the overridden methods. They
+ * fail on this symbol and print its description, instead of producing an empty collection.
+ */
+const UNCLONEABLE = Symbol('a Map or Set of the state: copy it with structuredClone() first')
 
-  constructor(target: Map<Atom, unknown>, draft: Draft) {
+function checkCallback(callback: unknown): void {
+  if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
+}
+
+class MapView extends Map<unknown, unknown> {
+  readonly #draft: CollectionDraft
+
+  constructor(draft: CollectionDraft) {
     super()
-    this.#target = target
+    super.set(UNCLONEABLE, UNCLONEABLE)
     this.#draft = draft
-    this.#leaving = new Leaving(target, draft)
+  }
+
+  get [DRAFT](): Draft | undefined {
+    return #draft in this ? this.#draft : undefined
   }
 
   override get size(): number {
-    this.#draft.checkOpen()
-    return this.#target.size - this.#leaving.size
+    return this.#draft.overlay.size
   }
 
-  override has(key: Atom): boolean {
-    this.#draft.checkOpen()
-    return this.#target.has(key) && !this.#leaving.has(key)
+  override has(key: unknown): boolean {
+    return this.#draft.overlay.has(key)
   }
 
-  override get(key: Atom): unknown {
-    this.#draft.checkOpen()
-    return this.#leaving.has(key) ? undefined : this.#draft.of(this.#target.get(key), this.#target)
+  override get(key: unknown): unknown {
+    return this.#draft.overlay.get(key)
   }
 
-  override set(key: Atom, value: unknown): this {
-    const draft = this.#draft
-    const target = this.#target
-    draft.checkChange()
-    atomOf(key)
-    this.#leaving.comeBack(key)
-    const before = target.has(key) ? { value: target.get(key) } : undefined
-    draft.changes.changing(
-      target,
-      () => {
-        if (before === undefined) target.delete(key)
-        else target.set(key, before.value)
-      },
-      key,
-      before === undefined,
-    )
-    if (before !== undefined) draft.changes.removed(before.value)
-    target.set(key, draft.put(target, key, value))
+  override set(key: unknown, value: unknown): this {
+    this.#draft.overlay.set(key, value)
     return this
   }
 
-  override delete(key: Atom): boolean {
-    this.#draft.checkChange()
-    if (!this.has(key)) return false
-    this.#draft.changes.removed(this.#target.get(key))
-    this.#leaving.add(key)
-    return true
+  override delete(key: unknown): boolean {
+    return this.#draft.overlay.delete(key)
   }
 
   override clear(): void {
-    for (const key of this.keys()) this.delete(key)
+    this.#draft.overlay.clear()
   }
 
-  override forEach(run: (value: unknown, key: Atom, map: Map<Atom, unknown>) => void, self?: unknown): void {
-    for (const [key, value] of this) run.call(self, value, key, this)
+  override forEach(callback: (value: unknown, key: unknown, map: this) => void, self?: unknown): void {
+    checkCallback(callback)
+    for (const [key, value] of this) callback.call(self, value, key, this)
   }
 
-  override *entries(): MapIterator<[Atom, unknown]> {
-    for (const key of this.keys()) yield [key, this.get(key)]
+  override keys(): MapIterator<unknown> {
+    return iterate(this.#draft.overlay.cursor('keys'))
   }
 
-  override *keys(): MapIterator<Atom> {
-    this.#draft.checkOpen()
-    for (const key of this.#target.keys()) if (!this.#leaving.has(key)) yield key
+  override values(): MapIterator<unknown> {
+    return iterate(this.#draft.overlay.cursor('values'))
   }
 
-  override *values(): MapIterator<unknown> {
-    for (const key of this.keys()) yield this.get(key)
+  override entries(): MapIterator<[unknown, unknown]> {
+    return iterate(this.#draft.overlay.cursor('entries'))
   }
 
-  override [Symbol.iterator](): MapIterator<[Atom, unknown]> {
+  override [Symbol.iterator](): MapIterator<[unknown, unknown]> {
     return this.entries()
   }
+
+  [INSPECT](): unknown {
+    return new Map(this)
+  }
 }
 
-export class SetDraft extends Set<Atom> {
-  readonly #target: Set<Atom>
-  readonly #draft: Draft
-  readonly #leaving: Leaving<Set<Atom>>
+class SetView extends Set<unknown> {
+  readonly #draft: CollectionDraft
 
-  constructor(target: Set<Atom>, draft: Draft) {
+  constructor(draft: CollectionDraft) {
     super()
-    this.#target = target
+    super.add(UNCLONEABLE)
     this.#draft = draft
-    this.#leaving = new Leaving(target, draft)
+  }
+
+  get [DRAFT](): Draft | undefined {
+    return #draft in this ? this.#draft : undefined
   }
 
   override get size(): number {
-    this.#draft.checkOpen()
-    return this.#target.size - this.#leaving.size
+    return this.#draft.overlay.size
   }
 
-  override has(value: Atom): boolean {
-    this.#draft.checkOpen()
-    return this.#target.has(value) && !this.#leaving.has(value)
+  override has(value: unknown): boolean {
+    return this.#draft.overlay.has(value)
   }
 
-  override add(value: Atom): this {
-    const target = this.#target
-    this.#draft.checkChange()
-    atomOf(value)
-    if (!this.#leaving.comeBack(value) && target.has(value)) return this
-    this.#draft.changes.changing(target, () => target.delete(value), value, true)
-    target.add(value)
+  override add(value: unknown): this {
+    this.#draft.transaction.checkWritable()
+    if (!this.has(value)) this.#draft.overlay.set(value, undefined)
     return this
   }
 
-  override delete(value: Atom): boolean {
-    this.#draft.checkChange()
-    if (!this.has(value)) return false
-    this.#leaving.add(value)
-    return true
+  override delete(value: unknown): boolean {
+    return this.#draft.overlay.delete(value)
   }
 
   override clear(): void {
-    for (const value of this) this.delete(value)
+    this.#draft.overlay.clear()
   }
 
-  override forEach(run: (value: Atom, again: Atom, set: Set<Atom>) => void, self?: unknown): void {
-    for (const value of this) run.call(self, value, value, this)
+  override forEach(callback: (value: unknown, again: unknown, set: this) => void, self?: unknown): void {
+    checkCallback(callback)
+    for (const value of this) callback.call(self, value, value, this)
   }
 
-  override *values(): SetIterator<Atom> {
-    this.#draft.checkOpen()
-    for (const value of this.#target) if (!this.#leaving.has(value)) yield value
+  override values(): SetIterator<unknown> {
+    return iterate(this.#draft.overlay.cursor('keys'))
   }
 
-  override keys(): SetIterator<Atom> {
+  override keys(): SetIterator<unknown> {
     return this.values()
   }
 
-  override *entries(): SetIterator<[Atom, Atom]> {
-    for (const value of this.values()) yield [value, value]
+  override entries(): SetIterator<[unknown, unknown]> {
+    const next = this.#draft.overlay.cursor('keys')
+    return iterate(() => {
+      const step = next()
+      return step.done === true ? step : { value: [step.value, step.value], done: false }
+    })
   }
 
-  override [Symbol.iterator](): SetIterator<Atom> {
+  override [Symbol.iterator](): SetIterator<unknown> {
     return this.values()
+  }
+
+  [INSPECT](): unknown {
+    return new Set(this)
   }
 }
+
+type Method = (this: Collection, ...args: unknown[]) => unknown
+
+function define({ prototype }: { prototype: object }, name: string, value: unknown): void {
+  Object.defineProperty(prototype, name, { value, writable: true, configurable: true })
+}
+
+/**
+ * Newer versions of Node.js add methods, such as `Set.prototype.union`, that read the built-in entries. Every method
+ * that a view does not override runs on an ordinary copy instead.
+ */
+function adaptOtherMethods(view: { prototype: object }, native: new (entries: never) => Collection): void {
+  define(view, 'constructor', native)
+  for (const name of Object.getOwnPropertyNames(native.prototype)) {
+    if (Object.hasOwn(view.prototype, name)) continue
+    const method = (native.prototype as Record<string, Method>)[name]!
+    define(view, name, function (this: Collection, ...args: unknown[]) {
+      // These two methods of Map write.
+      if (!name.startsWith('getOrInsert')) return method.apply(new native(this as never), args)
+      const map = this as Map<unknown, unknown>
+      if (!map.has(args[0])) map.set(args[0], method.apply(new Map(), args))
+      return map.get(args[0])
+    })
+  }
+}
+adaptOtherMethods(MapView, Map)
+adaptOtherMethods(SetView, Set)

@@ -1,158 +1,154 @@
-// The state as one command sees it: ordinary objects, arrays, Maps and Sets, whose changes are noted
-// so that they can be taken back.
-import { checkText, nameOf, noData, StateError } from '../data/data.js'
-import { copyOf } from '../data/copy.js'
-import { dateOf, isDate } from '../data/dates.js'
-import { draftOfArray } from './array-draft.js'
-import { Changes, type BeforeChange } from './changes.js'
-import { MapDraft, SetDraft } from './collection-drafts.js'
-import { draftOfObject } from './object-draft.js'
-import type { Witness } from './witness.js'
+// A draft is a command's view of one stored object. It collects the command's writes and never touches the stored
+// object, so a command can be abandoned at any instruction without a rollback.
+import { isObject, StateError } from '../data/data.js'
+import type { Commit } from './commit.js'
+import { isStored, Mark, sizeOf } from './stored.js'
+import type { Transaction } from './transaction.js'
 
-/** A Date or bytes of the state, of which the command got a copy. */
-interface Lent {
-  readonly original: Date | Uint8Array
-  readonly copy: Date | Uint8Array
+/** The key under which a view returns its draft. */
+export const DRAFT = Symbol('draft')
+/** Node.js calls this method to print a value, as in `console.log(state)`. */
+export const INSPECT = Symbol.for('nodejs.util.inspect.custom')
+
+/** Passed to `willWrite` in place of a value when something is removed. */
+export const DELETED = '\0deleted'
+
+/** The draft or one of its descendants was written to. */
+const DIRTY = 1
+/** The draft was removed from its original position in its parent. */
+const DETACHED = 2
+/** The stored object has a position in the new state. */
+const CLAIMED = 4
+/** A descendant was claimed for another position, so the stored object can only be copied. */
+const SPLIT = 8
+
+/** Returns the draft behind a view, or undefined for any other value. */
+export function draftOf(value: unknown): Draft | undefined {
+  if (!isObject(value)) return undefined
+  const draft = (value as { [DRAFT]?: Draft })[DRAFT]
+  return draft?.view === value ? draft : undefined
 }
 
-export class Draft {
-  readonly changes: Changes
-  /** undefined while the state may be changed; else who looks at it. */
-  readonly #reader: string | undefined
-  readonly #witness: Witness | undefined
-  readonly #drafts = new Map<object, object>()
-  readonly #inner = new Map<object, object>()
-  readonly #lent: Lent[] = []
-  readonly #atEnd: (() => void)[] = []
-  /** What is deleted once the command has ended, by container. */
-  readonly #leaving = new Map<object, ReadonlySet<unknown>>()
-  readonly #withoutLeaving = new Map<object, object>()
-  #over = false
-  #isSettled = false
+/**
+ * A slot of a draft holds either a stored value at its original position, or exactly the value that the command
+ * assigned, which may be a view. An assigned object therefore keeps its identity for the rest of the command.
+ */
+export abstract class Draft<Base extends object = object> {
+  // The fields are assigned in the constructor only: field initializers in a shared base class are slow in V8.
+  declare readonly transaction: Transaction
+  declare readonly base: Base
+  declare readonly parent: Draft | undefined
+  /** The original position of `base` in the parent. */
+  declare readonly key: unknown
+  /** The object that the command sees. */
+  declare view: object
+  declare private flags: number
+  declare private dirtyChildren: Draft[] | undefined
 
-  /** `reader`: what only looks at the state, in words. */
-  constructor(beforeChange: BeforeChange, reader?: string, witness?: Witness) {
-    this.changes = new Changes(beforeChange, witness)
-    this.#witness = witness
-    this.#reader = reader
+  constructor(transaction: Transaction, base: Base, parent: Draft | undefined, key: unknown) {
+    this.transaction = transaction
+    this.base = base
+    this.parent = parent
+    this.key = key
+    this.view = base
+    this.flags = parent === undefined ? CLAIMED : 0
+    this.dirtyChildren = undefined
   }
 
-  /** What the command gets for `value`, which stands in `container`. */
-  of(value: unknown, container?: object): unknown {
-    this.checkOpen()
-    if (typeof value !== 'object' || value === null) return value
-    if (container !== undefined) this.changes.found(container, value)
-    let draft = this.#drafts.get(value)
-    if (draft !== undefined) return draft
-    draft = this.#newDraft(value)
-    this.#drafts.set(value, draft)
-    this.#inner.set(draft, value)
-    return draft
+  /** Returns the new stored value of a dirty draft, and schedules any in-place updates on `commit`. */
+  abstract settle(commit: Commit): object
+
+  get isDirty(): boolean {
+    return (this.flags & DIRTY) !== 0
   }
 
-  /** What stands in the state for `value`, which the command puts there; notes where. */
-  put(container: unknown[] | Record<string, unknown> | Map<unknown, unknown>, key: unknown, value: unknown): unknown {
-    if (typeof value === 'function' || typeof value === 'symbol') throw noData(String(key), value)
-    if (typeof key === 'string') checkText(key, '')
-    if (typeof value === 'string') checkText(value, String(key))
-    if (typeof value !== 'object' || value === null) {
-      this.#witness?.put?.(value)
-      return value
+  /** Dirty children that are still at their original positions. */
+  protected get changedChildren(): readonly Draft[] {
+    return this.dirtyChildren?.filter((child) => (child.flags & DETACHED) === 0) ?? []
+  }
+
+  /** Converts the content of a slot to the value that the command sees. */
+  reveal(content: unknown, key: unknown): unknown {
+    if (typeof content !== 'object' || content === null || !Mark.has(content)) return content
+    return this.transaction.viewOf(content, this, key)
+  }
+
+  /** Must be called before every write. */
+  willWrite(key: unknown, value?: unknown): void {
+    const { transaction } = this
+    transaction.checkWritable()
+    if (isStored(value)) throw new StateError('a value that a query has read cannot be assigned to the state')
+    transaction.checksum.add(key)
+    transaction.checksum.add(value)
+    if (value !== DELETED && !isObject(value)) transaction.writtenBytes += sizeOf(value)
+    this.markDirty()
+  }
+
+  /** Must be called with the content of a slot that is overwritten or removed. */
+  release(content: unknown): void {
+    this.transaction.released.push(content)
+    const child = isStored(content) ? this.transaction.find(content) : undefined
+    if (child !== undefined) child.flags |= DETACHED
+  }
+
+  markDirty(): void {
+    for (let draft: Draft = this; (draft.flags & DIRTY) === 0; draft = draft.parent) {
+      draft.flags |= DIRTY
+      if (draft.parent === undefined || (draft.flags & DETACHED) !== 0) return
+      ;(draft.parent.dirtyChildren ??= []).push(draft)
     }
-    const inner = this.#inner.get(value)
-    this.changes.put(container, key, inner ?? value, inner === undefined)
-    return inner ?? value
   }
 
-  /** `remove` takes these keys from the container when the command has ended well; answers them. */
-  leaveAtEnd<T>(container: object, remove: () => void, keys: Set<T>): Set<T> {
-    this.#atEnd.push(remove)
-    this.#leaving.set(container, keys)
-    return keys
-  }
-
-  /** An array changes from here on: so many elements go. */
-  splicing(from: number, count: number): void {
-    this.#witness?.splicing?.(from, count)
-  }
-
-  /** An array has its elements in another order now. */
-  reordered(before: readonly unknown[], after: readonly unknown[]): void {
-    if (this.#witness?.reordered === undefined) return
-    const places = new Map(before.map((each, i) => [each, i]))
-    this.#witness.reordered(after.map((each) => places.get(each)!))
-  }
-
-  /** Throws when the state may not be used any more, or not be changed. */
-  checkChange(): void {
-    this.checkOpen()
-    if (this.#reader !== undefined) throw new StateError(`${this.#reader} may not change the state`)
-  }
-
-  checkOpen(): void {
-    if (this.#over) throw new StateError('the state was used after its command had ended: copy what is needed later')
-  }
-
-  /** The command has ended: what it changed stays. Throws a NoDataError for what is no data. */
-  keep(): void {
-    this.settle()
-    for (const run of this.#atEnd) run()
-    this.#over = true
-  }
-
-  /** Makes data of what it has changed, and can still be taken back. Throws a NoDataError for what is none. */
-  settle(): void {
-    if (this.#isSettled) return
-    this.#isSettled = true
-    for (const { original, copy } of this.#lent)
-      if (!isSame(original, copy))
-        throw new StateError(`${nameOf(copy)} of the state was changed in place: put a new one there`)
-    this.changes.settle(this.#shownOf)
-    this.#witness?.end?.((container, key) => this.#leaving.get(container)?.has(key) === true, this.changes.isFresh)
-  }
-
-  /** It has ended, and has changed nothing. */
-  drop(): void {
-    this.changes.takeBack()
-    this.#over = true
-  }
-
-  /** A copy of data that may contain drafts. */
-  copyOf(value: unknown, path = ''): unknown {
-    return copyOf(value, this.#shownOf, path)
-  }
-
-  readonly innerOf = (value: object): object => this.#inner.get(value) ?? value
-
-  /** The same as the command sees it: without what it has deleted. */
-  readonly #shownOf = (value: object): object => {
-    const inner = this.innerOf(value)
-    const leaving = this.#leaving.get(inner)
-    if (leaving === undefined || leaving.size === 0) return inner
-    // One copy each, so that what contains itself is found.
-    let shown = this.#withoutLeaving.get(inner)
-    if (shown === undefined) this.#withoutLeaving.set(inner, (shown = without(inner, leaving)))
-    return shown
-  }
-
-  #newDraft(value: object): object {
-    if (Array.isArray(value)) return draftOfArray(value, this)
-    if (value instanceof Map) return new MapDraft(value, this)
-    if (value instanceof Set) return new SetDraft(value, this)
-    if (!(isDate(value) || value instanceof Uint8Array)) return draftOfObject(value as Record<string, unknown>, this)
-    const copy = isDate(value) ? dateOf(value.getTime()) : value.slice()
-    this.#lent.push({ original: value, copy })
-    return copy
+  /**
+   * Reserves the stored object for a new position. Returns false if the new state contains it, or a part of it,
+   * elsewhere; the caller must then copy it, so that the state remains a tree.
+   */
+  claim(): boolean {
+    if ((this.flags & (CLAIMED | SPLIT)) !== 0) return false
+    let top: Draft = this
+    while ((top.flags & (DETACHED | SPLIT)) === 0) {
+      top = top.parent!
+      if ((top.flags & CLAIMED) !== 0) return false
+    }
+    for (let draft: Draft = this; draft !== top; draft = draft.parent!) draft.parent!.flags |= SPLIT
+    this.flags |= CLAIMED
+    return true
   }
 }
 
-function isSame(a: Date | Uint8Array, b: Date | Uint8Array): boolean {
-  if (isDate(a)) return Object.is(a.getTime(), (b as Date).getTime())
-  return a.every((byte, i) => byte === (b as Uint8Array)[i])
+/** A draft whose view is a Proxy. The draft is the proxy's handler. */
+export abstract class ProxyDraft<Base extends object> extends Draft<Base> implements ProxyHandler<object> {
+  abstract has(target: object, name: string | symbol): boolean
+  abstract getOwnPropertyDescriptor(target: object, name: string | symbol): PropertyDescriptor | undefined
+  protected abstract write(name: string, value: unknown): void
+
+  set(_: object, name: string | symbol, value: unknown, receiver: object): boolean {
+    // The view is the prototype of the object that is assigned to.
+    if (receiver !== this.view) return Reflect.set({}, name, value, receiver)
+    if (name === '__proto__' && this.has(_, name) && this.getOwnPropertyDescriptor(_, name) === undefined)
+      throw new StateError('assigning to __proto__ would change a prototype in the state: use a Map for arbitrary keys')
+    this.write(stringKey(name), value)
+    return true
+  }
+
+  defineProperty(_: object, name: string | symbol, descriptor: PropertyDescriptor): boolean {
+    const merged = { ...this.getOwnPropertyDescriptor(_, name), ...descriptor }
+    if (!(merged.writable && merged.enumerable && merged.configurable) || 'get' in merged || 'set' in merged)
+      throw new StateError(`${String(name)}: the state cannot have getters, setters, or read-only or hidden properties`)
+    this.write(stringKey(name), merged.value)
+    return true
+  }
+
+  preventExtensions(): boolean {
+    throw new StateError('the state cannot be frozen or sealed')
+  }
+
+  setPrototypeOf(): boolean {
+    throw new StateError('the prototype of an object in the state cannot be changed')
+  }
 }
 
-function without(container: object, keys: ReadonlySet<unknown>): object {
-  if (container instanceof Map) return new Map([...container].filter(([key]) => !keys.has(key)))
-  if (container instanceof Set) return new Set([...container].filter((key) => !keys.has(key)))
-  return Object.fromEntries(Object.entries(container).filter(([name]) => !keys.has(name)))
+function stringKey(name: string | symbol): string {
+  if (typeof name === 'string') return name
+  throw new StateError(`${String(name)}: a symbol cannot be a property name in the state`)
 }

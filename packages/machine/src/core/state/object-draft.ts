@@ -1,105 +1,152 @@
-// A plain object of the state, as a command sees it. What it deletes stays in the object until the
-// command has ended, so that a command which fails leaves the order of names as it was.
-import { putOwn } from '../data/decode.js'
-import { StateError } from '../data/data.js'
-import type { Draft } from './draft.js'
+// Drafts of plain objects. A small object is copied on the first write; a large one has an Overlay.
+import { putOwn } from '../data/data.js'
+import type { Commit } from './commit.js'
+import { DELETED, DRAFT, INSPECT, ProxyDraft, type Draft } from './draft.js'
+import { iterate, Overlay } from './overlay.js'
+import { dataProperty, inPropertyOrder, keyOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.js'
+import type { Transaction } from './transaction.js'
 
-type Names = Record<string, unknown>
+type Properties = Record<string, unknown>
 
-export function draftOfObject(target: Names, draft: Draft): object {
-  return new Proxy(target, new ObjectDraft(draft))
+/** All proxies share an empty target, because a frozen target would force the traps to return stored values. */
+const TARGET = {
+  [INSPECT](this: object): unknown {
+    return { ...this }
+  },
 }
 
-class ObjectDraft implements ProxyHandler<Names> {
-  readonly #draft: Draft
-  #gone: Set<string> | undefined
-
-  constructor(draft: Draft) {
-    this.#draft = draft
+abstract class ObjectDraft extends ProxyDraft<Properties> {
+  getPrototypeOf(): object | null {
+    return Object.getPrototypeOf(this.base) as object | null
   }
 
-  get(target: Names, name: string | symbol): unknown {
-    this.#draft.checkOpen()
-    if (typeof name === 'symbol' || !Object.hasOwn(target, name)) return Reflect.get(target, name)
-    return this.#gone?.has(name) === true ? undefined : this.#draft.of(target[name], target)
+  has(_: object, name: string | symbol): boolean {
+    return this.owns(name) || (this.getPrototypeOf() !== null && name in Object.prototype)
   }
 
-  has(target: Names, name: string | symbol): boolean {
-    return Reflect.has(target, name) && !this.#isGone(name)
+  getOwnPropertyDescriptor(_: object, name: string | symbol): PropertyDescriptor | undefined {
+    return this.owns(name) ? dataProperty((this.view as Properties)[name]) : undefined
   }
 
-  ownKeys(target: Names): (string | symbol)[] {
-    this.#draft.checkOpen()
-    return Reflect.ownKeys(target).filter((name) => !this.#isGone(name))
+  protected abstract owns(name: string | symbol): name is string
+
+  protected inherited(name: string | symbol, receiver: unknown): unknown {
+    if (name === DRAFT) return this
+    return this.getPrototypeOf() === null ? undefined : Reflect.get(Object.prototype, name, receiver)
+  }
+}
+
+export class SmallObjectDraft extends ObjectDraft {
+  /** The base until the first write, then a private copy. */
+  declare private current: Properties
+
+  constructor(transaction: Transaction, base: Properties, parent: Draft | undefined, key: unknown) {
+    super(transaction, base, parent, key)
+    this.current = base
+    this.view = new Proxy(TARGET, this)
   }
 
-  getOwnPropertyDescriptor(target: Names, name: string | symbol): PropertyDescriptor | undefined {
-    const found = this.#isGone(name) ? undefined : Reflect.getOwnPropertyDescriptor(target, name)
-    return found === undefined ? undefined : { ...found, value: this.#draft.of(found.value, target) }
+  get(_: object, name: string | symbol, receiver: unknown): unknown {
+    this.transaction.checkOpen()
+    if (typeof name === 'symbol' || name === '__proto__') {
+      if (!this.owns(name)) return this.inherited(name, receiver)
+    }
+    return this.reveal(this.current[name], name)
   }
 
-  set(target: Names, name: string | symbol, value: unknown): boolean {
-    const draft = this.#draft
-    draft.checkChange()
-    if (typeof name === 'symbol') throw new StateError('symbols cannot be names in the state')
-    if (this.#isGone(name)) this.#comeBack(target, name)
-    const before = Object.hasOwn(target, name) ? { value: target[name] } : undefined
-    draft.changes.changing(
-      target,
-      () => {
-        if (before === undefined) delete target[name]
-        else putOwn(target, name, before.value)
-      },
-      name,
-      before === undefined,
-    )
-    if (before !== undefined) draft.changes.removed(before.value)
-    putOwn(target, name, draft.put(target, name, value))
+  ownKeys(): string[] {
+    this.transaction.checkOpen()
+    return Object.keys(this.current)
+  }
+
+  deleteProperty(_: object, name: string | symbol): boolean {
+    this.transaction.checkWritable()
+    if (!this.owns(name)) return true
+    this.willWrite(name, DELETED)
+    this.release(this.current[name])
+    this.release(name)
+    return delete this.writable()[name]
+  }
+
+  settle(commit: Commit): object {
+    const { current, base } = this
+    const names = Object.keys(current)
+    const builder = new ObjectBuilder(names.length, this.getPrototypeOf() !== null)
+    let isSame = current === base
+    for (const name of names) {
+      const content = current[name]
+      const isNew = !Object.hasOwn(base, name)
+      const isKept = typeof content !== 'object' && !isNew && Object.is(content, base[name])
+      const stored = isKept ? content : commit.child(name, content)
+      isSame &&= Object.is(stored, content)
+      builder.put(isNew ? commit.key(name) : name, stored)
+    }
+    return isSame ? base : builder.finish()
+  }
+
+  protected owns(name: string | symbol): name is string {
+    this.transaction.checkOpen()
+    return Object.hasOwn(this.current, name)
+  }
+
+  protected write(name: string, value: unknown): void {
+    this.willWrite(name, value)
+    if (Object.hasOwn(this.current, name)) this.release(this.current[name])
+    putOwn(this.writable(), name, value)
+  }
+
+  private writable(): Properties {
+    const { base } = this
+    if (this.current === base)
+      this.current = this.getPrototypeOf() === null ? Object.assign(Object.create(null), base) : { ...base }
+    return this.current
+  }
+}
+
+export class LargeObjectDraft extends ObjectDraft {
+  readonly #overlay: Overlay
+
+  constructor(
+    transaction: Transaction,
+    base: Properties,
+    parent: Draft | undefined,
+    key: unknown,
+    properties: Map<unknown, unknown>,
+  ) {
+    super(transaction, base, parent, key)
+    this.#overlay = new Overlay(this, properties)
+    this.view = new Proxy(TARGET, this)
+  }
+
+  get(_: object, name: string | symbol, receiver: unknown): unknown {
+    return this.owns(name) ? this.#overlay.get(keyOf(name)) : this.inherited(name, receiver)
+  }
+
+  ownKeys(): string[] {
+    return inPropertyOrder([...iterate(this.#overlay.cursor('keys'))]).map(String)
+  }
+
+  deleteProperty(_: object, name: string | symbol): boolean {
+    if (typeof name === 'string') this.#overlay.delete(keyOf(name))
     return true
   }
 
-  deleteProperty(target: Names, name: string | symbol): boolean {
-    const draft = this.#draft
-    draft.checkChange()
-    if (typeof name === 'symbol' || !Object.hasOwn(target, name) || this.#isGone(name)) return true
-    draft.changes.changing(target, () => this.#gone?.delete(name), name)
-    draft.changes.removed(target[name])
-    this.#gone ??= draft.leaveAtEnd(
-      target,
-      () => {
-        for (const each of this.#gone!) delete target[each]
-      },
-      new Set<string>(),
-    )
-    this.#gone.add(name)
-    return true
+  settle(commit: Commit): object {
+    const overlay = this.#overlay
+    if (overlay.size > MAX_SMALL_OBJECT) {
+      overlay.settle(commit, this.changedChildren)
+      return this.base
+    }
+    const builder = new ObjectBuilder(overlay.size, this.getPrototypeOf() !== null)
+    for (const name of this.ownKeys()) builder.put(commit.key(name), commit.child(name, overlay.contentAt(keyOf(name))))
+    return builder.finish()
   }
 
-  defineProperty(_: Names, name: string | symbol): boolean {
-    throw new StateError(`${String(name)}: the state has plain properties only: assign a value`)
+  protected owns(name: string | symbol): name is string {
+    return typeof name === 'string' && this.#overlay.has(keyOf(name))
   }
 
-  preventExtensions(): boolean {
-    throw new StateError('the state cannot be frozen')
-  }
-
-  #isGone(name: string | symbol): boolean {
-    return this.#gone !== undefined && typeof name === 'string' && this.#gone.has(name)
-  }
-
-  /** It was deleted and is put again: it moves to the end. Rare, so the way back may cost more. */
-  #comeBack(target: Names, name: string): void {
-    const before = Object.entries(target)
-    this.#draft.changes.changing(
-      target,
-      () => {
-        for (const [each] of before) delete target[each]
-        for (const [each, value] of before) putOwn(target, each, value)
-        this.#gone!.add(name)
-      },
-      name,
-    )
-    this.#gone!.delete(name)
-    delete target[name]
+  protected write(name: string, value: unknown): void {
+    this.#overlay.set(keyOf(name), value)
   }
 }

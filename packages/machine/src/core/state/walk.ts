@@ -1,109 +1,138 @@
-// The state at one moment, given out in pieces while commands go on. A container that is about to
-// change for the first time since then is copied before.
+// Serializes the state as it was at one moment, piece by piece, while commands continue. Frozen values never change.
+// The contents of a mutable container are saved as flat arrays before its first update, which takes a few
+// milliseconds per million entries.
 import { Writer, type BytesPort } from '@coppice/protocol'
+import { isBuffer } from '../data/bytes.js'
+import { isObject } from '../data/data.js'
 import { isDate } from '../data/dates.js'
-import { encodeAtom, encodeData, encodeText, TAG } from '../data/encode.js'
+import { Encoder, TAG } from '../data/encode.js'
+import { elementsOf, isInPropertyOrder, propertiesOf } from './stored.js'
 
-/** A container whose elements are being given out. */
-interface Open {
-  readonly container: object
-  left: Iterator<readonly [unknown, unknown] | unknown>
-  /** How many elements were given out. */
-  given: number
-  /** Whether it gives out a copy, for the container has changed since. */
-  isCopy: boolean
+/** The contents of a container. An array has no keys, and a Set has no values. */
+interface Contents {
+  readonly keys?: readonly unknown[]
+  readonly values?: readonly unknown[]
 }
 
+/** A container that is being written. */
+interface Cursor extends Contents {
+  readonly tag: number
+  readonly size: number
+  /** The positions of the entries in the order of writing, if that differs from the order of `keys`. */
+  readonly order: ArrayLike<number> | undefined
+  written: number
+}
+
+/** Replaces the saved contents of a container that the walk has reached, and that needs no further saving. */
+const REACHED: Contents = {}
+
 export class StateWalk {
-  readonly #port: BytesPort
   readonly #out = new Writer(64 * 1024)
-  readonly #open: Open[] = []
-  readonly #before = new Map<object, object>()
+  readonly #encoder: Encoder
+  readonly #isExact: boolean
+  readonly #cursors: Cursor[] = []
+  readonly #saved = new Map<object, Contents>()
   #root: { readonly value: unknown } | undefined
 
-  constructor(root: unknown, port: BytesPort) {
+  /** `isExact` preserves Buffers, null prototypes and holes, with tags that readers before log format 5 reject. */
+  constructor(root: unknown, port: BytesPort, isExact: boolean) {
     this.#root = { value: root }
-    this.#port = port
+    this.#encoder = new Encoder(this.#out, port, 'state', Infinity)
+    this.#isExact = isExact
   }
 
-  /** A container of the state is about to change. */
-  readonly keep = (container: object): void => {
-    if (!this.#before.has(container)) this.#before.set(container, shallowCopyOf(container))
+  /** Must be called before a mutable container is updated. */
+  save(container: object): void {
+    if (!this.#saved.has(container)) this.#saved.set(container, contentsOf(container))
   }
 
-  /** About `maxBytes` more, or undefined at the end. The bytes are lent until the next call. */
+  /** Returns about `maxBytes` more bytes, or undefined at the end. The bytes are valid until the next call. */
   next(maxBytes: number): Uint8Array | undefined {
     const out = this.#out
     out.reset()
     if (this.#root !== undefined) {
       const { value } = this.#root
       this.#root = undefined
-      this.#give(value)
+      this.#write(value)
     }
     while (out.length < maxBytes) {
-      const open = this.#open.at(-1)
-      if (open === undefined) break
-      this.#followCopy(open)
-      const { done, value } = open.left.next()
-      if (done === true) {
-        this.#open.pop()
-        continue
-      }
-      open.given++
-      this.#giveElement(open.container, value)
+      const cursor = this.#cursors.at(-1)
+      if (cursor === undefined) break
+      if (cursor.written === cursor.size) this.#cursors.pop()
+      else this.#writeEntry(cursor)
     }
     return out.length === 0 ? undefined : out.view()
   }
 
-  #followCopy(open: Open): void {
-    const copy = open.isCopy ? undefined : this.#before.get(open.container)
-    if (copy === undefined) return
-    open.isCopy = true
-    open.left = elementsOf(copy)
-    for (let i = 0; i < open.given; i++) open.left.next()
+  #writeEntry(cursor: Cursor): void {
+    const { tag, keys, values, order } = cursor
+    const at = order?.[cursor.written] ?? cursor.written
+    cursor.written++
+    if (tag === TAG.map || tag === TAG.set) this.#encoder.value(keys![at])
+    else if (keys !== undefined) this.#encoder.text(String(keys[at]))
+    if (values === undefined) return
+    if (this.#isExact && !(at in values)) this.#out.u8(TAG.hole)
+    else this.#write(values[at])
   }
 
-  #giveElement(container: object, element: unknown): void {
+  /** Writes a value. Of a container, only the header is written here. */
+  #write(value: unknown): void {
     const out = this.#out
-    if (Array.isArray(container)) return this.#give(element)
-    if (container instanceof Set) return encodeAtom(element, out, this.#port, '')
-    const [key, value] = element as [unknown, unknown]
-    if (container instanceof Map) encodeAtom(key, out, this.#port, '')
-    else encodeText(key as string, out, this.#port, '')
-    this.#give(value)
+    if (value instanceof Uint8Array) {
+      out.u8(this.#isExact && isBuffer(value) ? TAG.buffer : TAG.bytes)
+      return out.bytes(value)
+    }
+    if (!isObject(value) || isDate(value)) return this.#encoder.value(value)
+    const tag = this.#tagOf(value)
+    const isCollection = tag === TAG.map || tag === TAG.set
+    const backing = tag === TAG.array ? elementsOf(value as unknown[]) : isCollection ? value : propertiesOf(value)
+    const { keys, values } = this.#reach(backing ?? value)
+    const size = (keys ?? values)!.length
+    const order = backing instanceof Map && !isCollection ? propertyOrder(keys!) : undefined
+    out.u8(tag)
+    out.u32(size)
+    this.#cursors.push({ tag, keys, values, size, order, written: 0 } as Cursor)
   }
 
-  /** A value with all below it; elements of containers follow later. */
-  #give(value: unknown): void {
-    const out = this.#out
-    if (typeof value !== 'object' || value === null || isDate(value) || value instanceof Uint8Array)
-      return encodeData(value, out, this.#port)
-    const now = this.#before.get(value) ?? value
-    out.u8(tagOf(now))
-    out.u32(sizeOf(now))
-    this.#open.push({ container: value, left: elementsOf(now), given: 0, isCopy: now !== value })
+  #reach(container: object): Contents {
+    const contents = this.#saved.get(container) ?? contentsOf(container)
+    // Saving a small container again is cheaper than remembering every container of the state.
+    if ((contents.keys ?? contents.values)!.length > 1_000) this.#saved.set(container, REACHED)
+    return contents
+  }
+
+  #tagOf(container: object): number {
+    if (Array.isArray(container)) return TAG.array
+    if (container instanceof Map) return TAG.map
+    if (container instanceof Set) return TAG.set
+    return this.#isExact && Object.getPrototypeOf(container) === null ? TAG.dictionary : TAG.object
   }
 }
 
-function tagOf(container: object): number {
-  if (Array.isArray(container)) return TAG.array
-  if (container instanceof Map) return TAG.map
-  return container instanceof Set ? TAG.set : TAG.object
+function contentsOf(container: object): Contents {
+  if (Array.isArray(container)) return { values: container.slice() }
+  if (container instanceof Map) return { keys: [...container.keys()], values: [...container.values()] }
+  if (container instanceof Set) return { keys: [...container.values()] }
+  return { keys: Object.keys(container), values: Object.values(container) }
 }
 
-function sizeOf(container: object): number {
-  if (Array.isArray(container)) return container.length
-  return container instanceof Map || container instanceof Set ? container.size : Object.keys(container).length
+/** Returns the positions of a large object's keys in property order, or undefined if they are in that order. */
+function propertyOrder(keys: readonly unknown[]): Uint32Array | undefined {
+  if (isInPropertyOrder(keys)) return undefined
+  // Each pair is sorted as one 64-bit integer, with the key in the high half, which is far faster than a comparator.
+  const pairs = new Uint32Array(2 * keys.length)
+  const order = new Uint32Array(keys.length)
+  let indexes = 0
+  keys.forEach((key, at) => {
+    if (typeof key !== 'number') return
+    pairs[2 * indexes + LOW] = at
+    pairs[2 * indexes++ + 1 - LOW] = key
+  })
+  new BigUint64Array(pairs.buffer, 0, indexes).sort()
+  for (let i = 0; i < indexes; i++) order[i] = pairs[2 * i + LOW]!
+  keys.forEach((key, at) => typeof key === 'string' && (order[indexes++] = at))
+  return order
 }
 
-function elementsOf(container: object): Iterator<unknown> {
-  if (Array.isArray(container) || container instanceof Map || container instanceof Set)
-    return container[Symbol.iterator]()
-  return Object.entries(container)[Symbol.iterator]()
-}
-
-function shallowCopyOf(container: object): object {
-  if (Array.isArray(container)) return [...container]
-  if (container instanceof Map) return new Map(container)
-  return container instanceof Set ? new Set(container) : Object.fromEntries(Object.entries(container))
-}
+/** The position of the low half of a 64-bit integer on this CPU. */
+const LOW = new Uint32Array(BigUint64Array.of(1n).buffer).indexOf(1)

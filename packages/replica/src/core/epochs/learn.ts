@@ -62,6 +62,7 @@ export class Learning {
     // What was given up for a snapshot is needed again; the next LEARN finds it.
     if (!this.#running && this.#state !== 'failed' && s.recallState()) return
     if (this.#running) this.#fetch.alsoFrom(m.source.id)
+    else if (this.#state !== 'failed' && s.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
     else if (this.#state !== 'failed') this.#bringLog(m.source.id)
     this.#answer(from, m, this.#state, this.#reason)
   }
@@ -101,7 +102,9 @@ export class Learning {
   }
 
   #bringSnapshot(source: NodeId): void {
+    const { meta, commitIndex } = this.#s
     this.#running = true
+    this.#source = source
     this.#how = 'full'
     this.#fetch.begin({
       what: 'snapshot',
@@ -111,6 +114,7 @@ export class Learning {
       lineage: undefined,
       name: this.#name,
       rebuild: true,
+      minIndex: meta.diverged && Math.max(meta.diverged.index + 1, commitIndex),
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false

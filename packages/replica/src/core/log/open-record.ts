@@ -4,6 +4,7 @@
 import {
   MAX_RECORD_BYTES,
   RECORD_HEADER_BYTES,
+  RUN_ABORT,
   RUN_BARRIER,
   RUN_BIND,
   RUN_EXPIRE,
@@ -130,6 +131,13 @@ export class OpenRecord {
     w.u53(clerkId)
     w.u53(token)
     this.entries++
+  }
+
+  /** Records that the primary has aborted a command of this record. */
+  abort(index: Index, bytes: Uint8Array): void {
+    this.#writer.u8(RUN_ABORT)
+    this.#writer.u53(index)
+    this.#writer.bytes(bytes)
   }
 
   /** Closes it and gives its bytes away; the next record begins empty. */

@@ -93,7 +93,7 @@ export class Reads {
     if (m.minEpoch > s.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
     if (s.reloading) return this.#refuse(connection, m, 'retry')
     // A learner between two states: members have one.
-    if (s.stateless) return this.#refuse(connection, m, 'moved')
+    if (s.stateless || s.isDiverged) return this.#refuse(connection, m, 'moved')
     const leased = this.#lease.valid(s.now) // (a) a clock read after the request arrived
     if (leased) this.#currentAt = s.now
     // PROTOCOL 10: with a token it is asked as any other read, for the token may be revoked elsewhere.
@@ -255,6 +255,7 @@ export class Reads {
     const { machine } = s
     const overdueAt = m.stale ? undefined : s.overdueAt(OVERDUE_MS)
     let at = m.ops.start
+    s.supervision?.expectQueries(m.ops)
     for (let i = 0; i < m.count; i++) {
       // One frame of small queries may ask for more than memory holds; what is refused comes again.
       if (bytes > MAX_MESSAGE_BYTES) {
@@ -299,6 +300,7 @@ export class Reads {
         if (later.length > MAX_PAGE_BYTES) keepLater()
       }
     }
+    s.supervision?.expectQueries(undefined)
     // Whoever asks for nothing hears that reads are served.
     if (readyCount > 0 || m.count === 0) sendReady()
     if (offsets.length > 0) keepLater()

@@ -24,10 +24,12 @@ import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
 import type { ChangeLog } from './change-log.js'
 import type { Asker, StateMachine } from './state-machine.js'
+import { scanRecord, type Supervision } from './supervision.js'
 import { ASKERS_LOG_FORMAT, type Versions } from './versions.js'
 
 export class Applier {
   readonly versions: Versions
+  readonly supervision: Supervision | undefined
   readonly #machine: StateMachine
   readonly #bytes: BytesPort
   readonly #table: ClerkTable
@@ -51,6 +53,7 @@ export class Applier {
   ) {
     this.#machine = machine
     this.versions = versions
+    this.supervision = machine.supervision
     this.#bytes = bytes
     this.#changes = changes
     this.#table = table
@@ -62,6 +65,7 @@ export class Applier {
     const r = new Reader(bytes, RECORD_HEADER_BYTES)
     let index = header.firstIndex
     try {
+      this.supervision?.replay(scanRecord(index, bytes).aborts)
       while (r.at < r.end) {
         const run = readRun(r)
         switch (run.kind) {
@@ -90,6 +94,7 @@ export class Applier {
             for (const clerkId of run.clerkIds) this.#table.remove(clerkId)
             break
           case 'barrier':
+          case 'abort':
             break
           case 'tick':
             this.tick(index, header.elapsedMs)
@@ -113,6 +118,7 @@ export class Applier {
       if (error instanceof DecodeError) assert(false, `record at ${header.firstIndex}: ${error.message}`)
       throw error
     }
+    this.supervision?.replay(undefined)
     assert(index === header.firstIndex + header.entries, 'a record holds as many entries as its header says')
   }
 
@@ -144,6 +150,8 @@ export class Applier {
       return stored(session, knownTo, newTo, index + (knownTo - first), 1, this.fullReplies)
     }
     const asker = token === undefined ? undefined : this.#askerWith(token)
+    if (this.supervision !== undefined && knownTo === first)
+      this.expect(session, index, elapsedMs, newTo - first, buffer, opsStart)
     const out = this.#out
     out.reset()
     let at = opsStart
@@ -172,6 +180,23 @@ export class Applier {
     this.fullReplies = out.take()
     const bytes = tooLarge ? withoutLargeReplies(this.fullReplies) : this.fullReplies
     return stored(session, knownTo, newTo, index + (knownTo - first), 1, bytes)
+  }
+
+  /** Announces `count` new requests to a supervised machine, unless they will be skipped because their token is dead. */
+  expect(
+    session: ClerkSession,
+    index: Index,
+    elapsedMs: Millis,
+    count: number,
+    buffer: Uint8Array,
+    start: number,
+  ): void {
+    if (session.token !== 0 && this.#tokens.live(session.token, elapsedMs) === undefined) return
+    for (let i = 0, at = start; i < count; i++) {
+      const end = at + 4 + readU32(buffer, at)
+      this.supervision?.expect(index + i, elapsedMs, buffer, at + 4, end)
+      at = end
+    }
   }
 
   /** Machines hear of tokens once every member's program tells its own of them. */

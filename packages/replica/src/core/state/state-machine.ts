@@ -2,6 +2,7 @@
 // Deterministic and synchronous; it never looks at a clock, at randomness or at anything but its
 // arguments (R5).
 import type { Index, Millis, Scope, Writer } from '@coppice/protocol'
+import type { Supervision } from './supervision.js'
 
 /**
  * A consistent image of the state at the moment of `getState`, given out in pieces while apply goes
@@ -258,6 +259,10 @@ export interface StateMachine extends MachineRules {
   use?(version: string, index?: Index): void
   /** What an operator must know, of the group's state: all members say the same. */
   readonly problem?: string | undefined
+  /** Describes a log entry that does not finish, and that an operator must skip before the group serves again. */
+  readonly poisonedEntry?: { readonly index: Index; readonly message: string } | undefined
+  /** Present if the machine runs untrusted code. The primary then applies entries before it replicates them. */
+  readonly supervision?: Supervision
   /**
    * How large the state is. Asked once a second, so it must be cheap. No such field: it is judged by
    * the last snapshot and the log behind it.

@@ -17,6 +17,8 @@ export const TOKENS_LOG_FORMAT = 3
 export const ASKERS_LOG_FORMAT = 4
 /** The newest one that this program writes, once all members of its group read it. */
 const NEWEST_LOG_FORMAT = ASKERS_LOG_FORMAT
+/** Records can hold aborts (supervision.ts). Only groups whose machine has `supervision` use this format. */
+export const ABORTS_LOG_FORMAT = 5
 
 /** Names are sent in fields of so many characters. */
 const MAX_NAME_CHARS = 64
@@ -39,12 +41,13 @@ export class Versions {
   readonly #all: readonly Version[]
   #current: Version
   #needed = FIRST_LOG_FORMAT
+  #switchIndex: Index = 0
   #needsMachine: boolean
   /** What the group may change to, oldest first. */
   #newer: readonly Version[]
 
   /** `machine`: one that goes by the version that its `digest` names. */
-  constructor(machine: StateMachine, newestLogFormat = NEWEST_LOG_FORMAT) {
+  constructor(machine: StateMachine, newestLogFormat = machine.supervision ? ABORTS_LOG_FORMAT : NEWEST_LOG_FORMAT) {
     const { digest, versions = [digest] } = machine
     this.#machine = machine
     this.#all = versions.flatMap((each) => pairsOf(each, newestLogFormat))
@@ -52,6 +55,8 @@ export class Versions {
     assert(current !== undefined, `the state machine reports the digest ${digest}, which is not one of its versions`)
     this.#current = current
     this.#needsMachine = machine.needsNewer === undefined || machine.switchesEagerly === true
+    if (machine.supervision !== undefined && newestLogFormat >= ABORTS_LOG_FORMAT) this.#needed = ABORTS_LOG_FORMAT
+    machine.supervision?.enable(false)
     this.#newer = this.#findNewer()
   }
 
@@ -68,6 +73,27 @@ export class Versions {
   /** What an operator must know of the machine. */
   get problem(): string | undefined {
     return this.#machine.problem
+  }
+
+  get poisonedEntry(): StateMachine['poisonedEntry'] {
+    return this.#machine.poisonedEntry
+  }
+
+  /**
+   * The index of the last switch in the log, or 0. It is kept only for a supervised machine, because a new server has
+   * only the newest version of such a machine and cannot replay the entries before the switch.
+   */
+  get switchIndex(): Index {
+    return this.#switchIndex
+  }
+
+  noteSwitch(index: Index): void {
+    if (this.#machine.supervision !== undefined) this.#switchIndex = index
+  }
+
+  /** Returns true if a switch to `name` would be a step forward. Otherwise this replica has missed an older version. */
+  canSwitchTo(name: string): boolean {
+    return this.#all.findIndex((each) => each.name === name) > this.#all.indexOf(this.#current)
   }
 
   /** What records may hold now: those that wait for a newer format go on without it until then. */
@@ -120,6 +146,8 @@ export class Versions {
   use(name: string, index?: Index): void {
     const next = this.#all.find((each) => each.name === name)
     if (next === undefined) throw new UnknownVersionError(name, this.names)
+    if (index !== undefined) this.noteSwitch(index)
+    this.#machine.supervision?.enable(next.logFormat >= ABORTS_LOG_FORMAT, index)
     if (next.machine !== this.#machine.digest) this.#machine.use?.(next.machine, index)
     assert(this.#machine.digest === next.machine, `the machine did not change to ${next.machine}`)
     this.#current = next
@@ -143,7 +171,10 @@ export class Versions {
 
 function pairsOf(machine: string, newestLogFormat: number): Version[] {
   const pairs = [{ name: machine, machine, logFormat: FIRST_LOG_FORMAT }]
-  for (let logFormat = FIRST_LOG_FORMAT + 1; logFormat <= newestLogFormat; logFormat++)
-    pairs.push({ name: `${machine} log/${logFormat}`, machine, logFormat })
+  for (let logFormat = FIRST_LOG_FORMAT + 1; logFormat <= newestLogFormat; logFormat++) {
+    const name = `${machine} log/${logFormat}`
+    // A supervised machine needs its format however long its name is. The end of the name has the version.
+    pairs.push({ name: logFormat === ABORTS_LOG_FORMAT ? name.slice(-MAX_NAME_CHARS) : name, machine, logFormat })
+  }
   return pairs.filter(({ name }) => name === machine || name.length <= MAX_NAME_CHARS)
 }

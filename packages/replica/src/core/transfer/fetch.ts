@@ -19,6 +19,7 @@ import { checkedRecords } from '../log/log-chunk.js'
 import type { CheckedRecord } from '../log/log-chunk.js'
 import { Rebuild } from './rebuild.js'
 import type { Shared } from '../shared.js'
+import { scanRecord } from '../state/supervision.js'
 import type { Snapshots } from './snapshots.js'
 
 type Refused = Extract<ReplicaToReplicaControl, { kind: 'fetchRefused' }>
@@ -45,6 +46,8 @@ export interface Goal {
    * comes.
    */
   readonly rebuild: boolean
+  /** Replaces a diverged state: a snapshot at or above this index is taken even if the own log is longer. */
+  readonly minIndex?: Index | undefined
   /** The log is where it should be. A snapshot ends in `reload` instead. */
   readonly done: () => void
   readonly failed: (reason: Refused['reason'] | 'invalid', detail: string) => void
@@ -143,8 +146,14 @@ export class Fetch {
     const writes: DiskWrite[] = []
     const before = s.meta.lineage
     let lineage = before
+    let refusal: string | undefined
     for (const { header, bytes } of records) {
       const { firstIndex, entries } = header
+      const missed = this.#missedVersion(header, bytes)
+      if (missed !== undefined) {
+        refusal = `the log switches to ${missed}, and this server lacks the version of the machine that ran before`
+        break
+      }
       // Applied once the next question has left: the source reads and ships meanwhile.
       s.due.record(header, bytes)
       s.log.appended(firstIndex, firstIndex + entries, bytes.length, header.elapsedMs)
@@ -159,6 +168,7 @@ export class Fetch {
     if (writes.length > 0) s.write(writes, s.log.nextIndex)
     // What a source ships as committed in a running epoch is committed.
     if (goal.committedOnly) s.commitUpTo(s.log.nextIndex)
+    if (refusal !== undefined) return this.#fail(INVALID, refusal)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
       this.stop()
       return goal.done()
@@ -166,6 +176,16 @@ export class Fetch {
     if (records.length === 0) return this.#nextSource('notServing')
     this.#refusals = 0
     this.#goOn(goal)
+  }
+
+  /** D8: returns the name of a switch that shows that the entries so far were replayed with the wrong version. */
+  #missedVersion({ firstIndex }: CheckedRecord['header'], record: Uint8Array): string | undefined {
+    const s = this.#s
+    const first = s.supervision && scanRecord(firstIndex, record).switches[0]
+    if (first === undefined) return undefined
+    s.due.settle()
+    const name = s.bytes.utf8(record, first.nameStart, first.nameEnd)
+    return s.versions.canSwitchTo(name) ? undefined : name
   }
 
   onSnapshotChunk(from: Sender, m: SnapshotChunkMessage): void {
@@ -177,7 +197,7 @@ export class Fetch {
     const isFirst = this.#incoming === undefined
     if (isFirst) {
       // Beyond what is wanted, of other entries, or of no use: a delta is shorter.
-      if (m.index > goal.to || (m.index <= s.log.nextIndex && goal.lineage === undefined)) {
+      if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
         return this.#fail('noSnapshot', `snapshot at ${m.index} is too old to be useful`)
       }
       if (goal.lineage !== undefined && !agreeBelow(m.lineage, goal.lineage, m.index)) {
@@ -334,7 +354,14 @@ export class Fetch {
       const { committedOnly } = goal
       s.send(to, { kind: 'fetchLog', group, token, from, fromEpoch: s.epochAt(from - 1), to: end, committedOnly })
     } else if (this.#incoming === undefined) {
-      s.send(to, { kind: 'fetchSnapshot', group, token, snapshotId: '', chunk: 0 })
+      s.send(to, {
+        kind: 'fetchSnapshot',
+        group,
+        token,
+        snapshotId: '',
+        chunk: 0,
+        ...(goal.minIndex === undefined ? {} : { minIndex: goal.minIndex }),
+      })
     } else {
       for (const chunk of this.#incoming.missing()) this.#putChunk(to, this.#incoming, chunk)
     }
@@ -396,6 +423,7 @@ export class Fetch {
     this.#incoming = undefined
     this.stop()
     s.updateMeta({ lineage, rewoundIn: s.meta.epoch })
+    if (s.meta.diverged !== undefined && index > s.meta.diverged.index) s.updateMeta({ diverged: undefined })
     s.write(
       [
         { kind: 'snapshotCommit', header },

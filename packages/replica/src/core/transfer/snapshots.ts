@@ -60,7 +60,13 @@ export class Snapshots {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.now >= this.#pieceDueAt(run)
     const { running, space, log } = this.#s
-    return running && space.fitsSnapshot && log.bytesSinceSnapshot >= this.#dueBytes
+    return running && space.fitsSnapshot && (log.bytesSinceSnapshot >= this.#dueBytes || this.#isRequired)
+  }
+
+  /** A joining or diverged server cannot use the current snapshot, so the next one is taken at full speed. */
+  get #isRequired(): boolean {
+    const s = this.#s
+    return s.supervision !== undefined && s.log.snapshotIndex < s.requiredSnapshot
   }
 
   /** When the next piece is due, unless the log grows faster. */
@@ -78,6 +84,7 @@ export class Snapshots {
   }
 
   #pieceDueAt(run: Running): Millis {
+    if (this.#isRequired) return -Infinity
     return run.pace.dueAt(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
   }
 
@@ -139,7 +146,7 @@ export class Snapshots {
     if (s.reloading) return // the log it belongs to was cut or replaced
     if (s.commitIndex < run.index) return // usable only once commitIndex ≥ n
     // What was begun before the transfer waits for its end; commits come by here.
-    if (this.#shipping && s.log.bytesSinceSnapshot < this.#dueBytes) return
+    if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
     const { snapshotId, index, lineage, chunks, totalBytes, version } = run
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version }

@@ -1,6 +1,6 @@
 // The source's side of a transfer (PROTOCOL 5 D6, R6): reads log and snapshot from disk and ships
 // them, one chunk for each question.
-import { backoffMs, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
+import { backoffMs, GENESIS_NEXT, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { MOST_CHUNKS } from './incoming-snapshot.js'
 import type { ReplicaInput } from '../io.js'
@@ -63,6 +63,7 @@ export class TransferSource {
     if (m.committedOnly && !s.activated) return this.#refuse(from.id, m.token, 'notServing')
     s.shipUntil(s.now + PIN_MS)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
+    if (this.#needsSnapshot(m)) return this.#refuse(from.id, m.token, 'compacted')
     // The entry before must be the same on both sides, else what follows is another history.
     if (m.from > s.log.nextIndex || s.epochAt(m.from - 1) !== m.fromEpoch)
       return this.#refuse(from.id, m.token, 'mismatch')
@@ -84,7 +85,8 @@ export class TransferSource {
   }
 
   onFetchSnapshot(from: Sender, m: FetchSnapshot): void {
-    if (this.#s.reloading) return this.#refuse(from.id, m.token, 'notServing')
+    if (this.#s.reloading || this.#s.meta.diverged !== undefined) return this.#refuse(from.id, m.token, 'notServing')
+    if (m.snapshotId === '' && this.#isSnapshotTooOld(m)) return this.#refuse(from.id, m.token, 'noSnapshot')
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
     this.#s.shipUntil(this.#s.now + PIN_MS)
@@ -123,6 +125,25 @@ export class TransferSource {
     } as const
     this.#shipped(q, bytes.length)
     this.#s.send(q.peer, { ...message, crc, bytes })
+  }
+
+  /**
+   * D8: a joining server may lack the versions of the machine that ran before the last switch, so it must not replay
+   * those entries. A sealed source cannot take a snapshot, so until it has one, it still serves its fellow members.
+   */
+  #needsSnapshot({ from, committedOnly }: FetchLog): boolean {
+    const s = this.#s
+    if (s.supervision === undefined || s.stateless) return false
+    s.due.settle()
+    const { switchIndex } = s.versions
+    return from <= switchIndex && (committedOnly || (from === GENESIS_NEXT && s.log.snapshotIndex > switchIndex))
+  }
+
+  /** Returns true if the asker should wait for a newer snapshot, which this source then takes promptly. */
+  #isSnapshotTooOld({ minIndex = 0 }: FetchSnapshot): boolean {
+    const s = this.#s
+    s.requireSnapshot(minIndex)
+    return s.running && s.log.snapshotIndex < Math.max(minIndex, s.versions.switchIndex + 1)
   }
 
   /**

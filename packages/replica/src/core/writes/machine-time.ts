@@ -35,6 +35,7 @@ export class MachineTime {
     const s = this.#s
     // Nothing more enters the log of this epoch; the next primary looks by itself.
     if (!s.leading || !s.running || s.draining) return Infinity
+    if (s.meta.diverged !== undefined) return Infinity
     const { machineDueAt } = s
     if (machineDueAt === Infinity) return Infinity
     const dueAt = Math.max(machineDueAt, this.#lastElapsed + TICK_MS)

@@ -92,6 +92,7 @@ export class Primary {
     s.trueTime.lead(epoch, s.now, s.params.drift)
     this.#replication.begin(s.meta.start)
     this.#replication.advanceCommit()
+    s.awaitSupervision()
     s.event('primaryClaimed', { epoch, start: s.meta.start })
   }
 
@@ -302,6 +303,8 @@ export class Primary {
   }
 
   #mayPropose(): boolean {
+    // R8: the replies of a diverged primary would be wrong.
+    if (this.#s.meta.diverged !== undefined) return false
     return this.#s.leading && this.#s.running && !this.#s.draining
   }
 
@@ -320,6 +323,8 @@ export class Primary {
     // R4: overload is refused before an index is assigned.
     const bytes = m.ops.end - at
     if (!this.#hasRoom(to - from, bytes) || !this.#shares.hasRoom(token, to - from, bytes, s.commitIndex))
+      return s.reply(connection, refusedMessage(s, 'requests', m.clerkId, from, to - from, 'overloaded'))
+    if (s.now < s.admitsFrom)
       return s.reply(connection, refusedMessage(s, 'requests', m.clerkId, from, to - from, 'overloaded'))
     const isFull = s.space.ofGroup !== undefined || s.space.shortage !== undefined
     this.#writes.admitted(connection, to - from)
@@ -405,7 +410,8 @@ export class Primary {
     const { elapsedMs, contents } = open
     const opsStart = open.requests(clerkId, first, firstIncomplete, count, m.ops.buffer, start, end)
     s.log.nextIndex = index + count
-    // The record leaves first.
+    if (s.supervision !== undefined) s.recovered.applier.expect(session, index, elapsedMs, count, m.ops.buffer, start)
+    // The record leaves first, unless the machine is supervised.
     s.due.run(clerkId, (applier) => {
       const bytes = contents.closed ?? open.buffer
       const segment = applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart)

@@ -7,6 +7,7 @@ import { Tail } from '../log/log.js'
 import type { TailRecord } from '../log/log.js'
 import type { OpenRecord } from '../log/open-record.js'
 import type { Shared } from '../shared.js'
+import type { Supervision } from '../state/supervision.js'
 
 /**
  * Records not committed yet before the open one waits and grows: what a batch costs everybody is
@@ -132,6 +133,7 @@ export class Replication {
     const { entries, firstIndex, elapsedMs, openedAt } = this.#open
     if (entries === 0) return
     const end = firstIndex + entries
+    if (s.supervision !== undefined) this.#applyFirst(s.supervision)
     const bytes = this.#open.close(s.meta.epoch)
     s.log.appended(firstIndex, end, bytes.length, elapsedMs)
     s.write([{ kind: 'record', firstIndex, entries, bytes }], end)
@@ -145,6 +147,12 @@ export class Replication {
       if (b.received.low >= firstIndex || b.resendAt === Infinity) this.#resendLater(b)
       this.#sendAppend(b, message)
     }
+  }
+
+  /** R7: no other member sees an entry before it has finished or has been aborted here. */
+  #applyFirst(supervision: Supervision): void {
+    this.#s.due.settle()
+    for (const { index, bytes } of supervision.takeAborts()) this.#open.abort(index, bytes)
   }
 
   onAck(from: Sender, m: AppendAckMessage): void {

@@ -23,6 +23,7 @@ export class VersionSwitch {
   readonly #log: SwitchLog
   #askAt: Millis = -Infinity
   #round = 0
+  #askedIn = 0
   /** What members said in this round. */
   readonly #said = new Map<NodeId, readonly string[]>()
   /** Whom the group waited for when that was told last. */
@@ -60,7 +61,8 @@ export class VersionSwitch {
   get wakeAt(): Millis {
     const s = this.#s
     if (!s.leading || s.versions.next === undefined || !s.running || s.draining) return Infinity
-    return this.#askAt
+    // Commands wait for the answers, so a new primary asks at once.
+    return this.#askedIn === s.meta.epoch || s.now >= s.admitsFrom ? this.#askAt : -Infinity
   }
 
   tick(): void {
@@ -68,6 +70,7 @@ export class VersionSwitch {
     if (s.now < this.wakeAt) return
     if (this.#round > 0) this.#tellWhoLacksIt()
     this.#askAt = s.now + ASK_EVERY_MS
+    this.#askedIn = s.meta.epoch
     this.#round++
     this.#said.clear()
     const { group, epoch } = s.meta
@@ -91,7 +94,9 @@ export class VersionSwitch {
 
   #decide(): void {
     const s = this.#s
-    if (this.wakeAt === Infinity || !this.configKnows || this.#missing().length > 0) return
+    if (this.wakeAt === Infinity || this.#missing().length > 0) return
+    s.admitsFrom = -Infinity
+    if (!this.configKnows) return
     const version = s.versions.newestOf(this.#said.values())
     if (version === undefined) return
     this.#log.switchTo(version)

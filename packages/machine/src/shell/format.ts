@@ -1,4 +1,4 @@
-// Calls and answers as a person would write them.
+// Formats calls and replies for the transcripts of simulations.
 import { inspect } from 'node:util'
 import { nodeBytes } from '@coppice/runtime'
 import { decodeOperation, decodeQuery, decodeReply } from '../core/wire.js'
@@ -6,16 +6,16 @@ import { decodeOperation, decodeQuery, decodeReply } from '../core/wire.js'
 const show = (value: unknown): string =>
   inspect(value, { depth: 4, breakLength: Infinity, maxArrayLength: 10, maxStringLength: 60 })
 
-export function inWords(what: 'command' | 'query' | 'answer', bytes: Uint8Array): string {
+export function formatMessage(what: 'command' | 'query' | 'answer', bytes: Uint8Array): string {
   if (what === 'answer') {
     const reply = decodeReply(bytes, nodeBytes)
     if (reply.kind === 'done') return show(reply.value)
-    return reply.kind === 'failed' ? `${reply.name}: ${reply.message}` : 'the group asks what time it is'
+    return reply.kind === 'failed' ? `${reply.name}: ${reply.message}` : "the group's clock is not set"
   }
   const call =
     what === 'query'
       ? decodeQuery(bytes, 0, bytes.length, nodeBytes)
       : decodeOperation(bytes, 0, bytes.length, nodeBytes)
-  if (!('name' in call)) return `it is ${new Date(call.unixMs).toISOString()}`
+  if (!('name' in call)) return `set the clock to ${new Date(call.unixMs).toISOString()}`
   return `${call.name}(${call.input === undefined ? '' : show(call.input)})`
 }

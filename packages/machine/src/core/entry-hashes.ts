@@ -1,19 +1,18 @@
-// What the newest entries have done, as a hash each: members compare them, and a command that does different
-// things at two of them is found by its place in the log.
+// A hash of what each recent entry has done. Replicas compare these hashes to find a nondeterministic command.
 import { DEEDS_KEPT, type Index } from '@coppice/protocol'
 import type { EntryDeeds } from '@coppice/replica'
 
-export class Deeds implements EntryDeeds {
-  /** Grows when hashes are made in another way. */
-  readonly format = 1
+export class EntryHashes implements EntryDeeds {
+  /** Must increase whenever the hashes are computed differently. */
+  readonly format = 2
   readonly #hashes = new Uint32Array(DEEDS_KEPT)
   readonly #indexes = new Float64Array(DEEDS_KEPT)
   readonly #commands: string[] = []
-  /** The first entry since the state is this one. */
+  /** The first entry that was applied since the state was loaded. */
   #first: Index | undefined
   #last: Index = 0
 
-  /** An entry may run several commands; it is called after the first. */
+  /** An entry that runs several commands is named after the first. */
   note(index: Index, command: string, hash: number): void {
     const at = index % DEEDS_KEPT
     this.#first ??= index
@@ -27,7 +26,7 @@ export class Deeds implements EntryDeeds {
     this.#commands[at] = command
   }
 
-  /** The state is another one now, and how it came about is not known. */
+  /** Called when a snapshot replaces the state. */
   forget(): void {
     this.#first = undefined
   }

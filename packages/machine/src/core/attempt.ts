@@ -1,0 +1,54 @@
+// One run of user code in a transaction. The run either yields a commit or fails; it never changes the state itself.
+import { Writer } from '@coppice/protocol'
+import { failureOf, legacyFailureOf, textOf } from './failure.js'
+import { LegacyDraft } from './legacy/draft.js'
+import type { MachinePorts } from './ports.js'
+import type { Root } from './root.js'
+import { Commit } from './state/commit.js'
+import type { Transaction } from './state/transaction.js'
+import type { Outcome, Task, TaskScope } from './supervisor.js'
+import { failedReply } from './wire.js'
+
+/** Errors with these names are programming errors, and are logged with their stack traces. */
+const MISTAKES: ReadonlySet<string> = new Set(['ForbiddenError', 'NoDataError'])
+/** Bounds the size of an abort, since every entry of a record may have one. */
+const MAX_ENGINE_MESSAGE_LENGTH = 150
+
+/** The mutable root as user code sees it. `legacy` is defined for entries before log format 5. */
+export function openRoot(transaction: Transaction, { isLegacy }: TaskScope): { root: Root; legacy?: LegacyDraft } {
+  if (!isLegacy) return { root: transaction.root.view as Root }
+  const legacy = new LegacyDraft()
+  return { root: legacy.wrap(transaction.root.view) as Root, legacy }
+}
+
+/** Validates the transaction's changes. Returns undefined if there are none. */
+export function commitOf(transaction: Transaction, scope: TaskScope, legacy?: LegacyDraft): Commit | undefined {
+  scope.stage = 'storing'
+  legacy?.finish()
+  const commit = new Commit(transaction, !scope.isLegacy)
+  return transaction.root.isDirty ? commit : undefined
+}
+
+/** The outcome of a task that has thrown. */
+export function failed(
+  thrown: unknown,
+  { name, index }: Pick<Task, 'name' | 'index'>,
+  scope: TaskScope,
+  { bytes, guard }: MachinePorts,
+): Outcome {
+  const isLocal = guard.isEngineError(thrown)
+  let failure = scope.isLegacy && index !== undefined ? legacyFailureOf(thrown) : failureOf(thrown, bytes)
+  const isMistake = isLocal || MISTAKES.has(failure.name)
+  if (!scope.isLegacy && (isMistake || failure.name === 'StateError') && !failure.message.includes(name.slice(0, 100)))
+    failure = { ...failure, message: `${name.slice(0, 100)}: ${failure.message}` }
+  if (isLocal && !scope.isLegacy) {
+    const message = textOf({ message: failure.message.slice(0, MAX_ENGINE_MESSAGE_LENGTH) }, 'message')!
+    failure = { name: failure.name.slice(0, 20), message, code: undefined }
+  }
+  const subject = index === undefined ? name : `${name}, entry ${index}`
+  const report = isMistake ? `${subject}: ${textOf(thrown, 'stack') ?? failure.message}` : undefined
+  return { reply: failedReply(failure, bytes), isLocal, report }
+}
+
+/** Most replies fit. A typed array of up to 64 bytes is allocated on the heap, which is much faster. */
+export const newReply = (): Writer => new Writer(64)

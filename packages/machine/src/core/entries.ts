@@ -1,0 +1,274 @@
+// Applies log entries: calls from clients, calls between groups and their replies, and timers.
+import { assert, type Index, type Millis, type Writer } from '@coppice/protocol'
+import type { ChangeSink, TimerRun } from '@coppice/replica'
+import { copyOf } from './data/copy.js'
+import type { Data } from './data/data.js'
+import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
+import { EntryHashes } from './entry-hashes.js'
+import { OUTBOX_COMMANDS, type Effect } from './outbox.js'
+import type { MachinePorts } from './ports.js'
+import { answersTo, RECEIVE, type IncomingCalls } from './received-calls.js'
+import type { RootHolder } from './root.js'
+import { CommandTask, type Invocation, type Position } from './run-command.js'
+import { answeredCalls, deadCall, HEARD, OWN_GROUP, type Answer, type Heard, type SentCall } from './sent-calls.js'
+import type { Outcome, Supervisor } from './supervisor.js'
+import { TimerQueue } from './timers.js'
+import type { MachineVersions } from './versions.js'
+import {
+  decodeCall,
+  decodeOperation,
+  decodeReply,
+  encodeDone,
+  encodeNoClock,
+  RAW_INPUT,
+  SKIP,
+  type Call,
+} from './wire.js'
+
+const KIND_PUBLISHED = 0
+/** One tick runs at most this many timers. The others remain due. */
+const TIMERS_PER_TICK = 100
+/** A repeating timer that exceeds a limit waits at least this long, so that it cannot keep the group stalled. */
+const OVERRUN_BACKOFF_MS = 60_000
+
+/** An operation that the replica has announced and not yet applied. */
+interface Expected {
+  readonly index: Index
+  readonly elapsedMs: Millis
+  readonly bytes: Uint8Array
+  readonly call: Call | undefined
+  /** Set once the command has run as part of a batch. Its changes are in the state from then on. */
+  ran?: { readonly name: string; readonly outcome: Outcome }
+}
+
+export class Entries {
+  /** Undefined in development mode, which rejects nondeterministic commands instead. */
+  readonly hashes: EntryHashes | undefined
+  /** The last entry that changed the state. */
+  lastChange: Index = 0
+  timers = new TimerQueue()
+  readonly #holder: RootHolder
+  readonly #versions: MachineVersions
+  readonly #supervisor: Supervisor
+  readonly #ports: MachinePorts
+  readonly #expected: Expected[] = []
+  #nextExpected = 0
+
+  constructor(holder: RootHolder, versions: MachineVersions, supervisor: Supervisor, ports: MachinePorts) {
+    this.#holder = holder
+    this.#versions = versions
+    this.#supervisor = supervisor
+    this.#ports = ports
+    this.hashes = ports.isDevelopment ? undefined : new EntryHashes()
+  }
+
+  /** True while the state may contain commands that the replica has not applied yet. */
+  get isAhead(): boolean {
+    return this.#expected.length > 0
+  }
+
+  /** Announces an operation that will be applied, so that it can share a batch with those before it. */
+  expect(index: Index, elapsedMs: Millis, operation: Uint8Array): void {
+    if (!this.#supervisor.limitsEntries || index <= (this.#expected.at(-1)?.index ?? 0)) return
+    const bytes = new Uint8Array(operation)
+    const decoded = decodeOperation(bytes, 0, bytes.length, this.#ports.bytes)
+    const isPlainCall = decoded.kind === 'call' && ![RECEIVE, HEARD, SKIP].includes(decoded.name)
+    this.#expected.push({ index, elapsedMs, bytes, call: isPlainCall ? decoded : undefined })
+  }
+
+  apply(index: Index, elapsedMs: Millis, bytes: Uint8Array, out: Writer, changes: ChangeSink): void {
+    const ran = this.#takeExpected(index)
+    if (ran !== undefined) return out.raw(this.#record(ran.name, index, ran.outcome, changes))
+    const operation = decodeOperation(bytes, 0, bytes.length, this.#ports.bytes)
+    if (operation.kind === 'setClock') return this.#setClock(index, operation.unixMs - elapsedMs, out)
+    // The client then sets the clock and calls again.
+    if (this.#holder.root.clock === undefined) return encodeNoClock(out)
+    const { name, input, nonce } = operation
+    const position = { index, part: 0, nonce, elapsedMs }
+    if (name === RECEIVE) this.#receive(input as unknown as IncomingCalls, position, out, changes)
+    else if (name === HEARD) this.#hear(input as unknown as Heard, position, out, changes)
+    else if (name === SKIP) this.#skip(input as Index, index, out)
+    else out.raw(this.#run(this.#invocationOf(operation, bytes), position, changes))
+  }
+
+  /** Runs the timers that are due. */
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink): TimerRun[] {
+    const runs: TimerRun[] = []
+    for (let part = 0; part < TIMERS_PER_TICK; part++) {
+      const [at, id] = this.timers.next(this.#holder.root.timers) ?? [Infinity, '']
+      if (at > elapsedMs) break
+      const { command: name, input, everyMs } = this.#holder.root.timers.get(id)!
+      // A timer ends if an upgrade has removed its command.
+      const command = namedIn(this.#versions.definition.commands, name)
+      this.#reschedule(id, everyMs === 0 || command === undefined ? undefined : at + everyMs)
+      this.lastChange = index
+      if (command === undefined) continue
+      const invocation = { name, command, input: () => copyOf(input), retryKey: () => `timer ${id} at ${at}` }
+      const bytes = this.#run(invocation, { index, part, nonce: part + 1, elapsedMs }, changes)
+      const reply = decodeReply(bytes, this.#ports.bytes)
+      runs.push({ command: name, failure: reply.kind === 'failed' ? `${reply.name}: ${reply.message}` : undefined })
+      if (reply.kind !== 'failed' || reply.name !== 'LimitError' || reply.code === 'STATE_TOO_LARGE') continue
+      if (everyMs > 0) this.#reschedule(id, Math.max(at + everyMs, elapsedMs + OVERRUN_BACKOFF_MS))
+      break
+    }
+    return runs
+  }
+
+  /** Returns the outcome of an expected call, and first runs a batch that starts with it if necessary. */
+  #takeExpected(index: Index): Expected['ran'] {
+    const queue = this.#expected
+    const start = this.#nextExpected
+    const head = queue[start]
+    if (head === undefined || head.index > index) return undefined
+    assert(head.index === index, `entry ${head.index} was announced but not applied`)
+    if (head.ran === undefined && head.call !== undefined && this.#holder.root.clock !== undefined) {
+      const tasks: CommandTask[] = []
+      const taskAt = (i: number): CommandTask | undefined => {
+        const next = queue[start + i]
+        if (next?.call === undefined) return undefined
+        const position = { index: next.index, part: 0, nonce: next.call.nonce, elapsedMs: next.elapsedMs }
+        return (tasks[i] = this.#task(this.#invocationOf(next.call, next.bytes), position))
+      }
+      this.#supervisor.run(taskAt).forEach((outcome, i) => (queue[start + i]!.ran = { name: tasks[i]!.name, outcome }))
+    }
+    if (++this.#nextExpected === queue.length) this.#nextExpected = queue.length = 0
+    return head.ran
+  }
+
+  #invocationOf(call: Call, bytes: Uint8Array): Invocation {
+    const { definition } = this.#versions
+    const port = this.#ports.bytes
+    const isRaw = call.name.startsWith(RAW_INPUT)
+    const name = isRaw ? call.name.slice(RAW_INPUT.length) : call.name
+    const parsedByClient = isRaw ? undefined : (namedIn(OUTBOX_COMMANDS, name) ?? namedIn(definition.commands, name))
+    let uses = 0
+    return {
+      name,
+      command: parsedByClient ?? checkedCommand(definition, name),
+      input: () => (uses++ === 0 ? call : decodeCall(bytes, port)).input,
+      retryKey: () => `${name} ${call.nonce} ${port.crc32(bytes, 0, bytes.length)}`,
+    }
+  }
+
+  #task(invocation: Invocation, position: Position): CommandTask {
+    return new CommandTask(invocation, position, this.#versions.definition, this.#holder, this.#ports)
+  }
+
+  /** Runs a command and returns its reply. */
+  #run(invocation: Invocation, position: Position, changes: ChangeSink): Uint8Array {
+    const outcome = this.#supervisor.runOne(this.#task(invocation, position))
+    return this.#record(invocation.name, position.index, outcome, changes)
+  }
+
+  /** Runs a command that no client has sent, as one part of an entry. Each part has its own seed and ids. */
+  #runPart(
+    name: string,
+    command: AnyCommand,
+    input: Data,
+    entry: Position,
+    part: number,
+    changes: ChangeSink,
+  ): Uint8Array {
+    const nonce = entry.nonce + part
+    const copy = (): Data => copyOf(input, '', undefined, Infinity)
+    return this.#run(
+      { name, command, input: copy, retryKey: () => `${name} ${nonce}` },
+      { ...entry, part, nonce },
+      changes,
+    )
+  }
+
+  /** Does the bookkeeping for a command whose changes are already in the state, and returns its reply. */
+  #record(name: string, index: Index, outcome: Outcome, changes: ChangeSink): Uint8Array {
+    const { reply, commit, checksum = 0, timers, published, isPoisoned } = outcome
+    const port = this.#ports.bytes
+    this.hashes?.note(index, name, (checksum ^ port.crc32(reply, 0, reply.length)) >>> 0)
+    if (isPoisoned === true) this.#holder.update((root) => (root.poisoned ??= new Map()).set(index, name))
+    if (commit !== undefined || isPoisoned === true) this.lastChange = index
+    for (const [at, id] of timers ?? []) this.timers.add(at, id)
+    for (const { stream, topic, payload } of published ?? []) {
+      const encoded = new Uint8Array(port.utf8Length(topic))
+      port.writeUtf8(encoded, topic, 0)
+      changes.change(stream, KIND_PUBLISHED, encoded, 0, encoded.length, payload, 0, payload.length)
+    }
+    return reply
+  }
+
+  /** Runs calls from another group. A repeated call gets its earlier reply. */
+  #receive(sent: IncomingCalls, entry: Position, out: Writer, changes: ChangeSink): void {
+    const port = this.#ports.bytes
+    const perform = (call: Uint8Array, part: number): Uint8Array => {
+      const { name, input } = decodeCall(call, port)
+      return this.#runPart(name, checkedCommand(this.#versions.definition, name), input, entry, part, changes)
+    }
+    const { answers, caller } = answersTo(sent, this.#holder.root.received?.get(sent.from), perform, port)
+    this.#holder.update((root) => (root.received ??= new Map()).set(sent.from, caller))
+    encodeDone(answers, out, port)
+  }
+
+  /** Passes replies from another group to their `then` commands, and gives the courier the next calls. */
+  #hear(heard: Heard, entry: Position, out: Writer, changes: ChangeSink): void {
+    const { group } = heard
+    const finished = answeredCalls(this.#holder.root.outbox, heard).map(({ number, sent, reply }, part) => ({
+      number,
+      dead: this.#continueWith(group, sent, reply, entry, part, changes),
+    }))
+    const settled = { group, finished, since: this.#holder.root.clock, index: entry.index } as unknown as Data
+    out.raw(this.#runPart(HEARD, OUTBOX_COMMANDS[HEARD]!, settled, entry, finished.length, changes))
+  }
+
+  /** Returns a dead effect if the call failed without a `then` command, or if that command failed. */
+  #continueWith(
+    group: string,
+    { call, then }: SentCall,
+    bytes: Uint8Array,
+    entry: Position,
+    part: number,
+    changes: ChangeSink,
+  ): Effect | undefined {
+    const port = this.#ports.bytes
+    const reply = decodeReply(bytes, port)
+    if (then === undefined && reply.kind !== 'failed') return undefined
+    const { name: command, input } = decodeCall(call, port)
+    const answer: Answer =
+      reply.kind === 'failed'
+        ? { error: { name: reply.name, message: reply.message, code: reply.code } }
+        : { result: reply.kind === 'done' ? reply.value : undefined }
+    if (then === undefined) return deadCall({ group, command, input }, 'error' in answer ? answer.error.message : '')
+    const argument = { input, ...answer }
+    const next = checkedCommand(this.#versions.definition, then)
+    const result = decodeReply(this.#runPart(then, next, argument, entry, part, changes), port)
+    if (result.kind !== 'failed') return undefined
+    return deadCall({ group: OWN_GROUP, command: then, input: argument }, result.message)
+  }
+
+  /** An operator confirms that a poisoned entry has no effect. */
+  #skip(poisoned: Index, index: Index, out: Writer): void {
+    const command = this.#holder.root.poisoned?.get(poisoned)
+    // A member on which the entry did finish has a different state, and this hash exposes it.
+    this.hashes?.note(index, SKIP, command === undefined ? 1 : 2)
+    this.#holder.update((root) => {
+      root.poisoned?.delete(poisoned)
+      if (root.poisoned?.size === 0) delete root.poisoned
+    })
+    this.lastChange = index
+    encodeDone(command, out, this.#ports.bytes)
+  }
+
+  #setClock(index: Index, originMs: Millis, out: Writer): void {
+    encodeDone(undefined, out, this.#ports.bytes)
+    // Only the first client sets the clock, so that time never goes back.
+    if (this.#holder.root.clock !== undefined) return
+    this.#holder.update((root) => (root.clock = originMs))
+    this.lastChange = index
+  }
+
+  /** Makes a timer due at `at`, or removes it if `at` is undefined. */
+  #reschedule(id: string, at: Millis | undefined): void {
+    this.#holder.update(({ timers }) => {
+      if (at === undefined) timers.delete(id)
+      else Object.assign(timers.get(id)!, { at })
+    })
+    if (at !== undefined) this.timers.add(at, id)
+  }
+}

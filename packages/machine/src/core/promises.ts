@@ -1,0 +1,17 @@
+// Rejects asynchronous user code. Work that continues after a command has returned would be neither atomic nor the
+// same on every replica.
+import { NoDataError } from './data/data.js'
+import type { GuardScope } from './ports.js'
+
+/** An async function is rejected before it starts, because the part after its first `await` would escape the limits. */
+export function checkSynchronous(name: string, run: unknown): void {
+  if ((run as { [Symbol.toStringTag]?: string } | undefined)?.[Symbol.toStringTag] === 'AsyncFunction')
+    throw promiseError(`${name} is an async function`)
+}
+
+export function checkNoPromise({ name, hasCreatedPromise, isLegacy }: GuardScope): void {
+  if (hasCreatedPromise && !isLegacy) throw promiseError(`${name} created a promise`)
+}
+
+const promiseError = (fact: string): Error =>
+  new NoDataError('', `${fact}, but a machine cannot wait for a promise: use context.emit() for asynchronous work`)

@@ -1,0 +1,63 @@
+// The root of a group's replicated state: the application's state, and the data that Coppice keeps with it.
+import type { Index, Millis } from '@coppice/protocol'
+import type { Outbox } from './outbox.js'
+import type { ReceivedCalls } from './received-calls.js'
+import type { StateBuild } from './state/build.js'
+import { Commit } from './state/commit.js'
+import { ObjectBuilder } from './state/stored.js'
+import { Transaction } from './state/transaction.js'
+import type { StateWalk } from './state/walk.js'
+import type { Timer } from './timers.js'
+
+/** The names and the order of these properties are part of the snapshot format. */
+export interface Root {
+  /** The version of the definition that `state` belongs to. */
+  version: number
+  state: unknown
+  timers: Map<string, Timer>
+  outbox: Outbox
+  /** The Unix time in milliseconds at which the log's time was 0. Undefined until the first client sets it. */
+  clock: Millis | undefined
+  /** Absent until another group has called this one. */
+  received?: ReceivedCalls
+  /** Commands from before log format 5 that have exceeded a limit, by index, until an operator skips them. */
+  poisoned?: Map<Index, string>
+}
+
+/** Holds the committed root, and keeps the snapshots in progress consistent while it changes. */
+export class RootHolder {
+  /** Read-only: see state/stored.ts. */
+  root = new ObjectBuilder(0, true).finish() as Root
+  /** True if the application's state may contain byte arrays, which cannot be frozen. */
+  hasBytes = false
+  readonly #walks = new Set<StateWalk>()
+
+  readonly install = (commit: Commit): void => {
+    commit.apply(this.#beforeUpdate)
+    this.root = commit.root as Root
+    this.hasBytes ||= commit.storesBytes
+  }
+
+  /** Makes an internal change, which runs no user code. */
+  update(change: (root: Root) => void): void {
+    const transaction = new Transaction(this.root)
+    change(transaction.root.view as Root)
+    this.install(new Commit(transaction, false))
+    transaction.close()
+  }
+
+  /** Registers a walk until the returned function is called. */
+  track(walk: StateWalk): () => void {
+    this.#walks.add(walk)
+    return () => void this.#walks.delete(walk)
+  }
+
+  load(root: Root, build: StateBuild): void {
+    this.root = root
+    this.hasBytes = build.storesBytes
+  }
+
+  readonly #beforeUpdate = (container: object): void => {
+    if (this.#walks.size > 0) for (const walk of this.#walks) walk.save(container)
+  }
+}

@@ -1,0 +1,66 @@
+// A query as a task. It reads the frozen state directly, which is as fast as plain JavaScript.
+import type { Millis } from '@coppice/protocol'
+import { failed, newReply } from './attempt.js'
+import { namedIn, parsingQuery, timeLimitOf, type AnyDefinition } from './definition.js'
+import { OUTBOX_QUERIES } from './outbox.js'
+import type { MachinePorts } from './ports.js'
+import { checkNoPromise, checkSynchronous } from './promises.js'
+import type { Root, RootHolder } from './root.js'
+import { Transaction } from './state/transaction.js'
+import type { Outcome, Task, TaskScope } from './supervisor.js'
+import { decodeQuery, encodeDone, RAW_INPUT } from './wire.js'
+
+export function queryTask(
+  request: Uint8Array,
+  now: Millis,
+  definition: AnyDefinition,
+  holder: RootHolder,
+  ports: MachinePorts,
+): Task {
+  const decode = () => decodeQuery(request, 0, request.length, ports.bytes)
+  let unused: ReturnType<typeof decode> | undefined = decode()
+  const isRaw = unused.name.startsWith(RAW_INPUT)
+  const name = isRaw ? unused.name.slice(RAW_INPUT.length) : unused.name
+  const builtIn = namedIn(OUTBOX_QUERIES, name)
+  const query = builtIn ?? definition.queries![name]!
+
+  const look = (root: Root, scope: TaskScope): Outcome => {
+    const { input } = unused ?? decode()
+    unused = undefined
+    const reply = newReply()
+    checkSynchronous(name, query.look)
+    const result = (isRaw ? parsingQuery(name, query) : query).look(
+      builtIn === undefined ? root.state : root.outbox,
+      input,
+      { now },
+    )
+    encodeDone(result, reply, ports.bytes, builtIn !== undefined)
+    checkNoPromise(scope)
+    return { reply: reply.view() }
+  }
+
+  const attempt = (scope: TaskScope): Outcome => {
+    // Drafts are slower, but they also catch writes to byte arrays and writes from code in sloppy mode.
+    if (!holder.hasBytes && !ports.isDevelopment) {
+      try {
+        return look(holder.root, scope)
+      } catch (thrown) {
+        // The query may have written to the frozen state. The run on drafts reports that with a clear error.
+        if (!ports.guard.isEngineError(thrown)) return failed(thrown, task, scope, ports)
+      }
+    }
+    const transaction = new Transaction(holder.root, `query ${name}`)
+    try {
+      const outcome = look(transaction.root.view as Root, scope)
+      transaction.detectWrites()
+      return outcome
+    } catch (thrown) {
+      return failed(thrown, task, scope, ports)
+    } finally {
+      transaction.close()
+    }
+  }
+
+  const task = { name, index: undefined, part: 0, limitMs: timeLimitOf(definition), retryKey: () => name, attempt }
+  return task
+}

@@ -1,0 +1,269 @@
+// Turns the drafts of a finished command into the next state, in two phases. The constructor validates everything and
+// changes nothing, so it may throw or be interrupted. `apply` cannot fail, and resumes if it is interrupted.
+import { copyBytes, isBuffer } from '../data/bytes.js'
+import {
+  CIRCULAR,
+  illFormed,
+  isAtom,
+  isObject,
+  isPlain,
+  isWellFormed,
+  MAX_COPY_DEPTH,
+  NO_PROPERTIES,
+  NoDataError,
+  notAtom,
+  notData,
+  pathOf,
+  TOO_DEEP,
+} from '../data/data.js'
+import { isDate, NativeDate } from '../data/dates.js'
+import { draftOf, type Draft } from './draft.js'
+import {
+  isStored,
+  keyOf,
+  Mark,
+  newStoredMap,
+  newStoredSet,
+  ObjectBuilder,
+  putEntry,
+  sizeOf,
+  storedArray,
+  storedDate,
+  VALUE_BYTES,
+} from './stored.js'
+import type { Transaction } from './transaction.js'
+
+/** Called with a mutable container before a commit updates it, so that snapshots in progress can save its contents. */
+export type BeforeUpdate = (container: object) => void
+
+/** V8 throws when a Map that has had deletions grows much beyond this size, and `apply` must not throw. */
+const MAX_ENTRIES = 8_000_000
+/** The deepest level of the state that a command can write to. */
+const MAX_WRITE_DEPTH = 600
+const MAX_CHECKED_LENGTH = 64
+/** A string or a byte array must fit into one chunk of a snapshot transfer, together with other data. */
+const MAX_LEAF_BYTES = 30 * 1024 * 1024
+
+const lookupGetter = (Object.prototype as { __lookupGetter__(name: string): unknown }).__lookupGetter__
+
+export class Commit {
+  /** The root of the next state. */
+  readonly root: object
+  /** The estimated size of the data that the command has added. */
+  addedBytes: number
+  /** True if the command has stored a byte array in the application's state. */
+  storesBytes = false
+  readonly #transaction: Transaction
+  readonly #isStrict: boolean
+  readonly #keys: unknown[] = []
+  /** The objects that are being copied, outermost first. */
+  readonly #ancestors: object[] = []
+  readonly #containers: object[] = []
+  readonly #steps: (() => unknown)[] = []
+  #nextStep = 0
+
+  /**
+   * Throws a NoDataError for a value that cannot be stored. Without `isStrict`, getters, subclasses of built-in
+   * collections and oversized values are accepted as log formats before 5 accepted them.
+   */
+  constructor(transaction: Transaction, isStrict: boolean) {
+    this.#transaction = transaction
+    this.#isStrict = isStrict
+    transaction.detectWrites()
+    this.addedBytes = transaction.writtenBytes
+    this.root = this.#settle(transaction.root)
+  }
+
+  /** Updates the mutable containers. Each step is idempotent, so an interrupted call can be repeated. */
+  apply(beforeUpdate: BeforeUpdate): void {
+    for (; this.#nextStep < this.#steps.length; this.#nextStep++) {
+      beforeUpdate(this.#containers[this.#nextStep]!)
+      this.#steps[this.#nextStep]!()
+    }
+  }
+
+  /** Returns true if the command has added more data than it has removed. */
+  get growsState(): boolean {
+    const pending = [...this.#transaction.released]
+    let freed = 0
+    while (freed < this.addedBytes && pending.length > 0) {
+      const value = pending.pop()
+      freed += sizeOf(value)
+      if (!isStored(value) || value instanceof Uint8Array) continue
+      for (const part of value instanceof Map || value instanceof Set ? value.entries() : Object.entries(value)) {
+        if (pending.push(...part) * VALUE_BYTES > this.addedBytes) break
+      }
+    }
+    return freed < this.addedBytes
+  }
+
+  /** Schedules an idempotent in-place update of `container`. */
+  update(container: object, step: () => unknown): void {
+    this.#containers.push(container)
+    this.#steps.push(step)
+  }
+
+  checkSize(entries: number): void {
+    if (entries > MAX_ENTRIES && this.#isStrict)
+      throw new NoDataError(this.#path, `a collection can have at most ${MAX_ENTRIES} entries`)
+  }
+
+  /** Validates a new property name, Map key or Set element. */
+  key<T>(key: T): T {
+    if (!isAtom(key)) throw notAtom(this.#path, key)
+    this.#primitive(key)
+    this.addedBytes += sizeOf(key)
+    return key
+  }
+
+  /** Returns the stored value for the content of a draft's slot. */
+  child(key: unknown, content: unknown): unknown {
+    if (!isStored(content)) return this.#assigned(key, content)
+    const draft = this.#transaction.find(content)
+    if (draft?.isDirty !== true) return content
+    this.#keys.push(key)
+    const stored = this.#settle(draft)
+    this.#keys.pop()
+    return stored
+  }
+
+  /** Returns a stored copy of an object that the command has created, or of a view that cannot be moved. */
+  copy(source: object): object {
+    if (this.#ancestors.includes(source)) throw new NoDataError(this.#path, CIRCULAR)
+    if (this.#ancestors.length > MAX_COPY_DEPTH + (this.#isStrict ? 0 : 1))
+      throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+    this.#ancestors.push(source)
+    this.addedBytes += sizeOf(source)
+    const stored = this.#copy(source)
+    this.#ancestors.pop()
+    return stored
+  }
+
+  get #path(): string {
+    return pathOf('', this.#keys)
+  }
+
+  #settle(draft: Draft): object {
+    if (!draft.isDirty) return draft.base
+    if (this.#keys.length > MAX_WRITE_DEPTH) throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+    return draft.settle(this)
+  }
+
+  #assigned(key: unknown, value: unknown): unknown {
+    this.#keys.push(key)
+    const stored = isObject(value) ? (this.#move(value) ?? this.copy(value)) : this.#primitive(value)
+    this.#keys.pop()
+    return stored
+  }
+
+  /** Moves a part of the old state to a new position without copying it, if the new state has it nowhere else. */
+  #move(value: object): object | undefined {
+    const draft = draftOf(value)
+    if (draft?.transaction !== this.#transaction || !draft.claim()) return undefined
+    for (let each: Draft | undefined = draft; each !== undefined; each = each.parent)
+      this.#transaction.checksum.add(each.key)
+    return this.#settle(draft)
+  }
+
+  #primitive(value: unknown): unknown {
+    if (typeof value === 'function' || typeof value === 'symbol') throw notData(this.#path, value)
+    if (typeof value === 'string') {
+      if (value.length > MAX_LEAF_BYTES / 3)
+        this.#checkLength(value.length > MAX_LEAF_BYTES ? value.length : utf8Length(value))
+      if (!isWellFormed(value)) throw illFormed(this.#path, value)
+    }
+    return value
+  }
+
+  #checkLength(length: number): void {
+    if (length > MAX_LEAF_BYTES && this.#isStrict)
+      throw new NoDataError(this.#path, `a string or a byte array can have at most ${MAX_LEAF_BYTES} bytes`)
+  }
+
+  /** Copies one entry of a new container, and adds it to the checksum. */
+  #entry(key: unknown, value: unknown): unknown {
+    const stored = this.#assigned(key, value)
+    this.#transaction.checksum.add(key)
+    this.#transaction.checksum.add(stored)
+    if (!isObject(stored)) this.addedBytes += sizeOf(stored)
+    return stored
+  }
+
+  #copy(source: object): object {
+    const { checksum } = this.#transaction
+    if (Array.isArray(source)) {
+      this.#checkClass(source, Array, source.length)
+      const elements: unknown[] = []
+      for (let i = 0; i < source.length; i++) if (i in source) elements[i] = this.#entry(i, source[i])
+      elements.length = source.length
+      return storedArray(elements)
+    }
+    if (source instanceof Map || source instanceof Set) {
+      const isMap = source instanceof Map
+      this.#checkClass(source, isMap ? Map : Set, source.size)
+      const stored = isMap ? newStoredMap() : newStoredSet()
+      for (const [key, value] of source.entries())
+        putEntry(stored, this.key(key), this.#entry(key, isMap ? value : undefined))
+      return stored
+    }
+    if (isDate(source)) {
+      this.#checkClass(source, NativeDate, 0)
+      checksum.add(source.getTime())
+      return storedDate(source.getTime())
+    }
+    if (source instanceof Uint8Array) {
+      if (!isBuffer(source)) this.#checkClass(source, Uint8Array, 0)
+      this.#checkLength(source.length)
+      checksum.bytes(source)
+      this.storesBytes ||= this.#keys[0] === 'state'
+      return Mark.add(copyBytes(source))
+    }
+    return this.#copyObject(source as Record<string, unknown>)
+  }
+
+  #copyObject(source: Record<string, unknown>): object {
+    if (!isPlain(source)) throw notData(this.#path, source)
+    const names = Object.keys(source)
+    this.checkSize(names.length)
+    this.#transaction.checksum.word(names.length)
+    if (this.#isStrict && Object.getOwnPropertySymbols(source).length > 0)
+      throw new NoDataError(this.#path, 'a symbol cannot be a property name in the state')
+    const builder = new ObjectBuilder(names.length, Object.getPrototypeOf(source) !== null)
+    for (const name of names) {
+      if (this.#isStrict && lookupGetter.call(source, name) !== undefined)
+        throw new NoDataError(pathOf(this.#path, [name]), 'a getter cannot be stored: store its value or use a query')
+      builder.put(this.key(name), this.#entry(name, source[name]))
+    }
+    return builder.finish()
+  }
+
+  /** Listing the keys of long arrays would be too slow. A match array is stored without `index`, `input` and `groups`. */
+  #checkProperties(source: object): void {
+    if (
+      source instanceof Uint8Array ||
+      (Array.isArray(source) && (source.length > MAX_CHECKED_LENGTH || 'input' in source))
+    )
+      return
+    const name = Object.keys(source).at(-1)
+    if (name === undefined || (Array.isArray(source) && typeof keyOf(name) === 'number')) return
+    throw new NoDataError(pathOf(this.#path, [name]), NO_PROPERTIES)
+  }
+
+  /** The copy of a subclass's instance would silently lose its methods. */
+  #checkClass(source: object, expected: { name: string }, size: number): void {
+    if (this.#isStrict && source.constructor !== expected) throw notData(this.#path, source)
+    this.checkSize(size)
+    if (this.#isStrict) this.#checkProperties(source)
+    this.#transaction.checksum.add(expected.name)
+    this.#transaction.checksum.word(size)
+  }
+}
+
+function utf8Length(text: string): number {
+  let bytes = text.length
+  for (let i = 0; i < text.length && bytes <= MAX_LEAF_BYTES; i++) {
+    const unit = text.charCodeAt(i)
+    if (unit >= 0x80) bytes += unit < 0x800 || (unit & 0xf800) === 0xd800 ? 1 : 2
+  }
+  return bytes
+}

@@ -1,0 +1,26 @@
+// Drafts of dates and byte arrays. The command gets a real copy, which is compared with the original at the end.
+import { copyBytes, equalBytes } from '../data/bytes.js'
+import { dateOf, isDate } from '../data/dates.js'
+import type { Commit } from './commit.js'
+import { Draft } from './draft.js'
+import type { Transaction } from './transaction.js'
+
+export class LeafDraft extends Draft<Date | Uint8Array> {
+  constructor(transaction: Transaction, base: Date | Uint8Array, parent: Draft | undefined, key: unknown) {
+    super(transaction, base, parent, key)
+    this.view = isDate(base) ? dateOf(base.getTime()) : copyBytes(base)
+  }
+
+  /** Marks the draft as dirty if the command has modified its copy. */
+  detectWrite(): void {
+    const { base, view } = this
+    const isSame = isDate(base)
+      ? Object.is(base.getTime(), (view as Date).getTime())
+      : equalBytes(base, view as Uint8Array)
+    if (!isSame || (isDate(base) && Object.keys(view).length > 0)) this.willWrite(this.key)
+  }
+
+  settle(commit: Commit): object {
+    return commit.copy(this.view)
+  }
+}

@@ -1,0 +1,145 @@
+// Pending changes to a Map, a Set or a large object. Every operation takes constant time and keeps JavaScript's
+// insertion order, including for iterators that are in use while entries are added and deleted.
+import type { Commit } from './commit.js'
+import { DELETED, type Draft } from './draft.js'
+import { putEntry } from './stored.js'
+
+export type Collection = Map<unknown, unknown> | Set<unknown>
+
+export class Overlay {
+  readonly #owner: Draft
+  readonly #base: Collection
+  /** New values for keys of the base that keep their positions. */
+  #updated: Map<unknown, unknown> | undefined
+  /** Keys that were deleted from the base. They may appear again in `#appended`. */
+  #deleted: Set<unknown> | undefined
+  /** Entries that follow those of the base. */
+  #appended: Map<unknown, unknown> | undefined
+  #isCleared = false
+
+  constructor(owner: Draft, base: Collection) {
+    this.#owner = owner
+    this.#base = base
+  }
+
+  get size(): number {
+    this.#owner.transaction.checkOpen()
+    return (this.#isCleared ? 0 : this.#base.size - (this.#deleted?.size ?? 0)) + (this.#appended?.size ?? 0)
+  }
+
+  has(key: unknown): boolean {
+    this.#owner.transaction.checkOpen()
+    return this.#isInBase(key) || this.#appended?.has(key) === true
+  }
+
+  get(key: unknown): unknown {
+    this.#owner.transaction.checkOpen()
+    return this.#owner.reveal(this.contentAt(key), key)
+  }
+
+  /** Returns the content of a slot without creating a draft for it. */
+  contentAt(key: unknown): unknown {
+    if (this.#isDeleted(key) || this.#appended?.has(key) === true) return this.#appended?.get(key)
+    if (this.#updated?.has(key) === true) return this.#updated.get(key)
+    return this.#base instanceof Map ? this.#base.get(key) : undefined
+  }
+
+  set(key: unknown, value: unknown): void {
+    const owner = this.#owner
+    owner.willWrite(key, value)
+    if (!this.#isInBase(key)) return void (this.#appended ??= new Map()).set(key, value)
+    owner.release(this.contentAt(key))
+    ;(this.#updated ??= new Map()).set(key, value)
+  }
+
+  delete(key: unknown): boolean {
+    const owner = this.#owner
+    owner.transaction.checkWritable()
+    if (!this.has(key)) return false
+    owner.willWrite(key, DELETED)
+    if (this.#appended?.delete(key) === true) return true
+    owner.release(this.contentAt(key))
+    owner.release(key)
+    this.#updated?.delete(key)
+    ;(this.#deleted ??= new Set()).add(key)
+    return true
+  }
+
+  clear(): void {
+    this.#owner.willWrite(DELETED, DELETED)
+    if (!this.#isCleared) this.#owner.transaction.released.push(this.#base)
+    this.#isCleared = true
+    this.#updated = this.#deleted = undefined
+    this.#appended?.clear()
+  }
+
+  /** Returns a function that yields the next key, value or entry on each call. */
+  cursor(kind: 'keys' | 'values' | 'entries'): () => IteratorResult<unknown, undefined> {
+    const owner = this.#owner
+    const keys = this.#base.keys()
+    const values = this.#base.values()
+    let appended: Iterator<unknown, undefined> | undefined
+    return () => {
+      owner.transaction.checkOpen()
+      while (appended === undefined) {
+        const { done, value: key } = keys.next()
+        if (done === true || this.#isCleared) {
+          appended = (this.#appended ?? NO_ENTRIES)[kind]()
+          break
+        }
+        const stored: unknown = values.next().value
+        if (this.#deleted?.has(key) === true) continue
+        if (kind === 'keys') return { value: key, done: false }
+        const value = this.#updated?.has(key) === true ? this.#updated.get(key) : owner.reveal(stored, key)
+        return { value: kind === 'values' ? value : [key, value], done: false }
+      }
+      return appended.next()
+    }
+  }
+
+  /** Schedules the changes as in-place updates of the base. `children`: dirty drafts of values in the base. */
+  settle(commit: Commit, children: readonly Draft[]): void {
+    const base = this.#base
+    const put = (key: unknown, value: unknown): void => commit.update(base, () => putEntry(base, key, value))
+    const { clear, delete: remove } = base instanceof Map ? Map.prototype : Set.prototype
+    commit.checkSize(this.size)
+    if (this.#isCleared) commit.update(base, () => clear.call(base))
+    else
+      for (const child of children) {
+        const stored = commit.child(child.key, child.base)
+        if (stored !== child.base) put(child.key, stored)
+      }
+    for (const key of this.#deleted ?? []) commit.update(base, () => remove.call(base, key))
+    for (const [key, value] of this.#updated ?? []) put(key, commit.child(key, value))
+    for (const [key, value] of this.#appended ?? []) put(commit.key(key), commit.child(key, value))
+  }
+
+  #isDeleted(key: unknown): boolean {
+    return this.#isCleared || this.#deleted?.has(key) === true
+  }
+
+  #isInBase(key: unknown): boolean {
+    return !this.#isDeleted(key) && this.#base.has(key)
+  }
+}
+
+const NO_ENTRIES: ReadonlyMap<unknown, unknown> = new Map()
+
+const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
+
+/** An iterator that inherits the built-in helpers, such as `toArray`, on versions of Node.js that have them. */
+class DraftIterator {
+  readonly #next: () => IteratorResult<unknown, undefined>
+
+  constructor(next: () => IteratorResult<unknown, undefined>) {
+    this.#next = next
+  }
+
+  next(): IteratorResult<unknown, undefined> {
+    return this.#next()
+  }
+}
+Object.setPrototypeOf(DraftIterator.prototype, ITERATOR_PROTOTYPE)
+
+export const iterate = <T>(next: () => IteratorResult<unknown, undefined>): MapIterator<T> =>
+  new DraftIterator(next) as unknown as MapIterator<T>

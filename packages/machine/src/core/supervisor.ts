@@ -1,0 +1,190 @@
+// Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
+//
+// Whether a command exceeds a limit is not deterministic, so only the primary decides. It runs a command before the
+// entry is replicated. If it aborts the command, the abort and its reply go into the same log record, and every other
+// replica returns that reply without running the command.
+import { Reader, Writer, type Index, type Millis } from '@coppice/protocol'
+import type { Abort } from '@coppice/replica'
+import type { PublishedBytes } from './context.js'
+import type { GuardScope, MachinePorts, Overrun, Watchdog } from './ports.js'
+import type { Commit } from './state/commit.js'
+import { failedReply } from './wire.js'
+
+/** The result of one run of a task. The state is unchanged until `commit` is applied. */
+export interface Outcome {
+  readonly reply: Uint8Array
+  /** Undefined if the task has failed or has changed nothing. */
+  readonly commit?: Commit | undefined
+  readonly checksum?: number
+  readonly published?: readonly PublishedBytes[]
+  readonly timers?: readonly (readonly [at: Millis, id: string])[]
+  /** A programming error, for the replica's log. */
+  readonly report?: string | undefined
+  /** True if another replica might not fail in the same way, so that the failure must be logged as an abort. */
+  readonly isLocal?: boolean
+  /** True for an entry before log format 5 that has exceeded a limit. No primary has decided about it. */
+  readonly isPoisoned?: boolean
+}
+
+/** The guard's scope, with the progress of the running task. */
+export interface TaskScope extends GuardScope {
+  stage: 'running' | 'storing' | 'idle'
+}
+
+export interface Task {
+  readonly name: string
+  /** The log entry, or undefined for a query. */
+  readonly index: Index | undefined
+  /** Numbers the commands of one entry. */
+  readonly part: number
+  readonly limitMs: Millis
+  /** Identifies the request when a client retries it. */
+  retryKey(): string
+  /** Runs the user code. Has no side effects, so it can be interrupted and repeated. */
+  attempt(scope: TaskScope): Outcome
+}
+
+/** Starting the watchdog costs as much as dozens of commands, so tasks share it while less than this time has passed. */
+const BATCH_MS = 5
+const MAX_REMEMBERED_OVERRUNS = 256
+
+export class Supervisor {
+  /** True while the group's log format is below 5. */
+  isLegacy = false
+  /** False until a replica hosts the machine. Without a log, nothing could record an abort. */
+  isHosted = false
+  readonly #ports: MachinePorts
+  readonly #install: (commit: Commit) => void
+  /** The replies of the aborted commands in the record that is being replayed. Undefined on the primary. */
+  #replayed: Map<string, Uint8Array> | undefined
+  #aborts: Abort[] = []
+
+  /** `install` makes a commit the current state, and must be safe to repeat after an interruption. */
+  constructor(ports: MachinePorts, install: (commit: Commit) => void) {
+    this.#ports = ports
+    this.#install = install
+  }
+
+  /** Returns true if log entries run under the watchdog now. */
+  get limitsEntries(): boolean {
+    return this.isHosted && this.#ports.watchdog !== undefined && (this.isLegacy || this.#replayed === undefined)
+  }
+
+  replay(aborts: readonly Abort[] | undefined): void {
+    this.#replayed =
+      aborts === undefined ? undefined : aborts.length === 0 ? NO_ABORTS : new Map(aborts.map(decodeAbort))
+  }
+
+  takeAborts(): readonly Abort[] {
+    return this.#aborts.length === 0 ? this.#aborts : this.#aborts.splice(0)
+  }
+
+  runOne(task: Task): Outcome {
+    return this.run((position) => (position === 0 ? task : undefined))[0]!
+  }
+
+  /** Runs and commits the first task, and as many more as fit into one batch. `taskAt` returns undefined at the end. */
+  run(taskAt: (position: number) => Task | undefined): Outcome[] {
+    const first = taskAt(0)!
+    const isQuery = first.index === undefined
+    const aborted = this.#replayed?.size ? this.#replayed.get(`${first.index}/${first.part}`) : undefined
+    if (aborted !== undefined) return [{ reply: aborted }]
+    const watchdog = (isQuery ? this.isHosted : this.limitsEntries) ? this.#ports.watchdog : undefined
+    const decides = this.isHosted && !isQuery && !this.isLegacy && this.#replayed === undefined
+    const isHeapFull = decides && watchdog?.isHeapFull() === true
+    const scope: TaskScope = { name: first.name, isLegacy: this.isLegacy, hasCreatedPromise: false, stage: 'idle' }
+    const tasks: (Task | undefined)[] = [first]
+    const outcomes: Outcome[] = []
+    let done = 0
+    /** An outcome whose commit may be partly applied. */
+    let pending: Outcome | undefined
+    const finish = (): void => {
+      if (pending === undefined) return
+      if (pending.commit !== undefined) this.#install(pending.commit)
+      // The engine cannot interrupt these two statements, because they contain no call and no loop.
+      outcomes[done++] = pending
+      pending = undefined
+    }
+    const batch = (): void => {
+      const endsAt = (watchdog?.now() ?? 0) + BATCH_MS
+      do {
+        const task = (tasks[done] ??= taskAt(done))
+        if (task === undefined) return
+        const known = watchdog?.overruns.size && !isQuery ? watchdog.overruns.get(task.retryKey()) : undefined
+        scope.name = task.name
+        scope.hasCreatedPromise = false
+        scope.stage = 'running'
+        const outcome = known === undefined ? task.attempt(scope) : this.#overrun(task, known, watchdog!)
+        pending = isHeapFull && growsState(task, outcome) ? this.#heapFull(task) : outcome
+        scope.stage = 'idle'
+        finish()
+      } while (watchdog !== undefined && watchdog.now() < endsAt)
+    }
+    const overrun = this.#ports.guard(scope, () => {
+      if (watchdog === undefined) return void batch()
+      const budget = { limitMs: this.#limitOf(first, watchdog), usesWholeHeap: this.isLegacy, stage: () => scope.stage }
+      return watchdog.run(batch, budget)
+    })
+    finish()
+    if (overrun !== undefined) {
+      if (!isQuery) remember(watchdog!.overruns, tasks[done]!.retryKey(), overrun)
+      outcomes.push(this.#overrun(tasks[done]!, overrun, watchdog!))
+    }
+    // The process was paused before the first task began.
+    if (outcomes.length === 0) return this.run(taskAt)
+    outcomes.forEach(({ report, isLocal, reply }, i) => {
+      if (report !== undefined) this.#ports.report(report)
+      if (decides && isLocal === true) this.#aborts.push(encodeAbort(tasks[i]!, reply))
+    })
+    return outcomes
+  }
+
+  #limitOf({ index, limitMs }: Task, { legacyLimitMs }: Watchdog): Millis {
+    return this.isLegacy && index !== undefined ? Math.max(limitMs, legacyLimitMs) : limitMs
+  }
+
+  #overrun(task: Task, overrun: Overrun, watchdog: Watchdog): Outcome {
+    const outcome =
+      overrun === 'time'
+        ? this.#abort(task, 'TIME_LIMIT', `exceeded its time limit of ${this.#limitOf(task, watchdog)} ms`)
+        : this.#abort(task, 'MEMORY_LIMIT', 'allocated too much memory')
+    return { ...outcome, isPoisoned: this.isLegacy && task.index !== undefined }
+  }
+
+  #heapFull(task: Task): Outcome {
+    const advice = 'remove data, or start the replicas with a larger --max-old-space-size'
+    return {
+      ...this.#abort(task, 'STATE_TOO_LARGE', `would add data while the heap is nearly full (${advice})`),
+      report: undefined,
+    }
+  }
+
+  #abort({ name, index }: Task, code: string, reason: string): Outcome {
+    const message = `${name.slice(0, 100)} ${reason} and was aborted`
+    const reply = failedReply({ name: 'LimitError', message, code }, this.#ports.bytes)
+    return { reply, isLocal: true, report: index === undefined ? message : `${message} (entry ${index})` }
+  }
+}
+
+const NO_ABORTS = new Map<string, Uint8Array>()
+
+/** Built-in commands stay available, because they remove finished effects and calls. */
+const growsState = ({ name }: Task, { commit }: Outcome): boolean =>
+  !name.startsWith('$') && commit?.growsState === true
+
+function remember(overruns: Map<string, Overrun>, key: string, overrun: Overrun): void {
+  overruns.set(key, overrun)
+  if (overruns.size > MAX_REMEMBERED_OVERRUNS) overruns.delete(overruns.keys().next().value!)
+}
+
+function encodeAbort({ index, part }: Task, reply: Uint8Array): Abort {
+  const out = new Writer(4 + reply.length)
+  out.u32(part)
+  out.raw(reply)
+  return { index: index!, bytes: out.view() }
+}
+
+function decodeAbort({ index, bytes }: Abort): [string, Uint8Array] {
+  const from = new Reader(bytes)
+  return [`${index}/${from.u32()}`, new Uint8Array(from.rest())]
+}

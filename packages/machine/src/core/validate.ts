@@ -1,0 +1,82 @@
+// Validates commands and queries before they enter the log or are answered.
+import { DecodeError } from '@coppice/protocol'
+import type { Data } from './data/data.js'
+import { namedIn, parseInput, type AnyDefinition } from './definition.js'
+import { textOf } from './failure.js'
+import { OUTBOX_COMMANDS, OUTBOX_QUERIES } from './outbox.js'
+import type { MachinePorts } from './ports.js'
+import { isIncoming, RECEIVE } from './received-calls.js'
+import type { Root } from './root.js'
+import { HEARD, isHeard } from './sent-calls.js'
+import { titleOf } from './versions.js'
+import { decodeCall, decodeOperation, decodeQuery, decodeReply, RAW_INPUT, SKIP } from './wire.js'
+
+/** The state that validation depends on. */
+export interface Rules {
+  readonly definition: AnyDefinition
+  readonly poisoned: Root['poisoned']
+  readonly isLegacy: boolean
+}
+
+/** Returns the reason to reject a request, or undefined if it is valid. */
+export function validate(
+  kind: 'command' | 'query',
+  request: Uint8Array,
+  rules: Rules,
+  ports: MachinePorts,
+): string | undefined {
+  try {
+    const call = (kind === 'query' ? decodeQuery : decodeOperation)(request, 0, request.length, ports.bytes)
+    return 'name' in call ? validateCall(kind, call.name, call.input, rules, ports) : undefined
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    return `this group hosts the machine ${titleOf(rules.definition)}, and the request is not a call of a machine`
+  }
+}
+
+/** Returns the first entry that blocks the group. */
+export function firstPoisoned(poisoned: Root['poisoned']): { index: number; message: string } | undefined {
+  if (poisoned === undefined) return undefined
+  const [index, command] = poisoned.entries().next().value!
+  return {
+    index,
+    message: `log entry ${index} (command ${command}) does not finish, and blocks the group until it is skipped`,
+  }
+}
+
+function validateCall(
+  kind: 'command' | 'query',
+  sent: string,
+  input: Data,
+  rules: Rules,
+  ports: MachinePorts,
+): string | undefined {
+  const { definition, poisoned, isLegacy } = rules
+  if (kind === 'command' && (sent === RECEIVE || sent === HEARD)) return validateCourier(sent, input, ports)
+  if (kind === 'command' && sent === SKIP) {
+    if (poisoned?.has(input as number) === true) return undefined
+    return `the group is not blocked by log entry ${String(input)}${poisoned ? `: ${firstPoisoned(poisoned)!.message}` : ''}`
+  }
+  if (Object.hasOwn(kind === 'command' ? OUTBOX_COMMANDS : OUTBOX_QUERIES, sent)) return undefined
+  if (poisoned !== undefined) return `${firstPoisoned(poisoned)!.message}: see "coppice doctor"`
+  const isRaw = sent.startsWith(RAW_INPUT)
+  const name = isRaw ? sent.slice(RAW_INPUT.length) : sent
+  const known = kind === 'command' ? namedIn(definition.commands, name) : namedIn(definition.queries ?? {}, name)
+  if (known === undefined) return `machine ${titleOf(definition)} has no ${kind} ${JSON.stringify(name.slice(0, 100))}`
+  if (isRaw && isLegacy && kind === 'command')
+    return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
+  try {
+    const result = ports.guard({ name, isLegacy, hasCreatedPromise: false }, () => parseInput(known.schema, input))
+    return 'problem' in result ? `${name}: ${result.problem}` : undefined
+  } catch (thrown) {
+    return `${name}: its schema threw an error: ${textOf(thrown, 'message')}`
+  }
+}
+
+/** Throws a DecodeError for a malformed call or reply, which must never enter the log. */
+function validateCourier(name: string, input: Data, { bytes }: MachinePorts): string | undefined {
+  if (name === RECEIVE && isIncoming(input)) for (const [, call] of input.calls) decodeCall(call, bytes)
+  else if (name === HEARD && isHeard(input)) for (const [, reply] of input.answers ?? []) decodeReply(reply, bytes)
+  else return `${name} is reserved for calls between groups, and this input is not one`
+  return undefined
+}

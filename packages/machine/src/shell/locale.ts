@@ -1,0 +1,161 @@
+// Fixes the time zone to UTC and the default locale to en-US while user code runs, whatever the host's settings are.
+// The prototype methods are wrapped once per process, because swapping dozens of them for every command would be slow.
+// Outside user code, the wrappers call the original methods.
+import { stateError } from '../core/data/data.js'
+import { forbidden, running } from './forbidden.js'
+
+type Method = (this: never, ...args: unknown[]) => unknown
+
+const LOCALE = 'en-US'
+const TIME = 'use context.now, the time of the log'
+/** V8 cannot interrupt `Array.prototype.fill`, and ends the process if the array does not fit into the heap. */
+const MAX_FILLED_LENGTH = 2 ** 25
+
+const NativeDate = Date
+const nativeParse = Date.parse
+const NativeIntl = Intl
+
+const isFixed = (): boolean => running.scope?.isLegacy === false
+
+/** Replaces a method by `fixed` while user code runs. */
+function wrap<Self>(
+  prototype: Self,
+  name: string,
+  fixed: (self: Self, args: unknown[], native: Method) => unknown,
+): void {
+  const native = (prototype as Record<string, Method>)[name]!
+  const { [name]: wrapper } = {
+    [name](this: never, ...args: unknown[]): unknown {
+      return isFixed() ? fixed(this, args, native) : native.apply(this, args)
+    },
+  }
+  Object.defineProperty(prototype, name, { value: Object.defineProperty(wrapper, 'length', { value: native.length }) })
+}
+
+const localesOr = (locales: unknown): unknown[] => [...NativeIntl.getCanonicalLocales(locales as string), LOCALE]
+
+const inUtc = (options: unknown): object =>
+  Object.create(options ?? null, {
+    timeZone: { value: (options as Intl.DateTimeFormatOptions | undefined)?.timeZone ?? 'UTC' },
+  }) as object
+
+let isPatched = false
+
+export function patchPrototypes(): void {
+  if (isPatched) return
+  isPatched = true
+  patchDates(NativeDate.prototype)
+  const withLocale = (self: unknown, [locales, ...rest]: unknown[], native: Method): unknown =>
+    native.call(self as never, localesOr(locales), ...rest)
+  for (const prototype of [Number.prototype, BigInt.prototype]) wrap(prototype, 'toLocaleString', withLocale)
+  for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) wrap(String.prototype, name, withLocale)
+  wrap(String.prototype, 'localeCompare', (self, [other, locales, options], native) =>
+    native.call(self as never, other, locales === undefined ? LOCALE : localesOr(locales), options),
+  )
+  patchDateTimeFormat(NativeIntl.DateTimeFormat.prototype)
+  wrap(Array.prototype, 'fill', (self, args, native) => {
+    if (self.length <= MAX_FILLED_LENGTH) return native.apply(self as never, args)
+    const message = `${running.scope!.name} would fill an array of ${self.length} elements and was aborted`
+    throw Object.assign(stateError('MEMORY_LIMIT', message), { name: 'LimitError' })
+  })
+}
+
+function patchDates(prototype: Date): void {
+  const call = (date: Date, name: string, args: unknown[]): unknown =>
+    (prototype as unknown as Record<string, Method>)[name]!.apply(date as never, args)
+  for (const utc of Object.getOwnPropertyNames(prototype).filter((name) => /^[gs]etUTC/.test(name)))
+    wrap(prototype, utc.replace('UTC', ''), (date, args) => call(date, utc, args))
+  wrap(prototype, 'getYear', (date) => date.getUTCFullYear() - 1900)
+  wrap(prototype, 'setYear', forbidden('Date.prototype.setYear', 'use setFullYear()'))
+  wrap(prototype, 'getTimezoneOffset', (date) => (Number.isNaN(date.getTime()) ? NaN : 0))
+  const format = (parts: (day: string, time: string) => string) => (date: Date) => {
+    if (Number.isNaN(date.getTime())) return 'Invalid Date'
+    const [weekday, day, month, year, time] = date.toUTCString().replace(',', '').split(' ')
+    return parts(`${weekday} ${month} ${day} ${year}`, `${time} GMT+0000 (Coordinated Universal Time)`)
+  }
+  wrap(
+    prototype,
+    'toString',
+    format((day, time) => `${day} ${time}`),
+  )
+  wrap(
+    prototype,
+    'toDateString',
+    format((day) => day),
+  )
+  wrap(
+    prototype,
+    'toTimeString',
+    format((_, time) => time),
+  )
+  for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'])
+    wrap(prototype, name, (date, [locales, options], native) =>
+      native.call(date as never, localesOr(locales), inUtc(options)),
+    )
+}
+
+/** Without an argument, a DateTimeFormat formats the current time. */
+function patchDateTimeFormat(prototype: Intl.DateTimeFormat): void {
+  const readsClock = forbidden('Intl.DateTimeFormat without a date', TIME)
+  wrap(prototype, 'formatToParts', (self, args, native) =>
+    args[0] === undefined ? readsClock() : native.apply(self as never, args),
+  )
+  const { get } = Object.getOwnPropertyDescriptor(prototype, 'format')!
+  Object.defineProperty(prototype, 'format', {
+    get(this: Intl.DateTimeFormat) {
+      const format = get!.call(this) as (date: unknown) => string
+      return isFixed() ? (date: unknown) => (date === undefined ? readsClock() : format(date)) : format
+    },
+  })
+}
+
+/** The `Intl` of user code: its constructors default to the fixed locale and time zone. */
+export const fixedIntl = Object.create(NativeIntl) as typeof Intl
+for (const name of Object.getOwnPropertyNames(NativeIntl)) {
+  const native = (NativeIntl as unknown as Record<string, NewableFunction>)[name]!
+  if (!('supportedLocalesOf' in native)) continue
+  const create = ([locales, options]: unknown[], as: object = native): object =>
+    Reflect.construct(
+      native,
+      [localesOr(locales), name === 'DateTimeFormat' ? inUtc(options) : options],
+      as as NewableFunction,
+    ) as object
+  const value = new Proxy(native, {
+    construct: (_, args, as) => create(args, as),
+    apply: (_, __, args) => create(args),
+  })
+  Object.defineProperty(fixedIntl, name, { value })
+}
+
+const ISO_DATE = /^[+-]?\d{4,6}(-\d\d){0,2}$/
+const ISO_LOCAL_TIME = /^[+-]?\d{4,6}(-\d\d){0,2}T[\d:.]+$/i
+const TIME_ZONE = /\dZ\b|\b(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d(\.\d+)?\s*([AP]M\s*)?[+-]\d/i
+
+/** Reads a string without a time zone as UTC. */
+function parseInUtc(text: string): number {
+  if (ISO_DATE.test(text) || TIME_ZONE.test(text.replace(/\(.*?\)/g, ''))) return nativeParse(text)
+  return nativeParse(ISO_LOCAL_TIME.test(text) ? `${text}Z` : `${text} UTC`)
+}
+
+let known: { readonly host: DateConstructor; readonly fixed: DateConstructor } | undefined
+
+/** Returns the `Date` of user code, which cannot read the clock and takes its arguments as UTC. */
+export function fixedDate(host: DateConstructor): DateConstructor {
+  if (known?.host === host) return known.fixed
+  const readsClock = forbidden('new Date()', TIME)
+  const parse = (text: unknown): number => parseInUtc(String(text))
+  const inUtcTime = (args: unknown[]): unknown[] => {
+    if (args.length > 1) return [NativeDate.UTC(...(args as [number, number]))]
+    return typeof args[0] === 'string' ? [parse(args[0])] : args
+  }
+  const fixed: DateConstructor = new Proxy(host, {
+    construct: (_, args, as) =>
+      args.length === 0
+        ? readsClock()
+        : Reflect.construct(host, isFixed() ? inUtcTime(args) : args, as === fixed ? host : as),
+    apply: readsClock,
+    get: (_, name) => (name === 'parse' && isFixed() ? parse : Reflect.get(host, name)),
+  })
+  known = { host, fixed }
+  return fixed
+}

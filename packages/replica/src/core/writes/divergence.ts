@@ -1,0 +1,178 @@
+// Detects members whose state machines have diverged (PROTOCOL 5 R8). Once a second, the primary sends checksums of
+// what the newest committed entries have done, and each backup answers whether its own agree.
+//
+// If a majority of the members agrees, each other member stops serving, leaves the group, and rejoins from a snapshot.
+// Without a majority nobody knows which state is right, so only the primary keeps serving, until an operator decides.
+import type { Epoch, Index, Millis, NodeId, ReplicaToReplicaControl, Sender, StoreId } from '@coppice/protocol'
+import { DEED_BLOCK, MAX_DEED_BLOCKS } from '@coppice/protocol'
+import type { Lease } from '../lease.js'
+import type { DivergedMember, Shared } from '../shared.js'
+
+type Message<Kind> = Extract<ReplicaToReplicaControl, { kind: Kind }>
+
+const COMPARE_EVERY_MS = 1_000
+
+/** A backup's hashes for the first block that differs from the primary's. */
+interface Dissent {
+  readonly sender: Sender
+  /** The first entry that differs, and the backup's hash of it. */
+  readonly index: Index
+  readonly hash: number
+  readonly command: string
+}
+
+/** One comparison of the entries in [from, to). */
+interface Round {
+  readonly from: Index
+  readonly to: Index
+  readonly agreeing: Set<NodeId>
+  readonly dissents: Map<NodeId, Dissent>
+}
+
+export class DivergenceCheck {
+  readonly #s: Shared
+  readonly #lease: Lease
+  #at: Millis = 0
+  /** All entries below this index have been compared in this epoch. */
+  #next: Index = 0
+  #epoch: Epoch = 0
+  #round: Round | undefined
+
+  constructor(shared: Shared, lease: Lease) {
+    this.#s = shared
+    this.#lease = lease
+  }
+
+  /** Needs no timer of its own, because the reports to the config service wake the core often enough. */
+  tick(): void {
+    const s = this.#s
+    if (s.now < this.#at || !s.leading || !s.running || s.stateless || s.machineDeeds === undefined) return
+    this.#at = s.now + COMPARE_EVERY_MS
+    const { group, epoch } = s.meta
+    if (epoch !== this.#epoch) this.#beginEpoch()
+    this.#decide()
+    if (s.meta.diverged !== undefined) return
+    for (const [storeId, member] of s.divergedMembers) this.#notify(storeId, member)
+    s.due.settle()
+    const { format, first = Infinity } = s.machineDeeds
+    const to = s.commitIndex
+    const from = Math.max(this.#next, first, to - DEED_BLOCK * MAX_DEED_BLOCKS)
+    if (from >= to) return
+    this.#next = to
+    const hashes = this.#hashesOf(from, to)
+    if (hashes === undefined) return
+    this.#round = { from, to, agreeing: new Set([s.options.id]), dissents: new Map() }
+    const sums = sumsOf(hashes)
+    for (const id of s.members)
+      if (id !== s.options.id) s.send(id, { kind: 'deeds', group, epoch, format, from, to, sums })
+  }
+
+  /** At a backup: compares the primary's checksums. A backup that lacks the hashes abstains. */
+  onChecksums(from: Sender, m: Message<'deeds'>): void {
+    const s = this.#s
+    if (!this.#isOfEpoch(from, m) || from.id !== s.primary || m.format !== s.machineDeeds?.format) return
+    const hashes = s.log.nextIndex < m.to ? undefined : this.#hashesOf(m.from, m.to)
+    if (hashes === undefined) return
+    const { group, epoch } = s.meta
+    const block = sumsOf(hashes).findIndex((sum, i) => sum !== m.sums[i])
+    if (block === -1) return s.send(from.id, { kind: 'sameDeeds', group, epoch, to: m.to })
+    const start = block * DEED_BLOCK
+    const own = [...hashes.subarray(start, start + DEED_BLOCK)]
+    s.send(from.id, { kind: 'otherDeeds', group, epoch, from: m.from + start, hashes: own })
+  }
+
+  /** At the primary: counts a backup's answer. */
+  onAnswer(from: Sender, m: Message<'sameDeeds' | 'otherDeeds'>): void {
+    const s = this.#s
+    const round = this.#round
+    // Every later difference of a diverged member may follow from its first one.
+    if (round === undefined || !this.#isOfEpoch(from, m) || !s.leading || s.divergedMembers.has(from.storeId)) return
+    if (m.kind === 'sameDeeds') {
+      if (m.to === round.to) round.agreeing.add(from.id)
+    } else {
+      const own = this.#hashesOf(m.from, m.from + m.hashes.length)
+      const at = own?.findIndex((hash, i) => hash !== m.hashes[i]) ?? -1
+      if (at === -1) return
+      const index = m.from + at
+      round.dissents.set(from.id, { sender: from, index, hash: m.hashes[at]!, command: s.machineDeeds!.nameOf(index) })
+    }
+    if (round.agreeing.size + round.dissents.size >= s.members.length) this.#decide()
+  }
+
+  /** At a backup: the primary has found that this member's state differs. */
+  onDiverged(from: Sender, m: Message<'diverged'>): void {
+    const s = this.#s
+    if (!this.#isOfEpoch(from, m) || from.id !== s.primary) return
+    if (m.rebuild) return this.#giveUp(m)
+    s.differsInEpoch = m.epoch
+  }
+
+  #beginEpoch(): void {
+    const s = this.#s
+    this.#epoch = s.meta.epoch
+    // Messages at the end of the previous epoch may have been lost, so its entries are compared again.
+    this.#next = 0
+    this.#round = undefined
+    // An outvoted member remembers that itself, and may have been rebuilt by now.
+    for (const [storeId, { rebuild }] of s.divergedMembers) if (rebuild) s.divergedMembers.delete(storeId)
+  }
+
+  /** Ends the round. Takes the differing entries in log order, and counts the votes on each. */
+  #decide(): void {
+    const s = this.#s
+    const round = this.#round
+    this.#round = undefined
+    if (round === undefined) return
+    const isMajority = (votes: number): boolean => 2 * votes > s.members.length
+    let dissents = [...round.dissents.values()].sort((a, b) => a.index - b.index)
+    while (dissents.length > 0) {
+      const { index, command } = dissents[0]!
+      const here = dissents.filter((each) => each.index === index)
+      dissents = dissents.slice(here.length)
+      if (here.some(({ hash }) => isMajority(here.filter((each) => each.hash === hash).length))) {
+        s.event('statesDiffer', { id: s.options.id, command, index, rebuild: true })
+        return this.#giveUp({ index, command })
+      }
+      const rebuild = isMajority(round.agreeing.size + dissents.length)
+      for (const { sender } of here) {
+        const member = { id: sender.id, index, command, rebuild }
+        s.event('statesDiffer', { ...member })
+        s.divergedMembers.set(sender.storeId, member)
+        this.#notify(sender.storeId, member)
+      }
+    }
+  }
+
+  #notify(storeId: StoreId, { id, index, command, rebuild }: DivergedMember): void {
+    const { group, epoch } = this.#s.meta
+    if (this.#s.isMember({ id, storeId }))
+      this.#s.send(id, { kind: 'diverged', group, epoch, index, command: command.slice(0, 64), rebuild })
+  }
+
+  /** The mark is durable, so a restart does not make the replica trust its state again. */
+  #giveUp({ index, command }: { readonly index: Index; readonly command: string }): void {
+    if (this.#s.meta.diverged !== undefined) return
+    this.#s.writeMeta({ diverged: { index, command } })
+    this.#lease.drop('its state differs from that of the majority')
+  }
+
+  #isOfEpoch(from: Sender, { epoch }: { readonly epoch: number }): boolean {
+    return epoch === this.#s.meta.epoch && this.#s.isMember(from) && !this.#s.stateless
+  }
+
+  #hashesOf(from: Index, to: Index): Uint32Array | undefined {
+    this.#s.due.settle()
+    return this.#s.machineDeeds?.hashesOf(from, to)
+  }
+}
+
+/** Returns one checksum per block of entries. The order of the entries affects it. */
+function sumsOf(hashes: Uint32Array): number[] {
+  const sums: number[] = []
+  for (let start = 0; start < hashes.length; start += DEED_BLOCK) {
+    let sum = 0
+    for (const hash of hashes.subarray(start, start + DEED_BLOCK)) sum = (Math.imul(sum, 0x01000193) + hash) >>> 0
+    sums.push(sum)
+  }
+  return sums
+}

@@ -1,0 +1,101 @@
+// Runs the same generated commands on plain JavaScript data and on a machine, and compares everything observable.
+import { runProgram } from './program.mjs'
+import { loadInto, snapshotOf } from './replica.mjs'
+import { NotData, print, randomFrom, stateFrom, treeOf } from './values.mjs'
+
+export const COMMANDS_PER_SEED = 25
+/** Aliases multiply when they are copied. A seed ends when its printed state is longer than this. */
+export const MAX_STATE_LENGTH = 12_000
+
+/** Returns what plain JavaScript does, with the documented rule that the state is a tree of data between commands. */
+function onPlainData(before, input, isQuery) {
+  const state = treeOf(before)
+  const notes = {}
+  const sent = { emit: [], publish: [], after: [], call: [] }
+  const record =
+    (kind) =>
+    (...args) =>
+      void sent[kind].push(treeOf(args.at(-1), true))
+  const context = isQuery ? undefined : Object.fromEntries(Object.keys(sent).map((kind) => [kind, record(kind)]))
+  try {
+    const result = runProgram(state, input, context, notes)
+    return { ...notes, result, sent, state: treeOf(state) }
+  } catch (error) {
+    return { ...notes, error }
+  }
+}
+
+const isRejection = (reply) => reply.kind === 'failed' && /^(StateError|NoDataError)$/.test(reply.name)
+
+function expectSame(what, actual, expected) {
+  if (actual === expected) return
+  let at = 0
+  while (actual[at] === expected[at]) at++
+  const around = (text) => String(text).slice(Math.max(0, at - 150), at + 150)
+  throw new Error(`${what} differs\n  machine: ${around(actual)}\n  expected: ${around(expected)}`)
+}
+
+/** Returns true if the machine has run the program to its end. */
+function checkReply(reply, expected, mayReject) {
+  if (isRejection(reply) && (mayReject || expected.error instanceof NotData)) return false
+  if (expected.error === undefined) {
+    expectSame('the result', reply.kind === 'done' ? print(reply.value) : print(reply), print(expected.result))
+    return true
+  }
+  const { name, message, seen } = expected.error
+  expectSame('the error', print([reply.name, reply.message]), print([name, message]))
+  // Large fields are left out of an error.
+  if (print(seen).length < 8_000) expectSame("the error's fields", print(reply.fields?.seen), print(seen))
+  return false
+}
+
+/** Throws at the first difference. Adds the outcomes to `counts`. */
+export function compareSeed(seed, newReplica, counts) {
+  const r = randomFrom(seed ^ 0x5eed)
+  const isDevelopment = seed % 8 === 0
+  const main = newReplica(seed, { isDevelopment })
+  /** Applies the same log, but restarts from snapshots at other points. */
+  const restarted = seed % 4 === 1 ? newReplica(seed) : undefined
+  let state = treeOf(stateFrom(randomFrom(seed), false))
+  let snapshot
+  for (let i = 0; i < COMMANDS_PER_SEED; i++) {
+    const input = { seed: r.int(2 ** 32), isPortable: false }
+    const expected = onPlainData(state, input, false)
+    const reply = main.call('run', input)
+    counts.commands++
+    const again = restarted?.call('run', input) ?? reply
+    if (again !== reply) expectSame("the restarted replica's reply", print(again), print(reply))
+    const { index } = main
+    if (restarted !== undefined) {
+      const [one, two] = [main, restarted].map(({ machine }) => print([...machine.deeds.hashesOf(index, index + 1)]))
+      expectSame("the restarted replica's entry hash", two, one)
+    }
+    const isDone = checkReply(reply, expected, expected.isUnsupported)
+    if (isDone) state = expected.state
+    else counts[isRejection(reply) ? 'rejected' : 'threw']++
+    const hasSent = Object.values(expected.sent ?? {}).some((values) => values.length > 0)
+    const nothing = { emit: [], publish: [], after: [], call: [] }
+    if (hasSent || !isDone || r.chance(0.1)) {
+      expectSame('what was sent', print(main.drain()), print(isDone ? expected.sent : nothing))
+      restarted?.drain()
+    }
+    if (r.chance(0.15)) {
+      const question = { seed: r.int(2 ** 32), isPortable: false, isFrozen: !isDevelopment }
+      const answer = onPlainData(state, question, true)
+      checkReply(main.ask('ask', question), answer, answer.writes || answer.isUnsupported)
+      counts.queries++
+    }
+    const printed = print(state)
+    expectSame('the state', main.ask('state').value, printed)
+    if (printed.length > MAX_STATE_LENGTH) break
+    for (const { machine } of restarted === undefined ? [main] : [main, restarted])
+      if (r.chance(0.06)) loadInto(machine, snapshotOf(machine).finish())
+    if (r.chance(0.03)) snapshot ??= { ...snapshotOf(main.machine), hash: main.machine.hash() }
+    snapshot?.step(r.int(200))
+  }
+  if (restarted !== undefined)
+    expectSame("the restarted replica's state", restarted.machine.hash(), main.machine.hash())
+  if (snapshot === undefined) return
+  loadInto(main.machine, snapshot.finish())
+  expectSame('a snapshot taken during commands', main.machine.hash(), snapshot.hash)
+}

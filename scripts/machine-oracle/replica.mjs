@@ -1,0 +1,100 @@
+// One replica of the oracle's machine, driven entry by entry through the StateMachine interface.
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { runProgram } from './program.mjs'
+import { print, randomFrom, stateFrom } from './values.mjs'
+
+/** Loads a built checkout of Coppice, and returns a function that creates replicas with it. */
+export async function loadReplicas(root) {
+  const load = (path) => import(pathToFileURL(join(root, 'packages', path)).href)
+  const { command, defineMachine, query } = await load('machine/dist/index.js')
+  const wire = await load('machine/dist/core/wire.js')
+  const { decodeData } = await load('machine/dist/core/data/decode.js')
+  const { Reader, Writer } = await load('protocol/dist/index.js')
+  const { nodeBytes } = await load('runtime/dist/index.js')
+  const anything = { '~standard': { validate: (value) => ({ value }) } }
+
+  return (seed, { isLegacy = false, isDevelopment = false } = {}) => {
+    const definition = defineMachine({
+      name: 'oracle',
+      version: 1,
+      initial: () => stateFrom(randomFrom(seed), isLegacy),
+      commands: {
+        run: command(anything, runProgram),
+        timer: command(anything, (_, input, context) => context.publish('timer', input)),
+      },
+      queries: {
+        ask: query(anything, (state, input) => runProgram(state, input, undefined)),
+        state: query((state) => print(state)),
+      },
+    })
+    const machine = (isDevelopment ? definition.inDevelopment : definition)(nodeBytes, () => undefined)
+    if (isLegacy) machine.supervision?.enable(false)
+    let index = 0
+    let published = []
+    const changes = {
+      change(stream, _kind, topic, topicStart, topicEnd, payload, start, end) {
+        const name = Buffer.from(topic.subarray(topicStart, topicEnd)).toString()
+        if (stream === 0) published.push([name, decodeData(new Reader(payload, start, end), nodeBytes)])
+      },
+    }
+    const apply = (operation) => {
+      const out = new Writer()
+      machine.apply(++index, index * 2, operation, 0, operation.length, out, changes)
+      return wire.decodeReply(out.take(), nodeBytes)
+    }
+    const call = (name, input) => apply(wire.encodeCall(name, input, index, nodeBytes))
+    apply(wire.encodeSetClock(1, 1))
+    return {
+      machine,
+      call,
+      get index() {
+        return index
+      },
+      ask(name, input) {
+        const request = wire.encodeQuery(name, input, nodeBytes)
+        const out = new Writer()
+        machine.read(request, 0, request.length, out)
+        return wire.decodeReply(out.take(), nodeBytes)
+      },
+      /** Runs the timers, completes the effects and calls, and returns the values of all four kinds by kind. */
+      drain() {
+        machine.tick(++index, index * 2, changes)
+        const sent = { emit: [], publish: [], after: [], call: [] }
+        for (const [topic, value] of published) sent[topic === 'timer' ? 'after' : 'publish'].push(value)
+        published = []
+        const { effects } = call('$take', { names: ['effect', '$deliver'], most: 99, forMs: 1 }).value
+        for (const { name, payload } of effects) if (name === 'effect') sent.emit.push(payload)
+        if (effects.length > 0) call('$done', effects.map(({ id }) => id)) // prettier-ignore
+        if (effects.every(({ name }) => name === 'effect')) return sent
+        const { calls } = call('$heard', { group: 'other' }).value
+        for (const [, bytes] of calls) sent.call.push(wire.decodeOperation(bytes, 0, bytes.length, nodeBytes).input)
+        call('$heard', { group: 'other', answers: calls.map(([number]) => [number, Uint8Array.of(0, 0)]) })
+        return sent
+      },
+    }
+  }
+}
+
+/** Takes a snapshot in small pieces, so that commands can run between them. */
+export function snapshotOf(machine) {
+  const capture = machine.getState()
+  const pieces = []
+  const step = (bytes) => {
+    const piece = capture.next(bytes)
+    if (piece !== undefined) pieces.push(piece.slice())
+    return piece !== undefined
+  }
+  const finish = () => {
+    while (step(4_096));
+    capture.release()
+    return pieces
+  }
+  return { step, finish }
+}
+
+export function loadInto(machine, pieces) {
+  const loader = machine.setState()
+  for (const piece of pieces) loader.add(piece)
+  loader.finish()
+}

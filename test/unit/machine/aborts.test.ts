@@ -1,0 +1,73 @@
+// PROTOCOL 5 R7 under faults: the primary's aborts are arbitrary, and all replicas must follow them.
+import { command, defineMachine, query } from '@coppice/machine'
+import { SeededRandom } from '@coppice/protocol'
+import { simulate } from '@coppice/simulate'
+import { expect, test } from 'vitest'
+import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
+import type { Watchdog } from '../../../packages/machine/src/core/ports.js'
+import { guard } from '../../../packages/machine/src/shell/guard.js'
+
+type Any = any // oxlint-disable-line typescript/no-explicit-any
+
+const counter = defineMachine({
+  name: 'counter',
+  version: 1,
+  initial: () => ({ count: 0, ticks: 0 }),
+  commands: {
+    add: command((s, _, context) => (context.after(50, 'tick'), ++s.count)),
+    tick: command((s) => void s.ticks++),
+  },
+  queries: { count: query((s) => s.count) },
+})
+
+/** The counter, with a watchdog that aborts one batch in five. `mutate` can break each replica's machine. */
+function withRandomAborts(mutate?: (machine: DefinedMachine) => void) {
+  const random = new SeededRandom(1)
+  const inSimulation = (bytes: Any) => {
+    let isQuery = false
+    const watchdog: Watchdog = {
+      run: (task, { usesWholeHeap }) => (!usesWholeHeap && !isQuery && random.next() < 0.2 ? 'time' : void task()),
+      now: () => 0,
+      isHeapFull: () => false,
+      legacyLimitMs: 1,
+      overruns: new Map(),
+    }
+    const machine = new DefinedMachine(counter.versions, { bytes, guard, watchdog, report() {}, isDevelopment: false })
+    const read = machine.read.bind(machine)
+    machine.read = (...args) => {
+      isQuery = true
+      const version = read(...args)
+      isQuery = false
+      return version
+    }
+    mutate?.(machine)
+    return machine
+  }
+  return Object.assign(inSimulation, { inSimulation, calls: counter.calls, inWords: counter.inWords })
+}
+
+const outcomes = new Set<unknown>()
+const workload = async (calls: Any): Promise<void> => {
+  outcomes.add(
+    await calls.add().then(
+      () => 'done',
+      ({ code }: Any) => code,
+    ),
+  )
+  await calls.count()
+}
+
+test('replicas_underFaults_followThePrimarysAborts', async () => {
+  await simulate(withRandomAborts(), { seeds: Number(process.env['SEEDS'] ?? 2), workload })
+  expect([...outcomes]).toEqual(expect.arrayContaining(['done', 'TIME_LIMIT']))
+})
+
+test('mutant_thatIgnoresAborts_isFound', async () => {
+  const mutant = withRandomAborts(({ supervision }) => {
+    const { replay } = supervision
+    supervision.replay = (aborts) => replay(aborts && [])
+  })
+  await expect(simulate(mutant, { seeds: 1, faults: [], clients: 1, workload })).rejects.toThrow(
+    /differ|another answer/,
+  )
+})

@@ -1,0 +1,123 @@
+// A command has the same result on every host and after every snapshot, or it fails with an error that names the cause.
+import { command, defineMachine, query } from '@coppice/machine'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { hosted } from './hosted.js'
+
+type Any = any // oxlint-disable-line typescript/no-explicit-any
+
+/** A replica whose command `run` and query `ask` both execute `code`. */
+function running(code: (s: Any, context: Any) => unknown, initial: () => object = () => ({})) {
+  const replica = hosted(
+    defineMachine({
+      name: 'app',
+      version: 1,
+      initial,
+      commands: { run: command((s: Any, _, context): Any => code(s, context)) },
+      queries: { ask: query((s: Any, _, context): Any => code(s, context)) },
+    }),
+  )
+  return Object.assign(replica, { run: () => replica.do('run', undefined) })
+}
+
+const NOON = Date.UTC(2026, 0, 5, 12, 30)
+const dateFacts = (): unknown[] => {
+  const date = new Date(NOON)
+  return [
+    `${date}`,
+    [date.toDateString(), date.toTimeString(), date.toLocaleString(), date.getHours(), date.getDay()],
+    [date.getTimezoneOffset(), new Date(NOON).setHours(0), new Date(NOON).setMonth(6), +new Date(2026, 0, 5, 1)],
+    ['2026-01-05', '2026-01-05T12:30', '2026-01-05 12:30', '2026-01-05T12:30+02:00', 'Jan 5, 2026', '1/5/2026 1:00 PM']
+      .concat(date.toUTCString(), `${date}`, date.toISOString(), 'nonsense')
+      .map((text) => [Date.parse(text), +new Date(text)]),
+    new Intl.DateTimeFormat(undefined, { timeStyle: 'full' }).format(date),
+    date.toLocaleTimeString('de', { timeZone: 'Asia/Tokyo' }),
+  ]
+}
+
+function inTimeZone<T>(zone: string, run: () => T): T {
+  const before = process.env['TZ']
+  process.env['TZ'] = zone
+  try {
+    return run()
+  } finally {
+    if (before === undefined) delete process.env['TZ']
+    else process.env['TZ'] = before
+  }
+}
+
+test.each(['Pacific/Kiritimati', 'America/St_Johns'])('dates_onAHostIn_%s_areThoseOfUtc', (zone) => {
+  const expected = inTimeZone('UTC', dateFacts)
+  inTimeZone(zone, () => {
+    expect(running(dateFacts).run().value).toEqual(expected)
+    expect(dateFacts()).not.toEqual(expected)
+  })
+})
+
+test.each<[string, (s: Any) => unknown, string]>([
+  ['the clock of Intl', () => new Intl.DateTimeFormat().format(), 'run uses Intl.DateTimeFormat without a date'],
+  ['process.exit', () => process.exit(1), 'run uses process.exit'],
+  ['an async function', (s) => [1].forEach(async () => s.missing.field), 'run created a promise'],
+  ['a rejected promise', () => void Promise.reject(new Error('lost')), 'run created a promise'],
+  ['a getter', (s) => (s.cart = { get total() { return 1 } }), 'state.cart.total: a getter cannot be stored'], // prettier-ignore
+  ['an oversized result', () => new Array(40).fill('x'.repeat(2 ** 20)), 'run: result exceeds the message size limit'],
+  ['an oversized string', (s) => void (s.text = 'x'.repeat(2 ** 25)), 'state.text: a string or a byte array can have'],
+  ['a huge array', () => new Array(1e9).fill(0), 'run would fill an array of 1000000000 elements'],
+])('command_with_%s_failsByName_andChangesNothing', (_, code, message) => {
+  const replica = running((s) => ((s.touched = true), code(s)))
+  expect(replica.run()).toMatchObject({ kind: 'failed', message: expect.stringContaining(message) })
+  expect(replica.state).toEqual({})
+})
+
+test('buffersHolesAndNullPrototypes_afterASnapshot_areUnchanged', () => {
+  const initial = () => ({ digest: Buffer.from('c0ffee', 'hex'), slots: new Array(2), words: Object.create(null) })
+  const replica = running((s) => [s.digest.toString('hex'), 0 in s.slots, 'constructor' in s.words], initial)
+  replica.restart()
+  expect(replica.run().value).toEqual(['c0ffee', false, false])
+})
+
+test.each<[string, (s: Any) => unknown]>([
+  ['sort', (s) => s.list.sort()],
+  ['a Map', (s) => s.map.set(1, 1)],
+  ['a date', (s) => s.date.setTime(5)],
+  ['a large array', (s) => s.large.pop()],
+])('query_thatWritesBy_%s_isRejected', (_, code) => {
+  const replica = running(code, () => ({
+    list: [2, 1],
+    map: new Map(),
+    date: new Date(0),
+    large: new Array(600).fill(1),
+  }))
+  const before = replica.capture()
+  expect(replica.ask('ask', undefined).message).toContain('may not change the state')
+  expect(replica.capture()).toEqual(before)
+})
+
+test.each<[string, (s: Any) => unknown, string | undefined]>([
+  ['a string', (s) => (s.currency = 'EUR'), undefined],
+  ['an assigned object', (s) => (s.limits = { stock: 1 }), undefined],
+  ['a part of the state', (s) => s.stock.set('pears', 1), undefined],
+  ['a state that breaks the invariant', () => ({ stock: [] }), undefined],
+  ['the state itself', (s) => Object.assign(s, { currency: 'EUR' }), 'EUR'],
+  ['a new state', (s) => ({ ...s, currency: 'EUR' }), 'EUR'],
+])('upgradeStep_thatReturns_%s', (_, step, currency) => {
+  const first = { name: 'shop', version: 1, initial: () => ({ stock: new Map([['apples', 1]]) }), commands: {} }
+  const queries = { all: query((s: Any) => s) }
+  const invariant = (s: Any) => s.stock instanceof Map
+  const replica = hosted(
+    defineMachine(
+      { ...first, queries, version: 2, invariant, upgrade: { 2: step } },
+      defineMachine({ ...first, queries }),
+    ),
+  )
+  replica.use('shop/2')
+  expect(replica.ask('all', undefined).value).toEqual({ stock: new Map([['apples', 1]]), currency })
+  expect(replica.problem === undefined).toBe(currency !== undefined)
+})
+
+test('schema_thatThrows_rejectsTheCall_insteadOfEndingTheReplica', () => {
+  const schema = z.string().refine(() => Date.now() > 0)
+  const commands = { run: command(schema, () => 1) }
+  const replica = hosted(defineMachine({ name: 'app', version: 1, initial: () => ({}), commands }))
+  expect(() => replica.do('run', 'x')).toThrow(/its schema/)
+})
