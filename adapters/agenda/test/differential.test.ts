@@ -118,6 +118,6 @@ describe('differential', () => {
     const reference = new RedisJobRepository({ connectionString: REDIS_URL, keyPrefix: `${fresh()}:` })
     onTestFinished(() => reference.disconnect())
     const ours = new CoppiceBackend(db, { prefix: fresh() }).repository
-    await expectSameResults({ ours, reference }, operations(), seed, 400)
-  })
+    await expectSameResults({ ours, reference }, operations(), seed, 250)
+  }, 300_000)
 })

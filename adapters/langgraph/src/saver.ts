@@ -172,12 +172,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       parent === undefined ? undefined : this.#record(keys.checkpoint(place, parent)),
     ])
     const storesAll = newVersions === undefined || metadata.source === 'fork' || (parent !== undefined && !before)
-    const stored = new Set(before?.about.values.map(([channel]) => channel))
-    // A channel can have an initial value without a version, so that it never appears in `newVersions`.
-    const isInitial = (channel: string) => !stored.has(channel) && !Object.hasOwn(checkpoint.channel_versions, channel)
-    const changed = Object.keys(values).filter(
-      (channel) => storesAll || Object.hasOwn(newVersions, channel) || isInitial(channel),
-    )
+    const changed = Object.keys(values).filter((channel) => storesAll || Object.hasOwn(newVersions, channel))
     const inherited = (before?.about.values ?? []).filter(
       ([channel]) => Object.hasOwn(values, channel) && !changed.includes(channel),
     )

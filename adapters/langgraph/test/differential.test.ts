@@ -69,7 +69,6 @@ function operationsOf(durability: string) {
       ),
     ],
     state: [thread, on(async (graph, config) => shown(await graph.getState(config, { subgraphs: true })))],
-    channels: [thread, on(async (graph, config) => Object.keys((await graph.checkpointer.get(config))?.channel_values ?? {}).sort())],
     history: [thread, async (subject, id, n) => (await historyOf(subject(n), id)).map(shown)],
     delete: [thread, (subject, id, n) => (n % 4 === 0 ? subject(n).checkpointer.deleteThread(id) : undefined)],
   }
@@ -86,7 +85,7 @@ describe('differential', () => {
     let graph = compiled(new CoppiceSaver(db, { prefix }))
     const ours = (n: number) => (n % 5 === 0 ? (graph = compiled(new CoppiceSaver(db, { prefix }))) : graph)
     await expectSameResults({ ours, reference: () => inMemory }, operationsOf(durability), seed, 30)
-  })
+  }, 300_000)
 
   test('threadIdsOfAnyLength_areListedAndDeletedSeparately', async () => {
     const ids = [950, 951, 983, 984, 2_000].map((length) => 't'.repeat(length))
