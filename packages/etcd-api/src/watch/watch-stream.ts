@@ -156,10 +156,20 @@ export class WatchStream implements WatcherOwner {
     for (const [i, page] of pages.entries()) {
       const watcher = watchers[i]!
       if (page.status === 'fulfilled') {
-        if (page.value.length > 0) await this.#sendEvents(watcher, page.value)
+        for (const events of this.#batchesOf(page.value)) await this.#sendEvents(watcher, events)
         if (watcher.hasWork) this.#ready.add(watcher)
       } else if (page.reason instanceof CompactedRevision) await this.#cancelCompacted(watcher, page.reason.floor)
       else throw page.reason
+    }
+  }
+
+  /** A JSON stream has one line for each revision, which scripts rely on. gRPC sends a page as one response. */
+  *#batchesOf(events: readonly KeyEvent[]): Generator<readonly KeyEvent[]> {
+    const splits = this.#call.protocol === 'json'
+    for (let first = 0, end = 1; end <= events.length; end++) {
+      if (end < events.length && !(splits && events[end]!.kv.modRevision !== events[first]!.kv.modRevision)) continue
+      yield events.slice(first, end)
+      first = end
     }
   }
 
