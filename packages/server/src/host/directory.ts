@@ -9,7 +9,7 @@ const LOCK_FILE = 'LOCK'
 
 /** Runs `work` while no other command has the directory. `what` names this one to others. */
 export async function withDirectory(dataDir: string, what: string, work: () => Promise<void>): Promise<void> {
-  const { lockDataDir } = await import('@coppice/runtime/server')
+  const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, what)
   try {
     await work()

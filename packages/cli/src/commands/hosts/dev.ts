@@ -80,7 +80,7 @@ async function runDev(command: Command): Promise<void> {
   // Its servers find it in their environment.
   if (settings.machine !== undefined) process.env['COPPICE_MACHINE'] = resolve(settings.machine)
   process.env['COPPICE_MACHINES'] = resolve(settings.machines ?? '.')
-  const { lockDataDir } = await import('@coppice/runtime/server')
+  const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, 'coppice dev')
   if (flags.restore !== undefined && readClusterFile(dataDir) !== undefined)
     throw new CliError(
