@@ -1,16 +1,24 @@
-// `npm test`: sets up, then every check and every test, and one last line with the totals. Test
-// projects may be named to run only those: npm test -- unit. A check that fails counts as one
-// failed test.
+// Installs, builds and runs one tier of checks and tests (test-tiers.mjs). The last line has the totals, in which a
+// failed check counts as one failed test.
+//
+//   npm run check        types, lint and the fast unit tests
+//   npm test             all static checks, most unit tests, and a sample of every other kind of test
+//   npm run test:full    the tests that `npm test` leaves out
+//   npm test -- unit     all tests of the named projects: unit, fuzz, process, suites
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { root, setup } from './setup.mjs'
 import { buildAdapters } from './pack-adapters.mjs'
+import { adapterDirs } from './package/entries.mjs'
 import { runSuites } from './suites.mjs'
+import { SAMPLE_ADAPTERS, testFiles } from './test-tiers.mjs'
 
 const PROJECTS = ['unit', 'fuzz', 'process', 'suites']
-const named = process.argv.slice(2)
+const args = process.argv.slice(2)
+const mode = args.includes('--check') ? 'check' : args.includes('--full') ? 'full' : 'test'
+const named = args.filter((arg) => arg !== `--${mode}`)
 const unknown = named.filter((name) => !PROJECTS.includes(name))
 if (unknown.length > 0) {
   process.stderr.write(`no test project ${unknown.join(', ')}; there are ${PROJECTS.join(', ')}\n`)
@@ -19,25 +27,36 @@ if (unknown.length > 0) {
 
 const bin = (...path) => join(root, 'node_modules', ...path)
 const TSC = bin('typescript', 'bin', 'tsc')
-const CHECKS = [
+const FAST_CHECKS = [
   ['types of pure code', TSC, '-p', 'tsconfig.pure.json'],
-  ['types of tests', TSC, '-p', 'tsconfig.test.json'],
   ['lint', bin('oxlint', 'bin', 'oxlint'), '--deny-warnings'],
+]
+const CHECKS = [
+  ...FAST_CHECKS,
+  ['types of tests', TSC, '-p', 'tsconfig.test.json'],
   ['format', bin('prettier', 'bin', 'prettier.cjs'), '--check', '--log-level=warn', '.'],
   ['API reference', join(root, 'scripts', 'api-docs.mjs'), '--check'],
   ['unused code', bin('knip', 'bin', 'knip.js'), '--no-config-hints'],
 ]
+
+const otherAdapters = [...adapterDirs().map((dir) => basename(dir)), 'harness'].filter(
+  (name) => !SAMPLE_ADAPTERS.includes(name),
+)
+const PLANS = {
+  check: { checks: FAST_CHECKS, projects: ['unit'], tiers: ['check'], flags: ['--no-isolate'] },
+  test: { checks: CHECKS, projects: PROJECTS, tiers: ['check', 'test'], adapters: SAMPLE_ADAPTERS },
+  full: { checks: [], projects: PROJECTS, tiers: ['full'], adapters: otherAdapters },
+}
+const plan = named.length > 0 ? { checks: [], projects: named, tiers: ['check', 'test', 'full'] } : PLANS[mode]
 
 let passed = 0
 let failed = 0
 
 try {
   await setup()
-  if (named.length === 0) for (const [what, ...command] of CHECKS) await check(what, command)
-  // One after the other: real clusters in the process tests must not share the processors with the
-  // simulator's seeds.
-  for (const project of named.length === 0 ? PROJECTS : named)
-    await (project === 'suites' ? runAdapters() : runProject(project))
+  for (const [what, ...command] of plan.checks) await check(what, command)
+  // Projects run one at a time, so that the clusters of the process tests do not compete with the simulator for CPU.
+  for (const project of plan.projects) await (project === 'suites' ? runAdapters() : runProject(project))
 } catch (error) {
   failed++
   process.stdout.write(`${error.message}\n`)
@@ -54,12 +73,22 @@ async function check(what, command) {
 }
 
 async function runProject(project) {
+  const files = testFiles(project, plan.tiers)
+  if (files.length === 0) return
   const began = Date.now()
   const dir = mkdtempSync(join(tmpdir(), 'coppice-test-'))
   const report = join(dir, 'report.json')
   process.stdout.write(`tests: ${project}\n`)
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
-  const vitest = [bin('vitest', 'vitest.mjs'), 'run', '--passWithNoTests', '--project', project, ...reporters]
+  const vitest = [
+    bin('vitest', 'vitest.mjs'),
+    'run',
+    '--project',
+    project,
+    ...(plan.flags ?? []),
+    ...reporters,
+    ...files,
+  ]
   const { code } = await run(vitest, 'inherit')
   const totals = totalsOf(report)
   rmSync(dir, { recursive: true, force: true })
@@ -79,7 +108,7 @@ async function runAdapters() {
   const began = Date.now()
   process.stdout.write('tests: suites\n')
   await buildAdapters()
-  const { suites, failed: failures } = await runSuites()
+  const { suites, failed: failures } = await runSuites(plan.adapters)
   const successes = suites.reduce((sum, suite) => sum + suite.passed, 0)
   passed += successes
   failed += failures

@@ -26,6 +26,13 @@ export function fuzz(first: number, count: number): void {
   })
 }
 
+/** Tests a few seeds, which are too few to exercise everything. */
+export function sample(first: number, count: number): void {
+  test(`seeds_from_${first}_hold_every_invariant`, async () => {
+    for (let seed = first; seed < first + count; seed++) await runOne(seed, new Set())
+  })
+}
+
 async function runOne(seed: number, covered: Set<CoverageName>): Promise<void> {
   const result = await runSeed(seed, { ports })
   for (const name of EXPECTED_COVERAGE) if (result.coverage[name] > 0) covered.add(name)

@@ -1,0 +1,37 @@
+// Assigns every test file to one of three tiers. A new unit test runs in `npm test`, and a new process or fuzz
+// test in `npm run test:full`, unless it is listed here.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './setup.mjs'
+
+/** The directories of each vitest project. */
+export const PROJECT_DIRS = { unit: ['unit', 'scenario', 'conformance'], fuzz: ['fuzz'], process: ['process'] }
+
+/** Unit tests that share a worker's modules in `npm run check`: they must not mock modules or keep global state. */
+const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/']
+
+/** Unit tests that take too long for `npm test`. */
+const SLOW = []
+
+/** The process and fuzz tests of `npm test`. */
+const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
+
+/** The adapters whose suites run in `npm test`. */
+export const SAMPLE_ADAPTERS = ['express-session']
+
+/** The first tier that runs a file: `check`, `test` or `full`. `file` is relative to the test directory. */
+function tierOf(file, project) {
+  const isIn = (list) => list.some((prefix) => file.startsWith(prefix))
+  if (project !== 'unit') return isIn(SAMPLE) ? 'test' : 'full'
+  if (isIn(SLOW)) return 'full'
+  return isIn(FAST) ? 'check' : 'test'
+}
+
+/** The test files of a project that belong to one of `tiers`, relative to the repository. */
+export function testFiles(project, tiers) {
+  return PROJECT_DIRS[project]
+    .flatMap((dir) => readdirSync(join(root, 'test', dir), { recursive: true }).map((file) => `${dir}/${file}`))
+    .map((file) => file.replaceAll('\\', '/'))
+    .filter((file) => file.endsWith('.test.ts') && tiers.includes(tierOf(file, project)))
+    .map((file) => `test/${file}`)
+}

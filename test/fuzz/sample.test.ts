@@ -1,0 +1,3 @@
+import { sample } from './fuzz.js'
+
+sample(601, 30)
