@@ -16,7 +16,7 @@ const PROJECT = 'coppice-check'
 /** As compose.yaml names it. */
 const IMAGE = 'coppice'
 const MACHINES = ['one', 'two', 'three']
-const PATIENCE_MS = 180_000
+const TIMEOUT_MS = 180_000
 const [engine = 'docker', ...options] = process.argv.slice(2)
 const composer = spawnSync(engine, ['compose', 'version']).status === 0 ? [engine, 'compose'] : [`${engine}-compose`]
 
@@ -51,7 +51,7 @@ const inside = (machine, ...command) => run(engine, 'exec', containerOf(machine)
 /** Starts them, and waits until the group has three members and each machine passes its health check. */
 async function start() {
   compose('up', '--detach')
-  const deadline = Date.now() + PATIENCE_MS
+  const deadline = Date.now() + TIMEOUT_MS
   for (;;) {
     try {
       const { processes } = JSON.parse(inside('one', 'coppice', 'status', '-o', 'json'))

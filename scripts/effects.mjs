@@ -25,14 +25,14 @@ const { values: flags } = parseArgs({
   },
 })
 const KILL_EVERY_MS = 1_000
-const LONGEST_DOWN_MS = 1_500
+const MAX_DOWN_MS = 1_500
 const ORDER_EVERY_MS = 100
 const TELL_EVERY_MS = 10_000
 /** After the last kill. */
 const DELIVERED_WITHIN_MS = 10 * 60_000
 /** Orders that one query looks at. */
 const PART = 10_000
-const MOST_FINDINGS = 20
+const MAX_FINDINGS = 20
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 const random = new SeededRandom(Number(flags.seed))
@@ -75,7 +75,7 @@ async function run() {
 
   tell()
   console.log(`killed: ${[...killed].map(([id, times]) => `${id} ${times}`).join(', ')}`)
-  for (const finding of findings.slice(0, MOST_FINDINGS)) console.log(finding)
+  for (const finding of findings.slice(0, MAX_FINDINGS)) console.log(finding)
   console.log(findings.length === 0 ? 'each effect was done once' : `${findings.length} findings`)
   process.exitCode = findings.length === 0 ? 0 : 1
   await Promise.all([db.close(), other.close()])
@@ -105,7 +105,7 @@ async function kill(isOver) {
     // All are about to begin again, on a busy machine.
     if (victims.length === 0) continue
     const victim = victims[Math.floor(random.next() * victims.length)]
-    parts.kill(victim, random.between(0, LONGEST_DOWN_MS))
+    parts.kill(victim, random.between(0, MAX_DOWN_MS))
     count(killed, victim)
   }
   for (const admin of admins) admin.close()

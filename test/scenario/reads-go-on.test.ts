@@ -8,7 +8,7 @@ import type { RunOptions } from '@coppice/sim'
 const AT_MS = 3_000
 const READERS = 12
 /** In simulated time, as all of it. */
-const LONGEST_MS = 40
+const MAX_MS = 40
 
 type Cluster = Parameters<NonNullable<RunOptions['story']>>[0]
 
@@ -58,5 +58,5 @@ test.each(Object.keys(CHANGES))('reads_goOn_while %s', async (change) => {
   expect(result.violation).toBeUndefined()
   expect(result.epochs).toBeGreaterThan(1)
   expect(tookMs.length).toBeGreaterThan(READERS * 100)
-  expect(Math.max(...tookMs)).toBeLessThan(LONGEST_MS)
+  expect(Math.max(...tookMs)).toBeLessThan(MAX_MS)
 })

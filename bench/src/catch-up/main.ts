@@ -26,7 +26,7 @@ Example:
   npm run bench:catch-up -- --missing 0,1000 --keys 20000`
 
 const IN_FLIGHT = 256
-const PATIENCE_MS = 300_000
+const TIMEOUT_MS = 300_000
 const POLL_MS = 100
 
 interface Row {
@@ -83,14 +83,14 @@ async function write(db: Db, count: number, valueBytes: number): Promise<void> {
 
 /** The newest epoch once its members are such. */
 async function epochWith(admin: AdminClient, such: (members: readonly string[]) => boolean): Promise<EpochSummary> {
-  const until = performance.now() + PATIENCE_MS
+  const until = performance.now() + TIMEOUT_MS
   while (performance.now() < until) {
     const { state } = await admin.getGroup()
     const line = state.history.find(({ epoch }) => epoch === state.epoch)
     if (line !== undefined && such(line.members)) return line
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
-  throw new Error(`no such epoch in ${PATIENCE_MS / 1_000} s`)
+  throw new Error(`no such epoch in ${TIMEOUT_MS / 1_000} s`)
 }
 
 function textOf(rows: readonly Row[]): string {

@@ -18,7 +18,7 @@ const MiB = 1024 * 1024
 /** Calls in flight while loading. */
 const IN_FLIGHT = 4_000
 /** Keys are written again for no longer than this. */
-const LONGEST_MS = 120_000
+const MAX_MS = 120_000
 
 // ---- a server process: prints nothing, sends what its parent asks for
 async function serve(role, id, listen, dataDir, config, wanted) {
@@ -153,7 +153,7 @@ async function measure({ keys, bytes, replicas, dir }) {
     const written = ids.map((id) => children.get(id).seen('snapshotCommitted'))
     let all = false
     void Promise.all(written).then(() => (all = true))
-    const until = performance.now() + LONGEST_MS
+    const until = performance.now() + MAX_MS
     await load(clerk, keys, bytes, () => all || performance.now() > until)
 
     const { rss, heapUsed, external, arrayBuffers } = await primary.memory()

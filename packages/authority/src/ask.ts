@@ -17,7 +17,7 @@ import type { z } from 'zod'
 import { refusalSchema } from './messages.js'
 
 /** A server that has not answered by then is given up; it may have to ask others first. */
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 const PAUSE_MS = 500
 /** Secrets and the CA's key are said there: another server's certificate is not enough. */
 const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority', '/client-certificate']
@@ -44,7 +44,7 @@ export async function askServer<T extends z.ZodType>(
   answer: T,
 ): Promise<z.infer<T>> {
   const socket = await secureConnect(address, trust)
-  const timer = setTimeout(() => socket.destroy(new Error('no answer within 30 s')), PATIENCE_MS)
+  const timer = setTimeout(() => socket.destroy(new Error('no answer within 30 s')), TIMEOUT_MS)
   try {
     const certificate = socket instanceof TLSSocket ? certificateFrom(socket) : undefined
     if (certificate === undefined) throw new Error('the server does not use TLS')

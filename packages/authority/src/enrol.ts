@@ -8,7 +8,7 @@ import { joinedSchema } from './messages.js'
 import { newRequest } from './request.js'
 
 /** A cluster that has just begun, or changes its primary, is waited for. */
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 
 /** The line that `coppice init` printed, in its parts. */
 export interface JoinLine {
@@ -51,7 +51,7 @@ export async function enrol(
     servers: servers.map(({ role, hosts }, i) => ({ role, hosts, request: requests[i]!.request })),
   }
   const ask = (address: string) => askServer(address, { ca }, '/join', question, joinedSchema)
-  const answer = await askFirst(configServers, ask, PATIENCE_MS)
+  const answer = await askFirst(configServers, ask, TIMEOUT_MS)
   const { cluster, roots, door } = answer
   answer.servers.forEach(({ id, chain }, i) => {
     Credentials.write(dataDirOf(id), { key: requests[i]!.key, chain, roots, door })

@@ -5,11 +5,11 @@ import { nodeIdSchema } from './config-state.js'
 import type { GroupName } from './ids.js'
 import { MAX_MEMBERS } from './limits.js'
 
-const LONGEST_PATH = 4_000
+const MAX_PATH_LENGTH = 4_000
 
 const specFields = {
   /** File of the machine, as somebody named it; absent: the server's own kind. */
-  machine: z.string().min(1).max(LONGEST_PATH).optional(),
+  machine: z.string().min(1).max(MAX_PATH_LENGTH).optional(),
   /** Members that the group shall have when it is formed. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
 }

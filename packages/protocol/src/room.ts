@@ -42,7 +42,7 @@ export interface RoomSample {
 }
 
 /** Whoever looks at less knows too little of how things go. */
-const LEAST_SAMPLES = 6
+const MIN_SAMPLES = 6
 
 /**
  * When nothing will be left, in ms after the newest sample, if it goes on as the samples do: by the
@@ -50,7 +50,7 @@ const LEAST_SAMPLES = 6
  */
 export function fullIn(samples: readonly RoomSample[]): Millis | undefined {
   const newest = samples.at(-1)
-  if (newest === undefined || samples.length < LEAST_SAMPLES) return undefined
+  if (newest === undefined || samples.length < MIN_SAMPLES) return undefined
   const middle = (of: (sample: RoomSample) => number): number =>
     samples.reduce((sum, sample) => sum + of(sample), 0) / samples.length
   const at = middle((sample) => sample.at)

@@ -13,7 +13,7 @@ import type { Fault } from './plan.js'
 import { ZONES } from './zones.js'
 
 /** Config servers that one run has at the most, those that are gone included. */
-const MOST_CONFIGS = 9
+const MAX_CONFIGS = 9
 
 /**
  * What breaks things in a run, as stories see it.
@@ -357,7 +357,7 @@ export class Nemesis {
    */
   #replaceConfig(old: ConfigHost | undefined): void {
     const c = this.#cluster
-    if (old === undefined || c.configs.length >= MOST_CONFIGS) return
+    if (old === undefined || c.configs.length >= MAX_CONFIGS) return
     const next = c.newConfigServer()
     c.requestConfigServers({ add: { id: next.id, address: next.address }, remove: old.id }, () => {
       c.kernel.after(this.#duration(0, 3_000), () => {

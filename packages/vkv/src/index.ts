@@ -10,7 +10,7 @@ import type { ElectOptions, Leadership } from './client/locks/election.js'
 import type { KvPorts } from './client/ports.js'
 import type { Session as PortableSession } from './client/sessions/session.js'
 import type { SessionOptions } from './client/sessions/sessions.js'
-import { lookingAbort } from './shell/looking-signal.js'
+import { deadlineAbortController } from './shell/deadline-signal.js'
 
 export { CompactedError, CoppiceError, isPermanent, type ErrorCode, type Outcome } from '@coppice/protocol'
 export type { ClusterUrl, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
@@ -188,7 +188,7 @@ export function openOrUse(
 
 const NODE_PORTS: KvPorts = {
   text: nodeText,
-  newAbort: lookingAbort,
+  newAbort: deadlineAbortController,
   hold: holdProcess,
   processName,
 }

@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path'
 import { chromium, type BrowserContext } from 'playwright-core'
 
 const NAMES = ['chromium', 'google-chrome']
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 /** Undefined: none is installed. */
 export const BROWSER = (process.env['PATH'] ?? '')
@@ -18,6 +18,6 @@ export async function startBrowser(): Promise<BrowserContext> {
     executablePath: BROWSER!,
     args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
   })
-  browser.setDefaultTimeout(PATIENCE_MS)
+  browser.setDefaultTimeout(TIMEOUT_MS)
   return browser
 }

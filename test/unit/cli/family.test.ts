@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { allProcesses } from '../../../packages/server/src/process/processes.js'
-import { Family } from '../../../packages/cli/src/hold/family.js'
+import { ProcessTree } from '../../../packages/cli/src/hold/process-tree.js'
 
 test('family_ofNoProcess_isNobody', () => {
-  expect(new Family({ pid: 0, shared: undefined }).running()).toEqual([])
-  expect(new Family({ pid: 0, shared: { group: 0, starter: 1, others: [] } }).running()).toEqual([])
+  expect(new ProcessTree({ pid: 0, shared: undefined }).running()).toEqual([])
+  expect(new ProcessTree({ pid: 0, shared: { group: 0, starter: 1, others: [] } }).running()).toEqual([])
 })
 
 test.skipIf(process.platform === 'win32')('family_ofAShell_isAllThatItStarted_alsoWhenItHasEnded', async () => {
@@ -15,7 +15,7 @@ test.skipIf(process.platform === 'win32')('family_ofAShell_isAllThatItStarted_al
   const shell = spawn('sh', ['-c', script], { detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
   const [said] = (await once(shell.stdout, 'data')) as [Buffer]
   if (shell.exitCode === null) await once(shell, 'exit')
-  const family = new Family({ pid: shell.pid!, shared: undefined })
+  const family = new ProcessTree({ pid: shell.pid!, shared: undefined })
   expect(family.running()).toEqual([Number(said)])
   family.signal('SIGKILL')
   await family.gone()
@@ -28,7 +28,7 @@ test.runIf(process.platform === 'linux')('family_oneStartsTheNextAndEnds_isNever
   for (let round = 0; round < 20; round++) {
     const shell = spawn('sh', ['-c', script], { detached: true, stdio: ['ignore', 'ignore', 'ignore', 'pipe'] })
     await once(shell, 'exit')
-    const running = new Family({ pid: shell.pid!, shared: undefined }).running()
+    const running = new ProcessTree({ pid: shell.pid!, shared: undefined }).running()
     shell.stdio[3]!.destroy()
     expect(running).not.toEqual([])
   }

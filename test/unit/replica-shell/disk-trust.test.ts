@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { DiskTrust } from '../../../packages/replica/src/shell/log/disk-trust.js'
+import { InlineSyncPolicy } from '../../../packages/replica/src/shell/log/inline-sync-policy.js'
 
 /** Writes by the thread until the next one is made on the spot. */
-function asides(trust: DiskTrust): number {
+function asides(trust: InlineSyncPolicy): number {
   let n = 0
   while (!trust.onTheSpot) {
     trust.wroteAside()
@@ -12,14 +12,14 @@ function asides(trust: DiskTrust): number {
 }
 
 test('fastDisk_isTrustedAfterAWhile_andStaysTrusted', () => {
-  const trust = new DiskTrust()
+  const trust = new InlineSyncPolicy()
   expect(asides(trust)).toBe(64)
   for (let i = 0; i < 1_000; i++) trust.wroteOnTheSpot(i % 50 === 25 ? 2 : 0.15)
   expect(trust.onTheSpot).toBe(true)
 })
 
 test('slowDisk_isTriedOnceInAWhile_lessAndLessOften', () => {
-  const trust = new DiskTrust()
+  const trust = new InlineSyncPolicy()
   const pauses = Array.from({ length: 8 }, () => {
     const n = asides(trust)
     trust.wroteOnTheSpot(1.2)
@@ -34,7 +34,7 @@ test('slowDisk_isTriedOnceInAWhile_lessAndLessOften', () => {
 })
 
 test('oneVerySlowWrite_isEnough', () => {
-  const trust = new DiskTrust()
+  const trust = new InlineSyncPolicy()
   asides(trust)
   for (let i = 0; i < 20; i++) trust.wroteOnTheSpot(0.1)
   trust.wroteOnTheSpot(11)

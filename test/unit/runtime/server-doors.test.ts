@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Knock } from '../../../packages/runtime/src/websocket/probe-port.js'
-import { ServerDoors } from '../../../packages/runtime/src/server/port-prober.js'
+import { PortProber } from '../../../packages/runtime/src/server/port-prober.js'
 
 const SERVER = { id: 'r1', storeId: 's1' }
 
@@ -9,7 +9,7 @@ function setUp(...answers: Knock[]) {
   const gone: unknown[] = []
   const world = { gone, linked: false, knocks: 0 }
   const knock = async () => answers[Math.min(world.knocks++, answers.length - 1)]!
-  const doors = new ServerDoors(
+  const doors = new PortProber(
     knock,
     () => world.linked,
     (server) => gone.push(server),

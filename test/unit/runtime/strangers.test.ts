@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { Strangers } from '../../../packages/runtime/src/websocket/unauthenticated.js'
+import { UnauthenticatedConnections } from '../../../packages/runtime/src/websocket/unauthenticated.js'
 
 /** From one port to the same port of one of the server's addresses. */
 function socketTo(localAddress: string): Socket {
@@ -11,7 +11,7 @@ function socketTo(localAddress: string): Socket {
 }
 
 test('strangers_fromOnePortToTwoAddresses_areTwo', () => {
-  const strangers = new Strangers(() => 10)
+  const strangers = new UnauthenticatedConnections(() => 10)
   const [first, second] = [socketTo('10.0.0.1'), socketTo('10.0.0.2')]
   strangers.admit(first)
   strangers.admit(second)

@@ -19,7 +19,7 @@ import {
   GRANT_MS,
   ParsedOperation,
 } from '@coppice/vkv/internal'
-import { Agenda, AGENDA_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/agenda.js'
+import { ExpiryIndex, AGENDA_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
 import { LockTable } from '../../../packages/vkv/src/core/locks/lock-table.js'
 import { Table } from '../../../packages/vkv/src/core/table/table.js'
@@ -40,7 +40,7 @@ const KINDS: Record<number, string> = {
  */
 class Driven {
   tables = [new Table(), new Table(), new Table()] as const
-  agenda = new Agenda(this.tables[2])
+  agenda = new ExpiryIndex(this.tables[2])
   readonly sessions = new Set<number>()
   locks: LockTable
   readonly #maxWaiters: number | undefined
@@ -110,7 +110,7 @@ class Driven {
     for (let piece = capture.next(200); piece !== undefined; piece = capture.next(200)) loader.add(piece.slice())
     loader.finish()
     this.tables = tables
-    this.agenda = new Agenda(tables[2])
+    this.agenda = new ExpiryIndex(tables[2])
     this.locks = this.#over()
     expect(this.hash()).toBe(before)
   }

@@ -4,14 +4,14 @@ import { execFile } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { lookingAbort } from '../../../packages/vkv/src/shell/looking-signal.js'
+import { deadlineAbortController } from '../../../packages/vkv/src/shell/deadline-signal.js'
 
 const LATE = new Error('late')
 
 /** A signal whose time the test ends; no timer tells it. */
 function held(): { readonly signal: AbortSignal; end(): void } {
   let over = false
-  const controller = lookingAbort(() => {
+  const controller = deadlineAbortController(() => {
     if (over) controller.abort(LATE)
   })
   return { signal: controller.signal, end: () => (over = true) }
@@ -24,7 +24,7 @@ function overdue(): AbortSignal {
   return signal
 }
 
-describe('lookingAbort', () => {
+describe('deadlineAbortController', () => {
   test('signal_isThePlatformsOwn', () => {
     const { signal } = held()
     expect(signal).toBeInstanceOf(AbortSignal)

@@ -35,7 +35,7 @@ import type {
 import { type Call, newCall, observeEnd } from './calls/call.js'
 import { DirectPath } from './calls/direct.js'
 import { failure, refusalAtOnce, refusedCall, timeoutMessage } from './calls/failures.js'
-import { Fates, ambiguous } from './writes/fates.js'
+import { RequestOutcomes, ambiguous } from './writes/request-outcomes.js'
 import type { Member } from './routing/members.js'
 import { OpenCalls } from './calls/open-calls.js'
 import { Readiness } from './calls/readiness.js'
@@ -61,7 +61,7 @@ export class Clerk implements ClerkLike {
   readonly direct: DirectCalls
   readonly #calls: OpenCalls
   readonly #routing: Routing
-  readonly #fates: Fates
+  readonly #fates: RequestOutcomes
   readonly #reads: Reads
   readonly #times: Times
   readonly #watches: Watches
@@ -86,7 +86,7 @@ export class Clerk implements ClerkLike {
     const giveUp = (call: Call, why: 'timeout' | 'aborted'): void => this.#giveUp(call, why)
     this.#hold = ports.hold
     this.#calls = new OpenCalls({ clock, timeoutMs, schedule, giveUp })
-    this.#fates = new Fates(this.#calls)
+    this.#fates = new RequestOutcomes(this.#calls)
     this.#routing = new Routing(
       {
         clock,

@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Diagnosis } from '@coppice/lookout/words'
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
-import { messageOf, type LastWords } from '@coppice/server/internal/base'
+import { messageOf, type CrashReason } from '@coppice/server/internal/base'
 import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './here.js'
 
@@ -119,7 +119,7 @@ function ofDead(
 }
 
 /** In words that go on with what comes after it. */
-function whatToMend({ code }: LastWords, address: string): string {
+function whatToMend({ code }: CrashReason, address: string): string {
   if (code === 'STORE_UNUSABLE') return 'Once that is done'
   if (code !== 'PORT_TAKEN') return 'When that is fixed'
   return `Find the process that uses the port: ss -ltnp "sport = :${parseHostPort(address)?.port}". Once it is free`

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
-import { lastWordsIn, type LastWords } from '@coppice/server/internal/base'
+import { readCrashReason, type CrashReason } from '@coppice/server/internal/base'
 import { readMachine, serverDirs } from '@coppice/server/internal/host'
 import { isRunning, startTimeOf } from '@coppice/server/internal/process'
 import { z } from 'zod'
@@ -30,7 +30,7 @@ export interface ServerHere {
   /** Room on its disk; undefined where the system does not tell. */
   readonly freeBytes: number | undefined
   /** Why it ended, if it said so. */
-  readonly lastWords: LastWords | undefined
+  readonly lastWords: CrashReason | undefined
   /** Whether somebody runs who starts it again by himself. */
   readonly isKept: boolean
   /** The command that starts it again. */
@@ -81,7 +81,7 @@ async function serverIn(
 ): Promise<ServerHere> {
   const space = await statfs(dir).catch(() => undefined)
   const freeBytes = space === undefined ? undefined : space.bavail * space.bsize
-  return { ...known, dir, hasData: existsSync(dir), freeBytes, lastWords: lastWordsIn(dir) }
+  return { ...known, dir, hasData: existsSync(dir), freeBytes, lastWords: readCrashReason(dir) }
 }
 
 /** Who had this directory last, by the file that each server leaves there. */

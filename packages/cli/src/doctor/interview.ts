@@ -11,7 +11,7 @@ import { silentOf, type Silent } from './diagnose.js'
 import type { KnownServer } from './known-servers.js'
 
 /** Who has not answered by then stands still. */
-const PATIENCE_MS = 1_500
+const TIMEOUT_MS = 1_500
 const OK = 200
 
 /** What one server said. */
@@ -42,7 +42,7 @@ export class Interview {
     const { connectAdmin } = await import('@coppice/clerk')
     const [{ options, dial }, way] = await Promise.all([wayTo(settings), httpWayTo(settings)])
     // Where it takes this process long to begin, others are as busy.
-    const timeout = Math.round(Math.max(PATIENCE_MS, performance.now()))
+    const timeout = Math.round(Math.max(TIMEOUT_MS, performance.now()))
     // A client of its own for each: one client speaks with the servers of one cluster only.
     return new Interview(
       (address, group = settings.group) => connectAdmin([address], { ...options, group, timeout }, dial),

@@ -7,7 +7,7 @@ import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
-const PATIENCE_MS = 5_000
+const TIMEOUT_MS = 5_000
 /** A machine is compiled, and its state is loaded. */
 const HOST_MS = 60_000
 /** The server loads the whole state and writes it to its disk. */
@@ -89,7 +89,7 @@ async function asked(
   { id, address }: Place,
   path: string,
   question?: object,
-  withinMs = PATIENCE_MS,
+  withinMs = TIMEOUT_MS,
 ): Promise<unknown> {
   const body = question instanceof Uint8Array ? { bytes: question } : question && { question }
   const what = { ...body, withinMs }

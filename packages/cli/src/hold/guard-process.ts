@@ -1,11 +1,11 @@
 // The guard of a command that runs while something is held (guard.ts starts it): kills the command
 // when its time is up, and ends it when its holder is gone.
-import { Family } from './family.js'
+import { ProcessTree } from './process-tree.js'
 import { guardClock, type GuardOrder } from './guard.js'
 
 const POLL_MS = 50
 let order = JSON.parse(process.argv[2]!) as GuardOrder
-const family = new Family(order.mark)
+const family = new ProcessTree(order.mark)
 let timer: NodeJS.Timeout | undefined
 
 process.on('message', (told: GuardOrder) => {

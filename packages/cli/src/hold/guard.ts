@@ -3,7 +3,7 @@
 // again while that is prolonged.
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { Family, type FamilyMark } from './family.js'
+import { ProcessTree, type FamilyMark } from './process-tree.js'
 
 /** What the guard is told. */
 export interface GuardOrder {
@@ -25,11 +25,11 @@ export function guardClock(): number {
 export function guardAhead(tag: string, leftMs: number): Guard | undefined {
   if (process.platform !== 'linux') return undefined
   const mark = { pid: undefined, tag, shared: undefined }
-  return new Guard(new Family(mark), true, { mark, killAt: guardClock() + leftMs })
+  return new Guard(new ProcessTree(mark), true, { mark, killAt: guardClock() + leftMs })
 }
 
 export class Guard {
-  readonly #family: Family
+  readonly #family: ProcessTree
   readonly #isOwnSession: boolean
   #process: ChildProcess
   #order: GuardOrder
@@ -41,7 +41,7 @@ export class Guard {
    * `isOwnSession`: of the command. Beside a command that shares a terminal's group the guard stays
    * in that group, too.
    */
-  constructor(family: Family, isOwnSession: boolean, order: GuardOrder) {
+  constructor(family: ProcessTree, isOwnSession: boolean, order: GuardOrder) {
     this.#order = order
     this.#family = family
     this.#isOwnSession = isOwnSession

@@ -6,7 +6,7 @@ import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import { passHangupOn } from '../base/interruption.js'
 import { noteAside } from '../base/output.js'
-import { Family, sharedGroup, type FamilyMark } from './family.js'
+import { ProcessTree, sharedGroup, type FamilyMark } from './process-tree.js'
 import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.js'
 
 /** As a shell reports a command that cannot be found or run. */
@@ -76,7 +76,7 @@ class Running {
   // On a terminal it must stay in the group of the foreground to read from it, and to open it.
   readonly #isOwnSession = !isatty(0)
   readonly #exit: Promise<number>
-  readonly #family: Family
+  readonly #family: ProcessTree
   readonly #guard: Guard | undefined
   readonly #mark: FamilyMark
   readonly #handlers = new Map<NodeJS.Signals, () => void>()
@@ -111,7 +111,7 @@ class Running {
       child.once('exit', (code, by) => resolve(code ?? EXIT_SIGNAL + (by === null ? 0 : constants.signals[by])))
     })
     this.#mark = { pid: child.pid ?? 0, tag, shared }
-    this.#family = new Family(this.#mark)
+    this.#family = new ProcessTree(this.#mark)
     // A command that cannot be run has nothing to guard.
     if (child.pid !== undefined) this.#guard = new Guard(this.#family, this.#isOwnSession, this.#order())
     ahead?.end()

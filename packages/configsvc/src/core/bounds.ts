@@ -19,14 +19,14 @@ export const SHORT_ROUND_MS = 300
 /** Rounds in a row that are no shorter than one before: the learner comes no nearer. */
 export const LONGER_ROUNDS = 3
 /** Such a learner joins if its rounds take this many T_fail at the most. */
-export const LONGEST_ROUND_FACTOR = 3
+export const MAX_ROUND_FACTOR = 3
 /**
  * A target that the group cannot do without (minReplicas) may install for this long without visible
  * progress, ms.
  */
-export const INSTALL_PATIENCE_MS = 30_000
+export const INSTALL_TIMEOUT_MS = 30_000
 /** A learner that makes no progress for so long has failed, ms. */
-export const LEARN_PATIENCE_MS = 15_000
+export const LEARN_TIMEOUT_MS = 15_000
 /**
  * A learner is given up after this many T_fail of silence: nothing is stopped meanwhile, and
  * installing a snapshot may stall it.
@@ -65,7 +65,7 @@ export const OPERATOR_TRIES = 5
 export const AFFINITY_FACTOR = 2
 export const AFFINITY_PARTS = 3
 /** … and at least so many in each: fewer say nothing about where the load is. */
-export const AFFINITY_LEAST_WRITES = 3
+export const AFFINITY_MIN_WRITES = 3
 /**
  * Servers one group may have registered, operator requests that may wait in one group.
  */
@@ -79,7 +79,7 @@ export const MAX_TIMEOUT_FACTOR = 4
  * A server that is to become a config server has so long to answer and to take over what is chosen,
  * ms.
  */
-export const JOIN_PATIENCE_MS = 5_000
+export const JOIN_TIMEOUT_MS = 5_000
 /**
  * A leader that goes down lets an attempt that runs end first, and looks for a server that can
  * lead, for so long at the most, ms.

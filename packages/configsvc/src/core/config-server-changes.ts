@@ -15,7 +15,7 @@ import type {
   Sender,
   StoreId,
 } from '@coppice/protocol'
-import { JOIN_PATIENCE_MS, MAX_CONFIG_SERVERS, MAX_FORMER_CONFIG_SERVERS } from './bounds.js'
+import { JOIN_TIMEOUT_MS, MAX_CONFIG_SERVERS, MAX_FORMER_CONFIG_SERVERS } from './bounds.js'
 import { withResult } from './group/operators.js'
 import type { Asker } from './group/operators.js'
 import type { ConfigOptions } from './io.js'
@@ -24,7 +24,7 @@ import type { Electorate } from './register/electorate.js'
 import type { Proposer } from './register/proposer.js'
 import type { ConfirmRounds } from './register/rounds.js'
 import { refusalOfConfigServer } from './several-groups.js'
-import { Whereabouts } from './whereabouts.js'
+import { AddressTracker } from './address-tracker.js'
 
 export type ChangeRequest = Extract<ClientToConfig, { kind: 'changeConfigServers' }>
 
@@ -53,7 +53,7 @@ export class ConfigServerChanges {
   removedSelf = false
   readonly #host: ChangesHost
   #pending: Pending | undefined
-  readonly #whereabouts: Whereabouts
+  readonly #whereabouts: AddressTracker
   /** Groups whose copy of the list is being brought up to date. */
   readonly #copying = new Set<GroupName>()
   /** The list that all groups have, and how many they were: with hundreds it is not looked for each time. */
@@ -61,7 +61,7 @@ export class ConfigServerChanges {
 
   constructor(host: ChangesHost) {
     this.#host = host
-    this.#whereabouts = new Whereabouts(host.proposers)
+    this.#whereabouts = new AddressTracker(host.proposers)
   }
 
   /** A change is under way, or a copy of the list is behind. */
@@ -160,7 +160,7 @@ export class ConfigServerChanges {
     const { storeId } = electorate.learner
     const holdsAll = storeId !== undefined && [...proposers.values()].every((x) => x.heldBy(storeId))
     if (!holdsAll || !this.#answers(storeId)) {
-      if (now - p.learningSince! < JOIN_PATIENCE_MS) return
+      if (now - p.learningSince! < JOIN_TIMEOUT_MS) return
       const why = storeId === undefined ? `does not answer at ${add.address}` : 'did not take over all that is chosen'
       return this.#fail(p, `${add.id} ${why}; nothing was changed`)
     }

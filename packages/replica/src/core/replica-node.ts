@@ -17,7 +17,7 @@ import type {
   ZoneWrites,
 } from '@coppice/protocol'
 import { Questions } from './access/questions.js'
-import { Standing } from './access/standing.js'
+import { TokenRevalidator } from './access/token-revalidator.js'
 import { TokenRequests } from './access/token-requests.js'
 import { Announcement } from './epochs/announcement.js'
 import { Backup } from './writes/backup.js'
@@ -104,7 +104,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   readonly #watches: Watches
   readonly #questions: Questions
   readonly #tokens: TokenRequests
-  readonly #standing: Standing
+  readonly #standing: TokenRevalidator
   readonly #quiescence: Quiescence
   #released = 0
   #begun = false
@@ -142,7 +142,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#watches = new Watches(s, this.#lease, this.#reporter, this.#reads.ping)
     this.#questions = new Questions(s, this.#lease, this.#reads.ping)
     this.#tokens = new TokenRequests(s, this.#primary, this.#switch)
-    this.#standing = new Standing(s, this.#reads, this.#watches)
+    this.#standing = new TokenRevalidator(s, this.#reads, this.#watches)
     this.#quiescence = new Quiescence(s, this.#replication, this.#watches, this.#reporter, this.#lease)
     this.#alarms = new SpaceAlarms(s)
     this.#released = s.commitIndex

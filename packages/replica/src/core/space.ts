@@ -10,9 +10,9 @@ import type { MachineSize } from './state/state-machine.js'
  * Memory that the machine would use again counts only together with free memory of the system: so
  * many times as much at the most. Another process may take that away.
  */
-const MOST_SPARE = 4
+const MAX_SPARE = 4
 /** A snapshot is written while so much is left beside it: a store that meets the end of its disk ends. */
-const LEAST_BESIDE_SNAPSHOT = FREE_DISK_WATERMARK_BYTES / 8
+const MIN_BESIDE_SNAPSHOT = FREE_DISK_WATERMARK_BYTES / 8
 /** Of the log's usual length, where nothing is left. */
 const SHORTEST_LOG = 1 / 8
 
@@ -31,14 +31,14 @@ export class Space implements Room {
     if (memory === undefined) this.memory = undefined
     else {
       const { freeBytes, limitBytes } = memory
-      const mostBytes = Math.min(freeBytes + (size?.spareBytes ?? 0), freeBytes * MOST_SPARE)
+      const mostBytes = Math.min(freeBytes + (size?.spareBytes ?? 0), freeBytes * MAX_SPARE)
       this.memory = { freeBytes: Math.floor(mostBytes), limitBytes }
     }
   }
 
   /** Whether the next snapshot, or the rest of one that is being written, fits on the disk. */
   get fitsSnapshot(): boolean {
-    return this.freeDiskBytes >= LEAST_BESIDE_SNAPSHOT
+    return this.freeDiskBytes >= MIN_BESIDE_SNAPSHOT
   }
 
   /** What this server is short of, in words that follow its name; undefined: it has room. */

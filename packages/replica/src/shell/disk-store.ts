@@ -12,7 +12,7 @@ import type { SegmentFiles } from './log/segment-files.js'
 import { SegmentLog } from './log/segment-log.js'
 import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
-import { openSealed } from './sealed-bytes.js'
+import { verifyChecksum } from './checksummed-bytes.js'
 import { sliceLog } from './slice-log.js'
 import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
 import { StoreImage, type StoreView } from './store-image.js'
@@ -346,7 +346,7 @@ export class DiskStore implements ReplicaStorage {
 
   #chunkOf({ slot, header }: NonNullable<Manifest['snapshot']>, chunk: number): Uint8Array {
     const sealed = this.tables.chunks.get([slot, chunk])
-    const bytes = sealed === undefined ? undefined : openSealed(sealed)
+    const bytes = sealed === undefined ? undefined : verifyChecksum(sealed)
     if (bytes !== undefined) return bytes
     throw damaged(this.path, `piece ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
   }

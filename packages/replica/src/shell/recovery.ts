@@ -3,7 +3,7 @@
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
 import type { SegmentLog } from './log/segment-log.js'
-import { openSealed } from './sealed-bytes.js'
+import { verifyChecksum } from './checksummed-bytes.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
 import type { StoreView } from './store-image.js'
 import { damaged } from './store-marks.js'
@@ -42,7 +42,7 @@ async function recoverSnapshot(
   for (let chunk = 0; chunk < header.chunks; chunk++) {
     const sealed = t.chunks.get([slot, chunk])
     if (sealed === undefined) throw damaged(t.path, `piece ${chunk} of ${header.chunks} of ${name} is missing`)
-    const piece = openSealed(sealed)
+    const piece = verifyChecksum(sealed)
     if (piece === undefined)
       throw damaged(t.path, `piece ${chunk} of ${header.chunks} of ${name} is damaged (its checksum differs)`)
     sink.snapshotChunk(header, chunk, piece)

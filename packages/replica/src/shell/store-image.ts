@@ -14,7 +14,7 @@ import {
   dropSnapshot,
   type Manifest,
 } from './manifest.js'
-import { SEAL_BYTES, sealBytes } from './sealed-bytes.js'
+import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
 import { needMark, putMark, readManifest, STORE_KIND, SWITCHED_STORE_FORMAT, type LogMark } from './store-marks.js'
 import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
 
@@ -55,7 +55,7 @@ export class StoreImage implements StoreView {
     for (const write of writes) this.#plan(write, segments, pieces)
     const end = segments.end(this.manifest)
     const lent = pieces.map(([key, bytes]) => {
-      const sealed = sealBytes(bytes, this.#memory.take(SEAL_BYTES + bytes.length))
+      const sealed = withChecksum(bytes, this.#memory.take(SEAL_BYTES + bytes.length))
       this.#tables.chunks.put(key, sealed)
       return sealed
     })

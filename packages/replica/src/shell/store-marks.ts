@@ -6,7 +6,7 @@ import type { Index } from '@coppice/protocol'
 import { StartupError } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../core/io.js'
 import { checkManifest, type Manifest } from './manifest.js'
-import { openSealed, sealJson } from './sealed-bytes.js'
+import { verifyChecksum, sealJson } from './checksummed-bytes.js'
 import type { StoreTables } from './store-tables.js'
 
 /** Version of the layout of store-tables.ts and of the values in it. */
@@ -54,7 +54,7 @@ export function damaged(path: string, what: string): StartupError {
 export function readMark<N extends MarkName>(t: StoreTables, name: N): Marks[N] | undefined {
   const sealed = t.marks.get(name)
   if (sealed === undefined) return undefined
-  const bytes = openSealed(sealed)
+  const bytes = verifyChecksum(sealed)
   if (bytes === undefined) throw damaged(t.path, `the mark "${name}" is damaged (its checksum differs)`)
   return JSON.parse(Buffer.from(bytes).toString('utf8')) as Marks[N]
 }

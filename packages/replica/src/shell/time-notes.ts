@@ -8,7 +8,7 @@ import type { Epoch, Millis, StoreId } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/runtime/server'
 import type { KeptTime } from '../core/io.js'
-import { openSealed, sealBytes } from './sealed-bytes.js'
+import { verifyChecksum, withChecksum } from './checksummed-bytes.js'
 
 /** The file in a data directory. Releases before it was there leave it alone. */
 export const TIME_FILE = 'time'
@@ -58,7 +58,7 @@ export class TimeFile implements TimeNotes {
   read(): (NotedTime & { readonly agoMs: Millis }) | undefined {
     let note: Note
     try {
-      const bytes = openSealed(readFileSync(this.#path))
+      const bytes = verifyChecksum(readFileSync(this.#path))
       if (bytes === undefined) return undefined
       note = JSON.parse(Buffer.from(bytes).toString('utf8')) as Note
     } catch (error) {
@@ -79,7 +79,7 @@ export class TimeFile implements TimeNotes {
     // A disk that hangs gets one at a time.
     if (note === undefined || this.#writing || this.#closed) return
     this.#next = undefined
-    const sealed = sealBytes(Buffer.from(JSON.stringify(note).padEnd(FILE_BYTES), 'utf8'))
+    const sealed = withChecksum(Buffer.from(JSON.stringify(note).padEnd(FILE_BYTES), 'utf8'))
     try {
       this.#fd ??= openSync(this.#path, constants.O_RDWR | constants.O_CREAT, 0o600)
     } catch (error) {

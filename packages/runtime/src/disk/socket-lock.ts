@@ -26,7 +26,7 @@ const HELD = 'lock.held'
 /** Of a directory that is about to become `lock.held`. */
 const OWN_PREFIX = 'lock.own-'
 /** Bytes of a path that a socket's address takes. */
-const LONGEST_ADDRESS = 107
+const MAX_ADDRESS_LENGTH = 107
 
 /**
  * Takes the directory; undefined: somebody has it. Rejects where the file system cannot hold a
@@ -129,7 +129,7 @@ function answers(path: string): Promise<boolean> {
 /** Runs `use` with an address for `dir`/`name`, which may be longer than an address can be. */
 async function withAddress<T>(dir: string, name: string, use: (address: string) => Promise<T>): Promise<T> {
   const path = join(dir, name)
-  if (Buffer.byteLength(path) <= LONGEST_ADDRESS) return use(path)
+  if (Buffer.byteLength(path) <= MAX_ADDRESS_LENGTH) return use(path)
   const fd = openSync(dir, 'r')
   try {
     return await use(`/proc/self/fd/${fd}/${name}`)

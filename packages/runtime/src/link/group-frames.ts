@@ -9,13 +9,13 @@ import { nodeText } from '../process/node-bytes.js'
 const FRAME_OF_GROUP = 0xe0
 
 /** For whom a server speaks. */
-export interface Speaker {
+export interface GroupAddress {
   readonly group: GroupName
   readonly storeId: StoreId
 }
 
 /** What goes before each message of a further group. */
-export function groupHeader({ group, storeId }: Speaker): Uint8Array {
+export function groupHeader({ group, storeId }: GroupAddress): Uint8Array {
   const names = [group, storeId].map((name) => nodeText.encode(name))
   return Uint8Array.from([FRAME_OF_GROUP, ...names.flatMap((name) => [name.length, ...name])])
 }
@@ -30,7 +30,7 @@ export function headerLength(bytes: Uint8Array): number {
 }
 
 /** For whom it is said; `length`: of the header, not 0. */
-export function speakerIn(bytes: Uint8Array, length: number): Speaker {
+export function speakerIn(bytes: Uint8Array, length: number): GroupAddress {
   const storeAt = 2 + bytes[1]!
   return {
     group: nodeText.decode(bytes.subarray(2, storeAt)),

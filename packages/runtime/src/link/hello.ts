@@ -108,7 +108,7 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
 }
 
 export const MAX_TRUSTED_CAS = 8
-const LONGEST_FIELD = 255
+const MAX_FIELD_LENGTH = 255
 
 /**
  * Reads the body of a hello frame. Of another version only the number is read: the refusal names
@@ -124,7 +124,7 @@ export function decodeHello(body: Uint8Array): Hello {
     throw new DecodeError('invalid handshake: unknown role')
   const text = (name: string): string => {
     const value = known ? (json[name] ?? '') : ''
-    if (typeof value === 'string' && value.length <= LONGEST_FIELD) return value
+    if (typeof value === 'string' && value.length <= MAX_FIELD_LENGTH) return value
     throw new DecodeError(`invalid handshake: malformed ${name}`)
   }
   const speaks = json['speaks'] ?? PROTOCOL_VERSION

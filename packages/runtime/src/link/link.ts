@@ -26,7 +26,7 @@ import {
 import { ClusterAgreement } from './cluster-agreement.js'
 import { FIRST_TRANSPORT_KIND, FRAME_HELLO, FRAME_PING, FRAME_REFUSED, frameOf, FRAMING } from './framing.js'
 import { DEAD_BEATS, joinHeartbeat, leaveHeartbeat, PING_BEATS } from './heartbeat.js'
-import { headerLength, knowsGroups, speakerIn, type Speaker } from './group-frames.js'
+import { headerLength, knowsGroups, speakerIn, type GroupAddress } from './group-frames.js'
 import {
   certificateRefusal,
   decodeHello,
@@ -54,7 +54,7 @@ export interface LinkOwner {
   refuse(theirs: Hello): Refusal | undefined
   onOpen(link: Link): void
   /** `speaker`: for whom a server says it; undefined: for the group of its hello. */
-  onMessage(link: Link, message: Message, speaker: Speaker | undefined): void
+  onMessage(link: Link, message: Message, speaker: GroupAddress | undefined): void
   /** Once. `refusal`: the hello of one end was refused by the other. */
   onClose(link: Link, reason: string, refusal: Refusal | undefined): void
   /** The other end says its cluster while ours is not known yet. */
@@ -64,11 +64,11 @@ export interface LinkOwner {
 /** What came, and for whom it was said. */
 interface Said {
   readonly message: Message
-  readonly speaker: Speaker | undefined
+  readonly speaker: GroupAddress | undefined
 }
 
 /** A closed socket whose other end does not answer is cut after this. */
-const CLOSE_PATIENCE_MS = 1_000
+const CLOSE_TIMEOUT_MS = 1_000
 
 export class Link {
   /** Whether this end opened the connection. */
@@ -357,7 +357,7 @@ export class Link {
   #endChannel(reason: string, code: number): void {
     this.#queue.end()
     this.#cancelCut?.()
-    const cut = setTimeout(() => this.#channel.cut(), CLOSE_PATIENCE_MS).unref()
+    const cut = setTimeout(() => this.#channel.cut(), CLOSE_TIMEOUT_MS).unref()
     this.#cancelCut = () => clearTimeout(cut)
     this.#channel.close(code, reason)
   }

@@ -9,7 +9,7 @@ import { monotonicMs } from '../time/timers.js'
 import type { LinkRole } from './hello.js'
 
 const FIRST_BACKOFF_MS = 20
-const LONGEST_BACKOFF_MS = 500
+const MAX_BACKOFF_MS = 500
 /** Messages kept while a peer is dialed; the cores repeat what matters. */
 const DIAL_QUEUE_BYTES = 4 * 1024 * 1024
 /** Places where a peer is looked for. */
@@ -155,7 +155,7 @@ export class Peer {
     }
     const jitter = 0.5 + systemRandom()
     this.#dialNotBefore = monotonicMs() + this.#backoffMs * jitter
-    this.#backoffMs = backoffMs(1, this.#backoffMs, LONGEST_BACKOFF_MS)
+    this.#backoffMs = backoffMs(1, this.#backoffMs, MAX_BACKOFF_MS)
   }
 
   #openLink(): Link | undefined {
@@ -194,7 +194,7 @@ export class Peer {
     } catch {
       // Not an address; the configuration that named it must be changed.
       this.#lookElsewhere()
-      this.#dialNotBefore = monotonicMs() + LONGEST_BACKOFF_MS
+      this.#dialNotBefore = monotonicMs() + MAX_BACKOFF_MS
     }
     return this.#outbound
   }

@@ -73,8 +73,8 @@ export function createLogger(options: LoggerOptions): Logger {
   }
 }
 
-const LONGEST_STRING = 500
-const LONGEST_LIST = 32
+const MAX_STRING_LENGTH = 500
+const MAX_LIST_LENGTH = 32
 
 /** Fields as they may be shown: bytes as their length, long strings cut. */
 export function plainFields(fields: LogFields = {}): Record<string, unknown> {
@@ -90,12 +90,12 @@ function plainField(value: unknown): unknown {
     case 'undefined':
       return value
     case 'string':
-      return value.length > LONGEST_STRING ? `${value.slice(0, LONGEST_STRING)}…` : value
+      return value.length > MAX_STRING_LENGTH ? `${value.slice(0, MAX_STRING_LENGTH)}…` : value
     case 'object':
       if (value === null) return null
       if (value instanceof Error) return value.stack ?? value.message
       if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`
-      if (Array.isArray(value)) return value.slice(0, LONGEST_LIST).map(plainField)
+      if (Array.isArray(value)) return value.slice(0, MAX_LIST_LENGTH).map(plainField)
       return plainFields(value as LogFields)
     default:
       return typeof value

@@ -7,12 +7,12 @@ import { monotonicMs } from '../time/timers.js'
 
 /** Of the limit, the part that clients never get, and its bounds. */
 const RESERVED_PART = 1 / 4
-const LEAST_RESERVED = 64
-const MOST_RESERVED = 1_024
+const MIN_RESERVED = 64
+const MAX_RESERVED = 1_024
 /**
  * A file that cannot be opened for want of places is tried for so long: connections end meanwhile.
  */
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 const AGAIN_MS = 50
 
 /**
@@ -27,7 +27,7 @@ export interface ConnectionLimits {
 
 /** The share of connections in so many open files. */
 export function connectionLimits(files: number): ConnectionLimits {
-  const reserved = Math.min(Math.max(files * RESERVED_PART, LEAST_RESERVED), MOST_RESERVED, files / 2)
+  const reserved = Math.min(Math.max(files * RESERVED_PART, MIN_RESERVED), MAX_RESERVED, files / 2)
   const clients = Math.floor(files - reserved)
   return { files, clients, all: clients + Math.floor(reserved / 4) }
 }
@@ -76,7 +76,7 @@ export function acceptedConnections(): { readonly count: number; readonly most: 
  * more.
  */
 export async function withPatience<T>(open: () => Promise<T>): Promise<T> {
-  const until = monotonicMs() + PATIENCE_MS
+  const until = monotonicMs() + TIMEOUT_MS
   for (;;) {
     try {
       return await open()

@@ -1,7 +1,7 @@
 // The groups that one server process hosts, as its wire sees them: who hears what is said to each, and
 // who its clients are.
 import type { GroupName, Message, Sender } from '@coppice/protocol'
-import type { Speaker } from '../link/group-frames.js'
+import type { GroupAddress } from '../link/group-frames.js'
 import { groupInPath } from '../http/group-in-path.js'
 import type { Hello } from '../link/hello.js'
 import type { Http2Connection, OnRequest } from '../http/request.js'
@@ -9,7 +9,7 @@ import type { ServerClients } from './server-clients.js'
 import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
 /** A group's place on the wire of its process. */
-export interface Seat<R extends ServerRole> extends Speaker {
+export interface GroupBinding<R extends ServerRole> extends GroupAddress {
   readonly handlers: WireHandlers<R>
   readonly clients: ServerClients<R>
   readonly requests?: OnRequest | undefined
@@ -17,35 +17,35 @@ export interface Seat<R extends ServerRole> extends Speaker {
 
 export class GroupSeats<R extends ServerRole> {
   /** The one of the server's hello. */
-  readonly #first: Seat<R>
+  readonly #first: GroupBinding<R>
   readonly #role: R
-  readonly #further = new Map<GroupName, Seat<R>>()
+  readonly #further = new Map<GroupName, GroupBinding<R>>()
 
-  constructor(role: R, first: Seat<R>) {
+  constructor(role: R, first: GroupBinding<R>) {
     this.#role = role
     this.#first = first
   }
 
-  get all(): readonly Seat<R>[] {
+  get all(): readonly GroupBinding<R>[] {
     return [this.#first, ...this.#further.values()]
   }
 
-  add(seat: Seat<R>): void {
+  add(seat: GroupBinding<R>): void {
     if (this.of(seat.group) !== undefined) throw new Error(`group ${seat.group} is hosted here already`)
     this.#further.set(seat.group, seat)
   }
 
-  remove(seat: Seat<R>): void {
+  remove(seat: GroupBinding<R>): void {
     this.#further.delete(seat.group)
   }
 
   /** undefined: this server does not host it. */
-  of(group: GroupName): Seat<R> | undefined {
+  of(group: GroupName): GroupBinding<R> | undefined {
     return group === this.#first.group ? this.#first : this.#further.get(group)
   }
 
   /** Gives a message of another server to the group that it is for; one that is not here hears nothing. */
-  hear(theirs: Hello, sender: Sender, message: Message, speaker: Speaker | undefined): void {
+  hear(theirs: Hello, sender: Sender, message: Message, speaker: GroupAddress | undefined): void {
     const from = speaker === undefined ? sender : { ...sender, storeId: speaker.storeId }
     const seat = this.#role === 'config' ? this.#first : this.of(groupOf(theirs, message, speaker) ?? this.#first.group)
     seat?.handlers.onMessage(from, message as WireMessages[R]['hears'])
@@ -64,7 +64,7 @@ export class GroupSeats<R extends ServerRole> {
 }
 
 /** A config server serves all groups, and names the one it means in the message. */
-function groupOf(theirs: Hello, message: Message, speaker: Speaker | undefined): GroupName | undefined {
+function groupOf(theirs: Hello, message: Message, speaker: GroupAddress | undefined): GroupName | undefined {
   if (theirs.role !== 'config') return speaker?.group ?? theirs.group
   return 'group' in message ? message.group : undefined
 }

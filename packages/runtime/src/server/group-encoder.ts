@@ -10,7 +10,7 @@ import {
   type FromReplicaServer,
   type Message,
 } from '@coppice/protocol'
-import { groupHeader, knowsGroups, type Speaker } from '../link/group-frames.js'
+import { groupHeader, knowsGroups, type GroupAddress } from '../link/group-frames.js'
 import { joined } from '../process/concat-bytes.js'
 import { nodeText } from '../process/node-bytes.js'
 import type { Peer } from '../link/peer.js'
@@ -18,13 +18,13 @@ import { SharedBytes } from '../link/shared-bytes.js'
 
 type Append = Extract<FromReplicaServer, { kind: 'append' }>
 
-export class Voice {
+export class GroupEncoder {
   readonly #header: Uint8Array | undefined
   readonly #appends: SharedBytes<Append>
   readonly #proposals: SharedBytes<Message>
 
   /** `speaker`: undefined: it speaks for the group of the server's hello. */
-  constructor(speaker?: Speaker) {
+  constructor(speaker?: GroupAddress) {
     this.#header = speaker === undefined ? undefined : groupHeader(speaker)
     this.#appends = new SharedBytes<Append>(isSameAppend, this.#header)
     this.#proposals = new SharedBytes<Message>((a, b) => a === b, this.#header)

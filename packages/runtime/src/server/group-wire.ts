@@ -4,10 +4,10 @@ import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
 import type { Shown } from './caller.js'
 import type { Doorkeeper } from '../link/channel.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
-import type { Seat } from './group-bindings.js'
+import type { GroupBinding } from './group-bindings.js'
 import type { PeerLink } from '../link/peer.js'
 import type { Door } from '../tls/credentials.js'
-import { Voice } from './group-encoder.js'
+import { GroupEncoder } from './group-encoder.js'
 import type { HostWire, ServerRole, WireMessages } from './wire-types.js'
 
 /** What a group has of the process that hosts it. */
@@ -17,21 +17,21 @@ export interface SharedWire {
   readonly door: Door
   readonly certificate: Doorkeeper['certificate']
   setAddress(id: NodeId, address: string, dial?: boolean): void
-  say(to: NodeId, message: Message, voice: Voice): void
+  say(to: NodeId, message: Message, voice: GroupEncoder): void
 }
 
 export class GroupWire<R extends ServerRole> implements HostWire<R> {
   readonly #shared: SharedWire
-  readonly #seat: Seat<R>
-  readonly #voice: Voice
+  readonly #seat: GroupBinding<R>
+  readonly #voice: GroupEncoder
   readonly #leave: () => void
   #closed = false
 
   /** `leave` gives its place up. */
-  constructor(shared: SharedWire, seat: Seat<R>, leave: () => void) {
+  constructor(shared: SharedWire, seat: GroupBinding<R>, leave: () => void) {
     this.#shared = shared
     this.#seat = seat
-    this.#voice = new Voice(seat)
+    this.#voice = new GroupEncoder(seat)
     this.#leave = leave
   }
 

@@ -72,7 +72,7 @@ const STALL_MS = 100
 /** One of many is told about its process every so many pulses. */
 const HEALTH_PULSES = 10
 /** Under load a capture still gets one piece this often. */
-const CAPTURE_AT_LEAST_MS = 10
+const MAX_CAPTURE_INTERVAL_MS = 10
 
 const TICK = { kind: 'tick' } as const
 const FLUSH = { kind: 'flush' } as const
@@ -293,7 +293,7 @@ export class NodeDriver<I, E> {
     if (core.wantsFlush === true) this.#run(FLUSH as I)
     if (this.#core?.wantsCapture === true && !this.#stopped) {
       const now = this.#clock.now()
-      if (quiet || now - this.#capturedAt >= CAPTURE_AT_LEAST_MS) {
+      if (quiet || now - this.#capturedAt >= MAX_CAPTURE_INTERVAL_MS) {
         this.#capturedAt = now
         this.#run(CAPTURE as I)
       }

@@ -7,7 +7,7 @@ import { setTimeout } from '../time/timers.js'
 /** A process that ends closes its connections one after the other, its listening one perhaps last. */
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 
-export class ServerDoors {
+export class PortProber {
   readonly #knock: (address: string) => Promise<Knock>
   readonly #onGone: (server: ServerStore) => void
   readonly #isLinked: (id: NodeId) => boolean

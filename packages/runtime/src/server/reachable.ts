@@ -7,7 +7,7 @@ import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protoc
 import { StartupError } from '../process/startup-error.js'
 import { monotonicMs, setTimeout } from '../time/timers.js'
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 const PAUSE_MS = 500
 
 /**
@@ -25,7 +25,7 @@ export async function reachableAddress(bound: string, others: readonly string[])
     if (another === undefined) return textOfHostPort({ host: own, port })
     throw unknown(bound, `this host has several addresses (${own}, ${another}, …)`)
   }
-  const deadline = monotonicMs() + PATIENCE_MS
+  const deadline = monotonicMs() + TIMEOUT_MS
   for (;;) {
     for (const { host, port: theirs } of hosts) {
       const own = await addressTowards(host, theirs)

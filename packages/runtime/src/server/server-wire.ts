@@ -13,7 +13,7 @@ import {
 import type { Shown } from './caller.js'
 import type { Channel, Doorkeeper, Listener, Transport } from '../link/channel.js'
 import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.js'
-import { GroupSeats, type Seat } from './group-bindings.js'
+import { GroupSeats, type GroupBinding } from './group-bindings.js'
 import { GroupWire } from './group-wire.js'
 import type { Hello, Refusal } from '../link/hello.js'
 import { Link, type LinkOwner } from '../link/link.js'
@@ -21,9 +21,9 @@ import { wsTransport } from '../websocket/listener.js'
 import { Peer, type PeerLink } from '../link/peer.js'
 import { randomId } from '../process/random.js'
 import { ServerClients } from './server-clients.js'
-import { ServerDoors } from './port-prober.js'
+import { PortProber } from './port-prober.js'
 import type { Door } from '../tls/credentials.js'
-import { Voice } from './group-encoder.js'
+import { GroupEncoder } from './group-encoder.js'
 import type { GroupOnWire, HostWire, InboundRole, ServerRole, ServerWireOptions, WireMessages } from './wire-types.js'
 import { ANY_CONFIG_SERVER } from '../http/relay-path.js'
 
@@ -37,16 +37,16 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   readonly #peers = new Map<NodeId, Peer>()
   /** The groups hosted here, and their clients. */
   readonly #seats: GroupSeats<R>
-  readonly #first: Seat<R>
+  readonly #first: GroupBinding<R>
   /** Connections that have not finished their hello. */
   readonly #strangers = new Set<Link>()
   #listener: Listener | undefined
   #closed = false
   #door: Door
   readonly #forgetDoor: (() => void) | undefined
-  readonly #voice = new Voice()
+  readonly #voice = new GroupEncoder()
   /** Who looks whether replica servers are still there. */
-  readonly #doors: ServerDoors | undefined
+  readonly #doors: PortProber | undefined
 
   constructor(options: ServerWireOptions<R>) {
     this.#options = options
@@ -164,12 +164,12 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return peers.filter((peer) => peer.role === 'config').flatMap((peer) => peer.addresses.slice(0, 1))
   }
 
-  #say(to: NodeId, message: Message, voice: Voice): void {
+  #say(to: NodeId, message: Message, voice: GroupEncoder): void {
     const peer = this.#closed ? undefined : this.#peers.get(to)
     if (peer !== undefined) voice.say(peer, message)
   }
 
-  #seatOf({ group, storeId, handlers, requests, logger }: GroupOnWire<R>): Seat<R> {
+  #seatOf({ group, storeId, handlers, requests, logger }: GroupOnWire<R>): GroupBinding<R> {
     return { group, storeId, handlers, requests, clients: new ServerClients(handlers, logger, this.#door) }
   }
 
@@ -194,12 +194,12 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     }
   }
 
-  #makeDoors(): ServerDoors | undefined {
+  #makeDoors(): PortProber | undefined {
     const { handlers } = this.#options
     const { knock } = this.#transport
     if (handlers.onServerGone === undefined || knock === undefined) return undefined
     const isLinked = (id: NodeId): boolean => this.#peers.get(id)?.state.connected === true
-    return new ServerDoors(knock, isLinked, (server) => {
+    return new PortProber(knock, isLinked, (server) => {
       if (!this.#closed) handlers.onServerGone!(server)
     })
   }

@@ -21,7 +21,7 @@ import type {
 import type { Shown } from './caller.js'
 import type { ClientObserver, ObservedClient } from './client-observer.js'
 import type { Doorkeeper, Transport } from '../link/channel.js'
-import type { Speaker } from '../link/group-frames.js'
+import type { GroupAddress } from '../link/group-frames.js'
 import type { OnRequest } from '../http/request.js'
 import type { Logger } from '../process/logger.js'
 import type { PeerLink } from '../link/peer.js'
@@ -62,7 +62,7 @@ export interface WireHandlers<R extends ServerRole> {
 
 /** What an accepted connection turned out to be. */
 export interface InboundRole {
-  onMessage(message: Message, speaker: Speaker | undefined): void
+  onMessage(message: Message, speaker: GroupAddress | undefined): void
   onClose(reason: string): void
 }
 

@@ -5,7 +5,7 @@ import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeo
 import { atEndOfTurn } from './turn.js'
 
 // Node keeps larger delays as 1 ms.
-const LONGEST_TIMER_MS = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
 
@@ -18,7 +18,7 @@ export const systemClock: Required<Clock> = {
   },
   onJump: (run) => machine.onJump(run),
   after(delayMs, run) {
-    const timer = setTimeout(run, Math.min(Math.max(Math.ceil(delayMs), 0), LONGEST_TIMER_MS))
+    const timer = setTimeout(run, Math.min(Math.max(Math.ceil(delayMs), 0), MAX_TIMER_MS))
     timer.unref()
     return () => clearTimeout(timer)
   },
@@ -31,6 +31,6 @@ export const systemClock: Required<Clock> = {
  * meanwhile.
  */
 export function holdProcess(): () => void {
-  const timer = setInterval(() => undefined, LONGEST_TIMER_MS)
+  const timer = setInterval(() => undefined, MAX_TIMER_MS)
   return () => clearInterval(timer)
 }

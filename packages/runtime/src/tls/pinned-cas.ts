@@ -8,7 +8,7 @@ import { certificateFrom } from './proof.js'
 
 const FINGERPRINT = /^sha256:[0-9a-f]{64}$/
 /** Certificates of a chain that are looked at. */
-const LONGEST_CHAIN = 10
+const MAX_CHAIN_LENGTH = 10
 
 export class PinnedCas {
   readonly #wanted: ReadonlySet<string>
@@ -41,12 +41,12 @@ export class PinnedCas {
  */
 function* chainOf(socket: TLSSocket): Generator<X509Certificate, void> {
   let certificate = certificateFrom(socket)
-  for (let i = 0; i < LONGEST_CHAIN && certificate !== undefined; i++) {
+  for (let i = 0; i < MAX_CHAIN_LENGTH && certificate !== undefined; i++) {
     yield certificate
     certificate = certificate.issuerCertificate
   }
   let detailed: Partial<DetailedPeerCertificate> | null | undefined = socket.getPeerCertificate(true)
-  for (let i = 0; i < LONGEST_CHAIN && detailed?.raw !== undefined; i++) {
+  for (let i = 0; i < MAX_CHAIN_LENGTH && detailed?.raw !== undefined; i++) {
     yield new X509Certificate(detailed.raw)
     detailed = detailed.issuerCertificate
   }

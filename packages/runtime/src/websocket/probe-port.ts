@@ -4,7 +4,7 @@ import { parseHostPort } from '@coppice/protocol'
 import { connect } from 'node:net'
 import { lookup } from '../dns/lookup.js'
 
-const PATIENCE_MS = 200
+const TIMEOUT_MS = 200
 
 /** `silent`: neither, in this time. */
 export type Knock = 'open' | 'refused' | 'silent'
@@ -19,7 +19,7 @@ export function knockAt(address: string): Promise<Knock> {
       socket.destroy()
       resolve(found)
     }
-    socket.setTimeout(PATIENCE_MS, () => end('silent'))
+    socket.setTimeout(TIMEOUT_MS, () => end('silent'))
     socket.once('connect', () => end('open'))
     socket.once('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED' ? 'refused' : 'silent'))
   })

@@ -31,7 +31,7 @@ interface Belief {
   learn?(socket: TLSSocket): boolean
 }
 
-const PATIENCE_MS = 3_000
+const TIMEOUT_MS = 3_000
 
 /** Connects by TLS, to servers of this trust alone. Throws a RangeError for a `ca` that is none. */
 export function secureDial(trust: Trust): Dial {
@@ -112,7 +112,7 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
-    const timer = setTimeout(() => socket.destroy(new Error('no TLS handshake within 3 s')), PATIENCE_MS)
+    const timer = setTimeout(() => socket.destroy(new Error('no TLS handshake within 3 s')), TIMEOUT_MS)
     const onError = (error: NodeJS.ErrnoException): void => {
       clearTimeout(timer)
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/.test(error.message))

@@ -7,9 +7,9 @@ import { accepted } from '../process/open-files.js'
 import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
 /** Who has asked for nothing after this is cut off, whatever it has begun. */
-const PATIENCE_MS = 5_000
+const TIMEOUT_MS = 5_000
 /** From one address, at the most: more than clients that all come back at once. */
-const MOST_OF_ONE_ADDRESS = 4_096
+const MAX_PER_ADDRESS = 4_096
 
 interface Stranger {
   readonly socket: Socket
@@ -17,7 +17,7 @@ interface Stranger {
   timer: Timer
 }
 
-export class Strangers {
+export class UnauthenticatedConnections {
   readonly #mostOfOne: () => number
   /** By the ends of the connection, in the order in which they came. */
   readonly #all = new Map<string, Stranger>()
@@ -25,7 +25,7 @@ export class Strangers {
   /** They have said who they are, and were not served yet. */
   readonly #guests = new Map<string, Socket>()
 
-  constructor(mostOfOne = () => Math.min(MOST_OF_ONE_ADDRESS, accepted.limits.clients / 2)) {
+  constructor(mostOfOne = () => Math.min(MAX_PER_ADDRESS, accepted.limits.clients / 2)) {
     this.#mostOfOne = mostOfOne
   }
 
@@ -41,7 +41,7 @@ export class Strangers {
     const count = (this.#byAddress.get(address) ?? 0) + 1
     if (count > this.#mostOfOne()) this.#cutFirst((each) => each.address === address)
     this.#byAddress.set(address, (this.#byAddress.get(address) ?? 0) + 1)
-    this.#all.set(key, { socket, address, timer: setTimeout(() => socket.destroy(), PATIENCE_MS).unref() })
+    this.#all.set(key, { socket, address, timer: setTimeout(() => socket.destroy(), TIMEOUT_MS).unref() })
     socket.once('close', () => this.#forget(key))
   }
 
@@ -52,7 +52,7 @@ export class Strangers {
     clearTimeout(stranger.timer)
     stranger.timer = setTimeout(() => {
       if (!request.complete) stranger.socket.destroy()
-    }, PATIENCE_MS).unref()
+    }, TIMEOUT_MS).unref()
   }
 
   /**
@@ -114,4 +114,4 @@ function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): 
 }
 
 /** Of all servers in this process. */
-export const strangers = new Strangers()
+export const strangers = new UnauthenticatedConnections()

@@ -7,12 +7,12 @@ import { messageOf } from './exit.js'
 const FILE = 'last-words.json'
 const lastWordsSchema = z.object({ words: z.string(), code: z.string().optional() })
 /** `code`: the kind of a StartupError. */
-export type LastWords = z.infer<typeof lastWordsSchema>
+export type CrashReason = z.infer<typeof lastWordsSchema>
 
 /** Where a server has been: it leaves this file there. */
 const LOCK_FILE = 'LOCK'
 
-export function leaveLastWords(dataDir: string, error: unknown): void {
+export function writeCrashReason(dataDir: string, error: unknown): void {
   // The directory is another server's, or none's.
   const { code } = error as { code?: unknown }
   if (code === 'DIRECTORY_IN_USE') return
@@ -25,11 +25,11 @@ export function leaveLastWords(dataDir: string, error: unknown): void {
 }
 
 /** It runs. */
-export function dropLastWords(dataDir: string): void {
+export function removeCrashReason(dataDir: string): void {
   rmSync(join(dataDir, FILE), { force: true })
 }
 
-export function lastWordsIn(dataDir: string): LastWords | undefined {
+export function readCrashReason(dataDir: string): CrashReason | undefined {
   try {
     return lastWordsSchema.parse(JSON.parse(readFileSync(join(dataDir, FILE), 'utf8')))
   } catch {

@@ -8,7 +8,7 @@ import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
 import { serverDirs, type Machine } from './machine-file.js'
 import { MachineServers } from './servers.js'
-import { Steward } from './steward.js'
+import { HostReconciler } from './reconciler.js'
 
 export interface RunOptions {
   /** The file that runs the coppice command, which starts each server. */
@@ -30,7 +30,7 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
   const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
-  const steward = new Steward(dataDir, machine, servers, admin)
+  const steward = new HostReconciler(dataDir, machine, servers, admin)
   const ending = new Ending()
   ending.onStop = async (signal) => {
     steward.stop()

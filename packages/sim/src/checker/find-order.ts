@@ -28,8 +28,8 @@ const MAX_NOISE = 3
 /** How often only the move is tried that is nearly always best. */
 const COMMIT = 0.8
 /** How often what is open goes before what is answered: more with every attempt. */
-const MOST_OPEN = 0.3
-const MOST_OPEN_AFTER = 300
+const MAX_OPEN = 0.3
+const MAX_OPEN_AFTER = 300
 
 /** What an operation that could not be explained gains in rank each time, and at the most. */
 const URGENCY = 0.1
@@ -82,7 +82,7 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
     const commit = weight === 0 || random() < COMMIT
     const forced = commit ? forcedMove(h, c, strict, waiting) : -1
     const moves = forced >= 0 ? [forced] : movesOf(h, c, strict, classes, waiting, commit, noise)
-    const early = weight > 0 && random() < Math.min(attempts / MOST_OPEN_AFTER, MOST_OPEN)
+    const early = weight > 0 && random() < Math.min(attempts / MAX_OPEN_AFTER, MAX_OPEN)
     if (moves.length === 0 || early) {
       const open = shuffled(openMovesOf(h, c, lenient, classes, waiting), random)
       open.sort((x, y) => serves(h, c, waiting, x) - serves(h, c, waiting, y))

@@ -17,7 +17,7 @@ import type { Trace } from '../kernel/trace.js'
 const SHORTEST_TIMER_MS = 0.001
 
 /** The longest ttl of a lock, a session or a cache in a workload. */
-const LONGEST_BELIEF_MS = 1_200
+const MAX_BELIEF_MS = 1_200
 
 export class ClientHost implements LinkClient {
   readonly id: string
@@ -104,7 +104,7 @@ export class ClientHost implements LinkClient {
     if (!this.alive || this.#kernel.now < this.#pausedUntil) return
     this.pause(ms)
     this.#kernel.after(ms, () => {
-      this.#nodeClock.wake(ms, told, LONGEST_BELIEF_MS)
+      this.#nodeClock.wake(ms, told, MAX_BELIEF_MS)
       // Whoever looks before that finds out by itself.
       if (told) this.#kernel.after(this.random.between(0, 50), () => this.run(() => this.#jumped()))
     })

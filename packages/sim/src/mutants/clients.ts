@@ -22,7 +22,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/calls/belongings.js',
+        file: 'vkv/dist/client/calls/held-resources.js',
         find: 'this.#all.add(settled);',
         replace: '',
       },

@@ -68,7 +68,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/table/agenda.js',
+        file: 'vkv/dist/core/table/expiry-index.js',
         find: 'if (this.dueAt > now)',
         replace: 'if (this.dueAt > now || (this.skips = !this.skips) === false)',
       },

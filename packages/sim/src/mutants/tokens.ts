@@ -30,7 +30,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'if (m.from > 0)',
       },
       {
-        file: `${CORE}/watches/right-to-tell.js`,
+        file: `${CORE}/watches/lease-guard.js`,
         find: 'if (!s.access.callers.anyAsked || ',
         replace: 'if (true || ',
       },
@@ -76,7 +76,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
   {
     name: 'watches outlive their token',
     rule: 'PROTOCOL 10, what waits',
-    edits: [{ file: `${CORE}/access/standing.js`, find: 'this.#watches.recheck();', replace: '' }],
+    edits: [{ file: `${CORE}/access/token-revalidator.js`, find: 'this.#watches.recheck();', replace: '' }],
     story: UNHEARD,
     seeds: 3,
   },

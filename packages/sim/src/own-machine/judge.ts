@@ -18,7 +18,7 @@ interface Executed {
 type Answers = (readonly [from: Index, answer: string])[]
 
 /** Of timers that go on alone: one that is due again and again would never end. */
-const MOST_TICKS = 1_000
+const MAX_TICKS = 1_000
 const NOBODY: ChangeSink = { change: () => undefined }
 
 /** What the committed log says, told by a machine that applies it once more. */
@@ -83,7 +83,7 @@ export class Truth {
    */
   goOn(ms: Millis, told: (afterMs: Millis, run: TimerRun) => void): void {
     const { elapsedMs } = this.#end
-    for (let i = 1; i <= MOST_TICKS; i++) {
+    for (let i = 1; i <= MAX_TICKS; i++) {
       const at = Math.max(this.#machine.dueAt ?? Infinity, elapsedMs)
       if (at > elapsedMs + ms) return
       const index = this.#end.index + i

@@ -15,7 +15,7 @@ type Value = typeof TYPE.empty
 const COPIES = 3
 const TIMEOUT_MS = 4_000
 /** Of one copy: merges take as long as their values. */
-const MOST_ELEMENTS = 30
+const MAX_ELEMENTS = 30
 
 /** What a copy has on its disk. */
 interface Copy {
@@ -88,7 +88,7 @@ export class MergeClients {
         members.delete(oldest)
         this.#members.delete(oldest)
       }
-      if (copy.elements === MOST_ELEMENTS) return
+      if (copy.elements === MAX_ELEMENTS) return
       const number = ++copy.elements
       members.add(`${name}/${number}`)
       this.#members.add(`${name}/${number}`)

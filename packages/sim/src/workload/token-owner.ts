@@ -7,7 +7,7 @@ import { check } from '../kernel/violation.js'
 import { askOnce } from './questions.js'
 
 const OWNER: Caller = { kind: 'server' }
-const PATIENCE_MS = 4_000
+const TIMEOUT_MS = 4_000
 
 export class TokenOwner {
   readonly host: ClientHost
@@ -47,7 +47,7 @@ export class TokenOwner {
       const { primary, replicas } = this.#cluster
       const { address } = primary ?? this.host.random.pick(replicas)
       const question = { kind: 'tokens' as const, requestId: ++this.#requests, change }
-      const answer = await askOnce(this.host, address, question, PATIENCE_MS)
+      const answer = await askOnce(this.host, address, question, TIMEOUT_MS)
       if (answer?.kind === 'tokensAnswer' && answer.result !== null) {
         const { ok, message } = answer.result
         if (ok) return true

@@ -2,7 +2,7 @@
 import type { Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike, RequestName, Resolution, TimeRange } from '@coppice/clerk/core'
 import { Bank, type BankOptions } from './bank/bank.js'
-import { belongingsOf, FAREWELL_MS } from './calls/belongings.js'
+import { belongingsOf, FAREWELL_MS } from './calls/held-resources.js'
 import { Budget, type Options } from './calls/budget.js'
 import { Cache, type CacheOptions } from './cache/cache.js'
 import { elect, leaderOf, observeLeader, type ElectOptions, type Leader, type Leadership } from './locks/election.js'

@@ -28,7 +28,7 @@ import {
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
 } from './wire/cache-operations.js'
-import { AGENDA_HOLDER, AGENDA_MARK, ID_BYTES, readOrdered, writeOrdered, type Agenda } from './table/agenda.js'
+import { AGENDA_HOLDER, AGENDA_MARK, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from './table/expiry-index.js'
 import { LEASE_REVOKED, STREAM_CACHES } from './wire/changes.js'
 import { readU16 } from './wire/operation-parts.js'
 import { WRITE_BLOCKED } from './wire/replies.js'
@@ -46,7 +46,7 @@ const MARK_MS = 5_000
  * A holder that has had so many times its ttl to give something back is not kept: writers wait for
  * it.
  */
-const PATIENCE = 1
+const TIMEOUT = 1
 /**
  * It is told to drop everything when it has had this part of its ttl: what it was told by a watch
  * seems to be lost.
@@ -71,12 +71,12 @@ export class CacheLeases {
   readonly held: Table
   readonly marks: Table
   readonly #keys: LeasedKeys
-  readonly #agenda: Agenda
+  readonly #agenda: ExpiryIndex
   readonly #owners: Owners
   readonly #name = new Writer(64)
   readonly #value = new Writer(32)
 
-  constructor(agenda: Agenda, owners: Owners, keys: LeasedKeys) {
+  constructor(agenda: ExpiryIndex, owners: Owners, keys: LeasedKeys) {
     this.#keys = keys
     this.#owners = owners
     this.#agenda = agenda
@@ -233,7 +233,7 @@ export class CacheLeases {
       return
     }
     const waitedMs = known.revoked === 0 ? 0 : now - known.waitedSince
-    const stubborn = waitedMs > PATIENCE * known.ttlMs
+    const stubborn = waitedMs > TIMEOUT * known.ttlMs
     if (!stubborn) {
       const expiry = Math.max(known.expiry, now + known.ttlMs)
       this.#agenda.remove(index, known.expiry, AGENDA_HOLDER, name, 0, ID_BYTES)

@@ -15,8 +15,8 @@ import {
   ID_BYTES,
   readOrdered,
   writeOrdered,
-  type Agenda,
-} from './table/agenda.js'
+  type ExpiryIndex,
+} from './table/expiry-index.js'
 import type { CacheLeases } from './cache-leases.js'
 import type { EtcdState } from './etcd/state.js'
 import { CHANGE_SESSION_END, END_EXPIRED, STREAM_SESSIONS } from './wire/changes.js'
@@ -28,7 +28,7 @@ import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
 export const ENDS_PER_TICK = 1_000
 
 export interface Endable {
-  readonly agenda: Agenda
+  readonly agenda: ExpiryIndex
   readonly sessions: SessionTable
   readonly once: IdempotencyTable
   readonly caches: CacheLeases

@@ -16,14 +16,14 @@ import { MergeTable } from './merges/merge-table.js'
 import { HistoryIndex } from './past/history-index.js'
 import type { Keys } from './past/key-state.js'
 import { UndoLog } from './past/undo-log.js'
-import { Agenda } from './table/agenda.js'
+import { ExpiryIndex } from './table/expiry-index.js'
 import { Table } from './table/table.js'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from './wire/changes.js'
 
 export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly keys: Table
   readonly locks: LockTable
-  readonly agenda: Agenda
+  readonly agenda: ExpiryIndex
   readonly sessions: SessionTable
   readonly lifetimes: Lifetimes
   readonly once: IdempotencyTable
@@ -48,7 +48,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     const table = (): Table => new Table()
     this.elapsedMs = elapsedMs
     this.keys = table()
-    this.agenda = new Agenda(table())
+    this.agenda = new ExpiryIndex(table())
     this.sessions = new SessionTable(table(), table(), this.agenda)
     this.locks = new LockTable(table(), table(), this.agenda, (session) => this.sessions.has(session))
     this.lifetimes = new Lifetimes(table(), this.agenda, this.sessions)

@@ -27,12 +27,12 @@ import { refusedCall } from '../calls/failures.js'
 import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 
 /** A config server that has not answered by then is passed over for the next, ms. */
-const PATIENCE_MS = 1_000
+const TIMEOUT_MS = 1_000
 /**
  * A change takes its time; after this long without a result it is asked for again, elsewhere first:
  * its server may be stuck.
  */
-const ADMIN_PATIENCE_MS = 5_000
+const ADMIN_TIMEOUT_MS = 5_000
 const POLL_BASE_MS = 50
 /** As the servers take it, characters. */
 const MAX_ADMIN_ID = 64
@@ -129,7 +129,7 @@ export class AdminClient {
   #configOf(call: AdminCall): Promise<Configuration> {
     const { group } = this.#options
     const question = (requestId: number): ConfigQuestion => ({ kind: 'getConfig', requestId, group })
-    return this.#askConfig(call, PATIENCE_MS, question, (answer) => {
+    return this.#askConfig(call, TIMEOUT_MS, question, (answer) => {
       if (answer.kind !== 'config') return undefined
       const { leader, configuration } = answer
       if (configuration === null) return { tryLeader: leader, said: `knows no group ${group} yet` }
@@ -151,7 +151,7 @@ export class AdminClient {
         }
         const { id, address } = primary
         const question: ReplicaQuestion = { kind: 'tokens', requestId: ++this.#requestId, change }
-        const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_PATIENCE_MS, id)
+        const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_TIMEOUT_MS, id)
         const answered = 'kind' in answer && answer.kind === 'tokensAnswer'
         if (answered && answer.result !== null) return answer.result
         const silence = answered ? { ...ANSWERED, said: 'does not lead the group' } : silenceOf(answer)
@@ -174,7 +174,7 @@ export class AdminClient {
     const { group } = this.#options
     const question = (requestId: number): ConfigQuestion => ({ kind: 'getGroup', requestId, group })
     let askedAt = ''
-    const view = await this.#askConfig(call, PATIENCE_MS, question, (answer, address): Taken<GroupView> | undefined => {
+    const view = await this.#askConfig(call, TIMEOUT_MS, question, (answer, address): Taken<GroupView> | undefined => {
       if (answer.kind !== 'groupAnswer') return undefined
       const { leader, state } = answer
       if (state === null) return { tryLeader: leader, said: `knows no group ${group} yet` }
@@ -184,7 +184,7 @@ export class AdminClient {
     })
     const leads = this.#addressById.get(view.leader)
     if (leads === undefined || leads === askedAt || call.over) return view
-    const answer = await call.ask(this.#ports.configDialer, leads, question(++this.#requestId), PATIENCE_MS)
+    const answer = await call.ask(this.#ports.configDialer, leads, question(++this.#requestId), TIMEOUT_MS)
     if (call.abandoned) throw call.failure('', [])
     if (!('kind' in answer) || answer.kind !== 'groupAnswer' || answer.state === null) return view
     this.#learn(answer.state)
@@ -270,7 +270,7 @@ export class AdminClient {
         `adminId must be a string of 1 to ${MAX_ADMIN_ID} characters that identifies this change`,
       )
     return this.#calling(options, (call) =>
-      this.#askConfig(call, ADMIN_PATIENCE_MS, question, (answer) => {
+      this.#askConfig(call, ADMIN_TIMEOUT_MS, question, (answer) => {
         if (answer.kind !== 'adminAnswer') return undefined
         const { leader, result } = answer
         return result === null ? { tryLeader: leader, said: 'does not lead the config service' } : { value: result }

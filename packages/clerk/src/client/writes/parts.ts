@@ -2,7 +2,7 @@
 import type { Clock, Random } from '@coppice/protocol'
 import type { CallQueue } from '../calls/call.js'
 import type { Contact } from './contact.js'
-import type { Fates } from './fates.js'
+import type { RequestOutcomes } from './request-outcomes.js'
 import type { Moments } from './moments.js'
 import type { OpenCalls } from '../calls/open-calls.js'
 import type { Registration } from './registration.js'
@@ -14,7 +14,7 @@ export interface SessionPorts {
   readonly random: Random
   readonly routing: Routing
   readonly calls: OpenCalls
-  readonly fates: Fates
+  readonly fates: RequestOutcomes
   /** Asks for `flush` at the end of the turn. */
   readonly schedule: () => void
   /** The primary has rejected the client's token as a whole, with this message. */

@@ -29,8 +29,8 @@ const RESEND_GAP_MS = 50
 /** PROTOCOL 6: out of contact for this part of the TTL, a clerk counts as expired. */
 const CONTACT_PART = 0.8
 /** Silences in a row after which a link is given up. */
-const SMALL_PATIENCE = 3
-const BULK_PATIENCE = 4
+const SMALL_TIMEOUT = 3
+const BULK_TIMEOUT = 4
 
 export class SessionAnswers {
   readonly #ports: SessionPorts
@@ -155,7 +155,7 @@ export class SessionAnswers {
     // First the requests are repeated on the same link, large ones not so lightly; in the end the
     // link is given up. The wire finds out on its own, and sooner, when nobody is at the other end.
     const bulk = this.#window.liveLarge > 0
-    const patience = bulk ? BULK_PATIENCE : SMALL_PATIENCE
+    const patience = bulk ? BULK_TIMEOUT : SMALL_TIMEOUT
     if (!bulk || silences % patience === patience - 1) this.#sender.rewind(0)
     routing.onSilent(member, silences % patience === 0)
     schedule()

@@ -2,7 +2,7 @@
 import { advertiseProblem } from '@coppice/protocol'
 import type { Logger } from '@coppice/runtime/server'
 import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
-import { CliError, dropLastWords, EXIT, leaveLastWords } from '@coppice/server/internal/base'
+import { CliError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
@@ -193,7 +193,7 @@ async function serve(role: 'config' | 'replica', command: Command, start: Start)
   try {
     await runServer(role, command, settings, start)
   } catch (error) {
-    leaveLastWords(settings.data, error)
+    writeCrashReason(settings.data, error)
     throw error
   }
 }
@@ -217,7 +217,7 @@ async function runServer(
     if (error instanceof RangeError) throw new CliError(EXIT.usage, `--${error.message}`)
     throw error
   })
-  dropLastWords(settings.data)
+  removeCrashReason(settings.data)
   onShutdownSignals(async (signal) => {
     // SIGTERM ends this server; Ctrl-C, and the end of a dev cluster, end all of them.
     if (signal === 'SIGTERM') await running.leave?.(LEAVE_MS)

@@ -5,8 +5,8 @@ import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { LIVE_IDS, type LiveIds } from '../../completion/live-ids.js'
 
 /** Somebody waits at a prompt. */
-const PATIENCE_MS = 1_000
-const MOST_SESSIONS = 100
+const TIMEOUT_MS = 1_000
+const MAX_SESSIONS = 100
 
 export function addIds(program: Command): void {
   program
@@ -14,7 +14,7 @@ export function addIds(program: Command): void {
     .description('ids of the cluster, for completion scripts')
     .addArgument(new Argument('<kind>').choices(LIVE_IDS))
     .action(async (kind: LiveIds, _flags, command: Command) => {
-      const end = setTimeout(() => process.exit(0), PATIENCE_MS)
+      const end = setTimeout(() => process.exit(0), TIMEOUT_MS)
       const ids = await idsOf(kind, command).catch(() => [])
       clearTimeout(end)
       if (ids.length > 0) process.stdout.write(`${ids.join('\n')}\n`)
@@ -22,14 +22,14 @@ export function addIds(program: Command): void {
 }
 
 async function idsOf(kind: LiveIds, command: Command): Promise<(string | number)[]> {
-  const settings = { ...settingsFor(command), timeoutMs: PATIENCE_MS }
+  const settings = { ...settingsFor(command), timeoutMs: TIMEOUT_MS }
   if (kind === 'servers') {
-    const { state } = await withAdmin(settings, PATIENCE_MS, (admin) => admin.getGroup())
+    const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
     return [...state.configServers, ...state.servers].map(({ id }) => id)
   }
   const ids: number[] = []
-  await withDb(settings, PATIENCE_MS, async (db) => {
-    for await (const { id } of db.sessions()) if (ids.push(id) === MOST_SESSIONS) return
+  await withDb(settings, TIMEOUT_MS, async (db) => {
+    for await (const { id } of db.sessions()) if (ids.push(id) === MAX_SESSIONS) return
   })
   return ids
 }

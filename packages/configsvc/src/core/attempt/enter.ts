@@ -3,7 +3,7 @@
 // that the next attempt leaves it out.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Params, ReplicaToConfig } from '@coppice/protocol'
-import { INSTALL_PATIENCE_MS, LARGEST_RECORD_MS, REPEAT_MS } from '../bounds.js'
+import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, REPEAT_MS } from '../bounds.js'
 import { abandoned, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptResult, Step } from './attempt.js'
 
@@ -132,6 +132,6 @@ function problem(now: number, t: Target, patience: Patience, params: Params): st
   if (now - t.answeredAt >= silence + loadingMs) return 'did not answer ENTER'
   // Writes are stopped meanwhile. Progress is seen a record at a time, so the largest one must have
   // the time to arrive.
-  const stuck = patience === 'long' ? INSTALL_PATIENCE_MS : params.failMs + LARGEST_RECORD_MS
+  const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : params.failMs + LARGEST_RECORD_MS
   return now - t.progressAt >= stuck ? 'makes no progress while it installs' : undefined
 }

@@ -9,10 +9,10 @@ import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { CatchUp, ConfigState, ConfigToReplica, Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import {
   LEARNER_SILENCE_FACTOR,
-  LEARN_PATIENCE_MS,
+  LEARN_TIMEOUT_MS,
   LEARN_REPEAT_MS,
   LONGER_ROUNDS,
-  LONGEST_ROUND_FACTOR,
+  MAX_ROUND_FACTOR,
   SHORT_ROUND_MS,
 } from '../bounds.js'
 import { lackOfRoom } from '../liveness/detector.js'
@@ -125,7 +125,7 @@ export function* prepare(
         if (silentMs >= LEARNER_SILENCE_FACTOR * prev.params.failMs + l.bytes / LOADED_BYTES_PER_MS)
           failure ??= abandoned(`server ${id} went silent while it learned`, [id])
         const stuckMs = env.now - l.progressAt
-        if (!l.ready && stuckMs >= LEARN_PATIENCE_MS + l.bytes / LOADED_BYTES_PER_MS)
+        if (!l.ready && stuckMs >= LEARN_TIMEOUT_MS + l.bytes / LOADED_BYTES_PER_MS)
           failure ??= abandoned(`server ${id} made no progress for ${Math.round(stuckMs)} ms while it learned`, [id])
       }
       return failure !== undefined || [...learners.values()].every((l) => l.ready)
@@ -168,7 +168,7 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   if (l.noShorter < LONGER_ROUNDS) return undefined
   // It will not come any nearer. ENTER ships what a round ships, with all writes stopped: as long
   // as clerks can well wait.
-  l.ready ||= tookMs <= LONGEST_ROUND_FACTOR * prev.params.failMs
+  l.ready ||= tookMs <= MAX_ROUND_FACTOR * prev.params.failMs
   return l.ready
     ? undefined
     : `learns no faster than group ${prev.group} writes: it stays ${Math.round(tookMs)} ms behind`

@@ -3,7 +3,7 @@
 // operator put it. Nothing of this is stored: a new leader waits as if the latest change had just
 // happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
-import { AFFINITY_FACTOR, AFFINITY_LEAST_WRITES, AFFINITY_PARTS } from '../bounds.js'
+import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'
 import { unwell } from './triggers.js'
 
@@ -98,7 +98,7 @@ export class PrimaryAffinity {
 
   #isFarAhead(zone: string, home: string): boolean {
     if (zone === '' || zone === home) return false
-    const least = (part: Counts): number => Math.max(AFFINITY_LEAST_WRITES, AFFINITY_FACTOR * (part.get(home) ?? 0))
+    const least = (part: Counts): number => Math.max(AFFINITY_MIN_WRITES, AFFINITY_FACTOR * (part.get(home) ?? 0))
     return this.#parts.every((part) => (part.get(zone) ?? 0) >= least(part))
   }
 

@@ -17,7 +17,7 @@ import type {
   ServerStore,
   StoreId,
 } from '@coppice/protocol'
-import { Absentees } from './absentees.js'
+import { ExpectedBack } from './expected-back.js'
 import { PrimaryAffinity } from './affinity.js'
 import type {
   AttemptEnv,
@@ -32,7 +32,7 @@ import { reconfigure } from '../attempt/reconfigure.js'
 import { MAX_SERVERS, RETRY_MAX_MS, RETRY_MIN_MS, TELL_STRANGER_MS } from '../bounds.js'
 import { groupIsFull } from './cures.js'
 import { Detector } from '../liveness/detector.js'
-import { Distrust } from './distrust.js'
+import { RejoinBackoff } from './rejoin-backoff.js'
 import { hasEnded } from './ended.js'
 import { Leases } from '../liveness/leases.js'
 import { MeasuredLines } from './measured-lines.js'
@@ -97,8 +97,8 @@ export class GroupController {
   /** Stores that may not register, and when that was told last. */
   readonly #strangers = new Map<string, Millis>()
   readonly #measured = new MeasuredLines()
-  readonly #distrust = new Distrust()
-  readonly #absentees = new Absentees()
+  readonly #distrust = new RejoinBackoff()
+  readonly #absentees = new ExpectedBack()
   readonly #operators: Operators
   readonly #affinity: PrimaryAffinity
   readonly #slowDisks = new SlowDisks()

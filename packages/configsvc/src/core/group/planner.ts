@@ -8,7 +8,7 @@ import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cure
 import type { Cure } from './cures.js'
 import { SPARE_AFTER_FACTOR } from '../bounds.js'
 import { lackOfRoom, type Detector } from '../liveness/detector.js'
-import type { Distrust } from './distrust.js'
+import type { RejoinBackoff } from './rejoin-backoff.js'
 import { hasEnded, startedFor } from './ended.js'
 import { isClearlyFaster } from './slow-disks.js'
 import type { SlowDisk } from './slow-disks.js'
@@ -34,7 +34,7 @@ export interface Situation {
   readonly now: Millis
   readonly chosen: ConfigState
   readonly detector: Detector
-  readonly distrust: Distrust
+  readonly distrust: RejoinBackoff
   /** Who went down in order and is expected back, and until when. */
   readonly expected: ReadonlyMap<NodeId, Millis>
   readonly leftOut: ReadonlySet<NodeId>

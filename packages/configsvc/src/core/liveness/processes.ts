@@ -4,7 +4,7 @@ import { firstStoreOf, type Millis, type StoreId } from '@coppice/protocol'
 /** Processes that are remembered; a cluster has fewer, but anybody may report. */
 const MAX_PROCESSES = 4_096
 /** Two reports of a group that rests: without them it may not run any more where another one does, ms. */
-const LONGEST_REST_MS = 600_000
+const MAX_REST_MS = 600_000
 
 /** Why a member of a group at rest may say nothing: its process speaks. */
 export interface Voucher {
@@ -28,6 +28,6 @@ export class Processes {
   /** When the process was heard last, if that says that a group is there which reported at `reportedAt`. */
   vouchedAt(storeId: StoreId, reportedAt: Millis): Millis {
     const heardAt = this.#heardAtByFirstStore.get(firstStoreOf(storeId)) ?? -Infinity
-    return heardAt - reportedAt > LONGEST_REST_MS ? -Infinity : heardAt
+    return heardAt - reportedAt > MAX_REST_MS ? -Infinity : heardAt
   }
 }

@@ -19,7 +19,7 @@ export type Done = (chosen: ConfigState | undefined) => void
  * values of many groups ten times a second, it would never come to confirm its leader.
  */
 const AGAIN_AFTER_MS = 50
-const AGAIN_AT_MOST_MS = 1_600
+const MAX_RESEND_DELAY_MS = 1_600
 
 export interface ProposerHost {
   /** Time of the running step. */
@@ -148,7 +148,7 @@ export class Proposer {
     const again = this.#againById.get(to)
     const newest = this.#newest
     if (newest === undefined || (again !== undefined && now < again.at)) return
-    const pauseMs = again === undefined ? AGAIN_AFTER_MS : backoffMs(1, again.pauseMs, AGAIN_AT_MOST_MS)
+    const pauseMs = again === undefined ? AGAIN_AFTER_MS : backoffMs(1, again.pauseMs, MAX_RESEND_DELAY_MS)
     this.#againById.set(to, { at: now + pauseMs, pauseMs })
     out.send(to, this.#proposal(newest))
   }

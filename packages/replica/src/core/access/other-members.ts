@@ -10,7 +10,7 @@ type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>
 type Then = (verdict: { readonly refusal: Refusal | undefined } | undefined) => void
 
 /** A question nobody could answer is given up after this, ms. */
-const PATIENCE_MS = 1_000
+const TIMEOUT_MS = 1_000
 
 interface Open {
   readonly told: Then
@@ -34,7 +34,7 @@ export class OtherMembers {
     // A verdict on a question of an earlier incarnation must not count.
     if (this.#question === 0) this.#question = Math.floor(s.random() * 2 ** 32) * 2 ** 16
     const question = ++this.#question
-    this.#open.set(question, { told, until: s.now + PATIENCE_MS, missing: new Set(members) })
+    this.#open.set(question, { told, until: s.now + TIMEOUT_MS, missing: new Set(members) })
     for (const id of members) s.send(id, { kind: 'askAccess', group: s.meta.group, question, hash, scope })
   }
 

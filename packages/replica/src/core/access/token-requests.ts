@@ -15,7 +15,7 @@ type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
 /** How long a change waits until the group's log can hold it, ms. */
-const PATIENCE_MS = 3_000
+const TIMEOUT_MS = 3_000
 
 const OPEN: Refusal = {
   why: 'missing',
@@ -63,7 +63,7 @@ export class TokenRequests {
     // Strangers may guess: what is no secret costs no entry of the log, nor a new format of it.
     if (change.kind === 'use' && s.tokens.withHash(change.hash) === undefined)
       return this.#primary.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
-    this.#held.push({ connection, requestId, change, until: s.now + PATIENCE_MS })
+    this.#held.push({ connection, requestId, change, until: s.now + TIMEOUT_MS })
     // At once what tokens will need, where all members have it.
     if (s.versions.logFormat < TOKENS_LOG_FORMAT) this.#switch.need(ASKERS_LOG_FORMAT)
     this.settle()

@@ -3,8 +3,8 @@
 import { MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_OPERATIONS, type Index } from '@coppice/protocol'
 
 const PART = 3 / 4
-const MOST_OPERATIONS = MAX_UNCOMMITTED_OPERATIONS * PART
-const MOST_BYTES = MAX_UNCOMMITTED_BYTES * PART
+const MAX_OPERATIONS = MAX_UNCOMMITTED_OPERATIONS * PART
+const MAX_BYTES = MAX_UNCOMMITTED_BYTES * PART
 
 interface Taken {
   operations: number
@@ -29,7 +29,7 @@ export class WindowShares {
     this.#release(commitIndex)
     const taken = this.#byToken.get(token)
     return (
-      taken === undefined || (taken.operations + operations <= MOST_OPERATIONS && taken.bytes + bytes <= MOST_BYTES)
+      taken === undefined || (taken.operations + operations <= MAX_OPERATIONS && taken.bytes + bytes <= MAX_BYTES)
     )
   }
 

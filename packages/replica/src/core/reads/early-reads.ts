@@ -6,7 +6,7 @@ import type { Lease } from '../lease.js'
 import type { Shared } from '../shared.js'
 
 /** The next epoch may run without this server, which nobody tells it, ms. */
-const PATIENCE_MS = 250
+const TIMEOUT_MS = 250
 /** The grant follows the activation at once, unless it is lost, ms. */
 const GRANT_MS = 10
 
@@ -38,7 +38,7 @@ export class EarlyReads {
   }
 
   add(read: EarlyRead): void {
-    if (this.#reads.length === 0) this.#until = this.#s.now + PATIENCE_MS
+    if (this.#reads.length === 0) this.#until = this.#s.now + TIMEOUT_MS
     this.#reads.push(read)
   }
 

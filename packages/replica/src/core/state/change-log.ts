@@ -21,7 +21,7 @@ import type { BytesPort, Index } from '@coppice/protocol'
 import type { ChangeSink } from './state-machine.js'
 
 /** Of a small log. */
-const LEAST_CHUNK_BYTES = 256
+const MIN_CHUNK_BYTES = 256
 
 /** Place of a change in this process's log: bytes of changes before it. */
 export type Position = number
@@ -67,7 +67,7 @@ export class ChangeLog implements ChangeSink {
   setLimit(limitBytes: number): void {
     this.#limitBytes = limitBytes
     this.#spare = undefined
-    this.#chunkBytes = Math.min(CHANGE_CHUNK_BYTES, Math.max(LEAST_CHUNK_BYTES, limitBytes >> 3))
+    this.#chunkBytes = Math.min(CHANGE_CHUNK_BYTES, Math.max(MIN_CHUNK_BYTES, limitBytes >> 3))
   }
 
   /** Position of the oldest change. */

@@ -5,7 +5,7 @@ import type { Millis } from '@coppice/protocol'
 /** A snapshot is complete before the log has grown by this part of what made it due. */
 const PART_OF_INTERVAL = 2 / 3
 /** However little the log grows, so many bytes a millisecond. */
-const LEAST_BYTES_PER_MS = 1_049
+const MIN_BYTES_PER_MS = 1_049
 
 export class CapturePace {
   readonly #begunAt: Millis
@@ -26,6 +26,6 @@ export class CapturePace {
    * by `logBytes`.
    */
   dueAt(captured: number, logBytes: number): Millis {
-    return this.#begunAt + (captured - this.#perLogByte * logBytes) / LEAST_BYTES_PER_MS
+    return this.#begunAt + (captured - this.#perLogByte * logBytes) / MIN_BYTES_PER_MS
   }
 }

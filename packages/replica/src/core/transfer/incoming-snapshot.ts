@@ -5,8 +5,8 @@ import { RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@co
 import type { SnapshotOrigin } from '../io.js'
 
 /** Chunks of a window, however large or small they are. */
-const LEAST_CHUNKS = 4
-export const MOST_CHUNKS = 32
+const MIN_CHUNKS = 4
+export const MAX_CHUNKS = 32
 
 export class IncomingSnapshot {
   /** Name under which it is stored here. */
@@ -88,5 +88,5 @@ export class IncomingSnapshot {
 }
 
 function chunksOf(window: number): number {
-  return Math.min(MOST_CHUNKS, Math.max(LEAST_CHUNKS, Math.floor(window)))
+  return Math.min(MAX_CHUNKS, Math.max(MIN_CHUNKS, Math.floor(window)))
 }

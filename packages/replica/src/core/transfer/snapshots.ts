@@ -19,9 +19,9 @@ const STAGGER = 0.6
  * However large the state is, a snapshot waits for no more than so many times the configured bytes
  * of log.
  */
-const LONGEST_WAIT = 4
+const MAX_WAIT = 4
 /** While somebody is being shipped to, so many times. */
-const LONGEST_PIN = 8
+const MAX_PIN = 8
 
 interface Running {
   readonly snapshotId: string
@@ -95,8 +95,8 @@ export class Snapshots {
   get #dueBytes(): number {
     const { log, options, space } = this.#s
     const every = options.snapshotEveryBytes
-    if (this.#shipping) return LONGEST_PIN * every
-    return space.logPart * this.#stagger * Math.max(every, Math.min(log.snapshotBytes, LONGEST_WAIT * every))
+    if (this.#shipping) return MAX_PIN * every
+    return space.logPart * this.#stagger * Math.max(every, Math.min(log.snapshotBytes, MAX_WAIT * every))
   }
 
   /**

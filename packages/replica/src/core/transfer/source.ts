@@ -2,7 +2,7 @@
 // them, one chunk for each question.
 import { backoffMs, GENESIS_NEXT, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
-import { MOST_CHUNKS } from './incoming-snapshot.js'
+import { MAX_CHUNKS } from './incoming-snapshot.js'
 import type { ReplicaInput } from '../io.js'
 import type { Shared } from '../shared.js'
 
@@ -30,9 +30,9 @@ interface Asked {
   repeated: number
 }
 /** Questions under way at the disk; above that they are dropped and asked again. */
-const MAX_QUESTIONS = 8 * MOST_CHUNKS
+const MAX_QUESTIONS = 8 * MAX_CHUNKS
 /** Questions of one peer that are known when they are repeated: more than it has under way. */
-const MAX_REMEMBERED = 2 * MOST_CHUNKS
+const MAX_REMEMBERED = 2 * MAX_CHUNKS
 const MAX_DOUBLINGS = 4
 /**
  * Who asked comes back for more within this time, and that of rebuilding its state from the

@@ -28,7 +28,7 @@ import type { Lease } from '../lease.js'
 import type { Ping, PingOutcome } from '../reads/ping.js'
 import type { Reporter } from '../report.js'
 import type { Shared } from '../shared.js'
-import { RightToTell } from './right-to-tell.js'
+import { WatchLeaseGuard } from './lease-guard.js'
 import { isOf, takeBatch, Watch, WatchGroups } from './watch-groups.js'
 import type { WatchGroup } from './watch-groups.js'
 
@@ -46,7 +46,7 @@ const MAX_UNANSWERED = 8
  * A replica that is in no running epoch, or may be cut off, for so long sends its watchers
  * elsewhere, ms.
  */
-const PATIENCE_MS = 3_000
+const TIMEOUT_MS = 3_000
 
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 
@@ -66,7 +66,7 @@ export class Watches {
   readonly #reporter: Reporter
   readonly #log: ChangeLog
   readonly #groups: WatchGroups
-  readonly #right: RightToTell
+  readonly #right: WatchLeaseGuard
   readonly #byConnection = new Map<ConnectionId, Map<number, Watch>>()
   #count = 0
   /** Watchers that are told of new changes as these are committed. */
@@ -98,7 +98,7 @@ export class Watches {
     this.#reporter = reporter
     this.#log = shared.recovered.changes
     this.#groups = new WatchGroups(shared.bytes)
-    this.#right = new RightToTell(shared, lease, ping)
+    this.#right = new WatchLeaseGuard(shared, lease, ping)
   }
 
   get size(): number {
@@ -239,7 +239,7 @@ export class Watches {
     const { now } = this.#s
     if (now >= this.#progressDueAt) this.#tellProgress()
     if (this.#s.running && (this.#lease.valid(now) || this.#reporter.unanswered <= MAX_UNANSWERED)) this.#fineAt = now
-    else if (now - this.#fineAt > PATIENCE_MS) this.#endAll()
+    else if (now - this.#fineAt > TIMEOUT_MS) this.#endAll()
   }
 
   /**
@@ -253,7 +253,7 @@ export class Watches {
 
   #mayServe(): boolean {
     const s = this.#s
-    const stuck = this.#count > 0 && s.now - this.#fineAt > PATIENCE_MS
+    const stuck = this.#count > 0 && s.now - this.#fineAt > TIMEOUT_MS
     const cutOff = !this.#lease.valid(s.now) && this.#reporter.unanswered > MAX_UNANSWERED
     return s.activated && !s.reloading && !s.stateless && !this.#isLeftOut() && !stuck && !cutOff
   }

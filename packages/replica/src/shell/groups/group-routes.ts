@@ -6,7 +6,7 @@ import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
 import type { Shown } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
-const MOST_BYTES = 10_000
+const MAX_BYTES = 10_000
 
 /** `process`: undefined until it has begun. */
 export function groupRoutes(
@@ -35,7 +35,7 @@ export function groupRoutes(
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
       let question: T
       try {
-        question = questionIn((await readBody(call.request, MOST_BYTES)) ?? '')
+        question = questionIn((await readBody(call.request, MAX_BYTES)) ?? '')
       } catch (error) {
         return sendText(response, `invalid request: ${(error as Error).message}`, 400)
       }

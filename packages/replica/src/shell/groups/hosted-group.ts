@@ -6,7 +6,7 @@ import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runt
 import type { HostedServer, Logger } from '@coppice/runtime/server'
 
 const FIRST_PAUSE_MS = 1_000
-const LONGEST_PAUSE_MS = 60_000
+const MAX_PAUSE_MS = 60_000
 
 export class HostedGroup {
   readonly group: GroupName
@@ -58,7 +58,7 @@ export class HostedGroup {
     void running.stopped.then(({ exitCode, reason }) => {
       this.#running = undefined
       if (exitCode === 0) return
-      if (monotonicMs() - begunAt > LONGEST_PAUSE_MS) this.#pauseMs = FIRST_PAUSE_MS
+      if (monotonicMs() - begunAt > MAX_PAUSE_MS) this.#pauseMs = FIRST_PAUSE_MS
       this.#failed(reason)
     })
   }
@@ -71,6 +71,6 @@ export class HostedGroup {
     )
     this.#timer = setTimeout(() => void this.keepUp(), this.#pauseMs)
     this.#timer.unref()
-    this.#pauseMs = backoffMs(1, this.#pauseMs, LONGEST_PAUSE_MS)
+    this.#pauseMs = backoffMs(1, this.#pauseMs, MAX_PAUSE_MS)
   }
 }

@@ -1,7 +1,7 @@
 // One durable write into an open file, on the event loop or by another thread (disk-trust.ts).
 import { fdatasync, fdatasyncSync, writev, writevSync } from 'node:fs'
 import { monotonicMs } from '@coppice/runtime'
-import { DiskTrust } from './disk-trust.js'
+import { InlineSyncPolicy } from './inline-sync-policy.js'
 import { O_DSYNC } from './segment.js'
 
 /** Larger writes take their time on any disk. */
@@ -10,7 +10,7 @@ const MAX_BYTES_ON_THE_SPOT = 256 * 1024
 export type Written = (error: Error | null) => void
 
 export class DurableWriter {
-  readonly #trust = new DiskTrust()
+  readonly #trust = new InlineSyncPolicy()
 
   /**
    * Writes `buffers` one behind the other at `at`. `written` is called once they are on the disk,

@@ -18,7 +18,7 @@ import {
   type Forgotten,
 } from '../../core/wire/cache-operations.js'
 import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.js'
-import { belongingsOf, FAREWELL_MS } from '../calls/belongings.js'
+import { belongingsOf, FAREWELL_MS } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 

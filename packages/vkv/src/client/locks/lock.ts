@@ -6,7 +6,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
 import { MAX_LOCK_VALUE_BYTES } from '../../core/wire/operations.js'
 import { decodeAcquireReply, decodeDone } from '../../core/wire/replies.js'
-import { belongingsOf, closedError, type Belongings } from '../calls/belongings.js'
+import { belongingsOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkFunction, invalid, nameBytes, shown, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
@@ -86,7 +86,7 @@ class Attempt {
   readonly #waitUntil: Millis
   readonly #value: Uint8Array | undefined
   readonly #waiting: WaitingSession
-  readonly #belongings: Belongings
+  readonly #belongings: HeldResources
   /** The session of the place that may be there; 0: none. */
   #session: Index = 0
   /** Whether something of this attempt may be in the store. */

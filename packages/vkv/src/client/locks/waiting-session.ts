@@ -4,7 +4,7 @@ import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@co
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
-import { belongingsOf } from '../calls/belongings.js'
+import { belongingsOf } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import type { Holding } from './held-lock.js'
 import type { KvPorts } from '../ports.js'

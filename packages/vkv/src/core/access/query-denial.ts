@@ -2,7 +2,7 @@
 // of a range. Locks and sessions may be looked at with the scope `read` too: observing a leader
 // needs no right to become one.
 import type { Allowed, NotAllowed } from '@coppice/replica'
-import { ID_BYTES } from '../table/agenda.js'
+import { ID_BYTES } from '../table/expiry-index.js'
 import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from '../wire/past-queries.js'

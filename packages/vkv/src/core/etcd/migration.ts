@@ -3,7 +3,7 @@
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
-import { AGENDA_MIGRATION } from '../table/agenda.js'
+import { AGENDA_MIGRATION } from '../table/expiry-index.js'
 import { legacyLeases, RESERVED_START, SIDE_KEY_PREFIX } from './legacy.js'
 import type { KeyMeta } from './model.js'
 

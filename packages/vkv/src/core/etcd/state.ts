@@ -8,7 +8,7 @@
 // A key that was written once has no row in `revisions`: its log index determines all three numbers.
 import { readU53, Writer, writeU53, type Index } from '@coppice/protocol'
 import type { Lifetimes } from '../lifetimes/lifetimes.js'
-import { writeOrdered } from '../table/agenda.js'
+import { writeOrdered } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { getInt64, setInt64 } from './int64.js'
 import { applySideRecord, legacyCompaction, sideKeyOf } from './legacy.js'

@@ -9,7 +9,7 @@
 // wrote is kept with all that its gets found: MAX_STORED_REPLY_BYTES, as any reply of one.
 import { MAX_IDEMPOTENCY_BYTES, MAX_IDEMPOTENCY_KEYS, readU53, Writer } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
-import { AGENDA_ONCE, type Agenda } from '../table/agenda.js'
+import { AGENDA_ONCE, type ExpiryIndex } from '../table/expiry-index.js'
 import { hashKey } from '../table/hash-index.js'
 import type { ParsedOperation } from '../wire/operations.js'
 import { endOf } from './session-table.js'
@@ -25,14 +25,14 @@ export class IdempotencyTable {
   readonly table: Table
   /** Bytes of all keys and records. */
   bytes = 0
-  readonly #agenda: Agenda
+  readonly #agenda: ExpiryIndex
   readonly #port: BytesPort
   readonly #record = new Writer(128)
   readonly #head = new Writer(HEAD_BYTES)
   /** Of the last `find`. */
   #handle = 0
 
-  constructor(table: Table, agenda: Agenda, port: BytesPort) {
+  constructor(table: Table, agenda: ExpiryIndex, port: BytesPort) {
     this.table = table
     this.#agenda = agenda
     this.#port = port

@@ -3,18 +3,18 @@
 //
 //   key → u53 expiry (0: no ttl) · u53 session (0: none)
 import { readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import { AGENDA_KEY, type Agenda } from '../table/agenda.js'
+import { AGENDA_KEY, type ExpiryIndex } from '../table/expiry-index.js'
 import { KEPT_TTL } from '../wire/step-cursor.js'
 import { BOUND_KEY, endOf, type SessionTable } from './session-table.js'
 import type { Table } from '../table/table.js'
 
 export class Lifetimes {
   readonly table: Table
-  readonly #agenda: Agenda
+  readonly #agenda: ExpiryIndex
   readonly #sessions: SessionTable
   readonly #record = new Writer(16)
 
-  constructor(table: Table, agenda: Agenda, sessions: SessionTable) {
+  constructor(table: Table, agenda: ExpiryIndex, sessions: SessionTable) {
     this.table = table
     this.#agenda = agenda
     this.#sessions = sessions

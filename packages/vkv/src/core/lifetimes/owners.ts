@@ -5,7 +5,7 @@
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       beside what is bound to sessions
 import { readU53, Writer, type Index } from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
-import { ID_BYTES, writeOrdered } from '../table/agenda.js'
+import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
 import type { Table } from '../table/table.js'
 
 /** Behind the id; 0 are keys. */

@@ -6,7 +6,7 @@
 //   bound:    id · u8 kind · name → nothing                 beside them whose the session is (owners.ts)
 import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
-import { AGENDA_SESSION, ID_BYTES, readOrdered, writeOrdered, type Agenda } from '../table/agenda.js'
+import { AGENDA_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
 import type { ParsedOperation } from '../wire/operations.js'
 import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../wire/replies.js'
 import type { Table } from '../table/table.js'
@@ -54,12 +54,12 @@ export class SessionTable {
   readonly bound: Table
   /** Of caches, too. */
   readonly owners: Owners
-  readonly #agenda: Agenda
+  readonly #agenda: ExpiryIndex
   readonly #id = new Uint8Array(ID_BYTES)
   readonly #bound = new Uint8Array(BOUND_HEAD_BYTES + MAX_KEY_BYTES)
   readonly #record = new Writer(128)
 
-  constructor(table: Table, bound: Table, agenda: Agenda) {
+  constructor(table: Table, bound: Table, agenda: ExpiryIndex) {
     this.table = table
     this.bound = bound
     this.owners = new Owners(bound)

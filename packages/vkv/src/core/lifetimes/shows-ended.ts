@@ -1,7 +1,7 @@
 // Whether a query would show a key whose time is over, though no entry has ended it yet (PROTOCOL 6). Asked only
 // while a tick is overdue; such a read is put off.
 import type { Millis } from '@coppice/protocol'
-import { AGENDA_KEY, AGENDA_SESSION, readOrdered, type Agenda } from '../table/agenda.js'
+import { AGENDA_KEY, AGENDA_SESSION, readOrdered, type ExpiryIndex } from '../table/expiry-index.js'
 import { compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import {
@@ -20,10 +20,10 @@ import type { Lifetimes } from './lifetimes.js'
 import { BOUND_KEY, type SessionTable } from './session-table.js'
 
 /** With more than so much overdue, a range is put off unseen: looking would keep the replica from its failover. */
-const MOST_LOOKS = 1_000
+const MAX_LOOKS = 1_000
 
 interface Ending {
-  readonly agenda: Agenda
+  readonly agenda: ExpiryIndex
   readonly lifetimes: Lifetimes
   readonly sessions: SessionTable
 }
@@ -68,7 +68,7 @@ function withinBounds({ agenda, sessions }: Ending, b: Uint8Array, boundsAt: num
     (toEnd === toAt || compareBytes(key, start, key.length, b, toAt, toEnd) < 0)
   let looks = 0
   return agenda.someDue(now, (kind, name) => {
-    if (++looks > MOST_LOOKS) return true
+    if (++looks > MAX_LOOKS) return true
     if (kind !== AGENDA_SESSION) return kind === AGENDA_KEY && isWithin(name, 0)
     const bound = sessions.boundTo(readOrdered(name, 0))
     looks += bound.length

@@ -6,7 +6,7 @@
 //
 // Numbers in keys are big-endian, so that the order of the bytes is theirs.
 import { readU53, Writer, type Index } from '@coppice/protocol'
-import { ID_BYTES, readOrdered, writeOrdered } from '../table/agenda.js'
+import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
 import type { Table } from '../table/table.js'
 
 const ROW_PLACE = 1

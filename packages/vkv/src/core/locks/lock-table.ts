@@ -5,7 +5,7 @@
 // confirms it by a renewal, and does not hold it before; one that is dead loses it soon.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import { AGENDA_LOCK, AGENDA_PLACES, ID_BYTES, writeOrdered, type Agenda } from '../table/agenda.js'
+import { AGENDA_LOCK, AGENDA_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
 import {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -47,7 +47,7 @@ export class LockTable {
   readonly #queue: LockQueue
   /** Whether a session lives: places of those that do not are never given the lock. */
   readonly #lives: (session: Index) => boolean
-  readonly #agenda: Agenda
+  readonly #agenda: ExpiryIndex
   readonly #scratch = new Writer(128)
   readonly #payload = new Writer(128)
   readonly #topic = new Writer(128)
@@ -62,7 +62,7 @@ export class LockTable {
   constructor(
     table: Table,
     waiting: Table,
-    agenda: Agenda,
+    agenda: ExpiryIndex,
     lives: (session: Index) => boolean,
     maxWaiters = MAX_WAITERS,
   ) {

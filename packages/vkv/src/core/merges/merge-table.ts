@@ -10,7 +10,7 @@
 // are those of vkv/4 to vkv/6. Retention depends only on the log: on counts, indexes and lengths.
 import { KEPT_ENTRIES, KEPT_VERSIONS, readU32, readU53, Writer, type BytesPort, type Index } from '@coppice/protocol'
 import { applyDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
-import { ID_BYTES, readOrdered, writeOrdered } from '../table/agenda.js'
+import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
 

@@ -10,7 +10,7 @@
 //   header: u8 255 · u8 format · u53 lastIndex · u53 elapsed · u53 bytes of idempotency keys · tables × (u53 count · u53 lastDelete)
 import { DecodeError, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { StateCapture, StateLoader } from '@coppice/replica'
-import { Asides } from './asides.js'
+import { CopyOnWriteBuffer } from './copy-on-write-buffer.js'
 import type { Table } from './table.js'
 import { TableWalk } from './table-walk.js'
 
@@ -34,7 +34,7 @@ export class TableCapture implements StateCapture {
   readonly #walk: TableWalk
   #header: Uint8Array | undefined
   /** Records as they were before they changed. */
-  #asides = new Asides()
+  #asides = new CopyOnWriteBuffer()
   /** The piece that was given out last. */
   readonly #out = new Writer(0)
   #released = false
@@ -81,7 +81,7 @@ export class TableCapture implements StateCapture {
     if (this.#released) return
     this.#released = true
     this.#walk.release()
-    this.#asides = new Asides()
+    this.#asides = new CopyOnWriteBuffer()
   }
 }
 

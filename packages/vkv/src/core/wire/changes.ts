@@ -7,7 +7,7 @@
 //   locks:     the topic is u16 n · name · owner, so that one owner or all of a lock can be watched; of who has it: u53 fence · u8 inherited ·
 //              value of the holder; of places: nothing
 import { Reader, type Index, type Writer } from '@coppice/protocol'
-import { ID_BYTES, writeOrdered } from '../table/agenda.js'
+import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
 
 /** Stream of changes of keys. Topic: the key. */
 export const STREAM_KEYS = 0

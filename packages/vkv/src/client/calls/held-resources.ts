@@ -9,16 +9,16 @@ export const FAREWELL_MS: Millis = 1_000
 /** Ends one belonging here, at once, and then tells the store. */
 type GiveBack = () => Promise<unknown>
 
-const byClerk = new WeakMap<ClerkLike, Belongings>()
+const byClerk = new WeakMap<ClerkLike, HeldResources>()
 
 /** Those of one connection. */
-export function belongingsOf(clerk: ClerkLike): Belongings {
+export function belongingsOf(clerk: ClerkLike): HeldResources {
   let belongings = byClerk.get(clerk)
-  if (belongings === undefined) byClerk.set(clerk, (belongings = new Belongings()))
+  if (belongings === undefined) byClerk.set(clerk, (belongings = new HeldResources()))
   return belongings
 }
 
-export class Belongings {
+export class HeldResources {
   readonly #all = new Set<GiveBack>()
   #farewell: Promise<void> | undefined
 

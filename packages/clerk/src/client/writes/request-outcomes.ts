@@ -10,7 +10,7 @@ export const MAX_FATES = 1_024
 /** Larger replies are not kept with a fate. */
 const MAX_KEPT_REPLY_BYTES = 4_096
 
-export class Fates implements CallOwner {
+export class RequestOutcomes implements CallOwner {
   readonly #calls: OpenCalls
   /** By requestId, then by clerkId: the sessions of a clerk count on their own. */
   readonly #byRequestId = new Map<RequestId, Map<ClerkId, Resolution>>()

@@ -5,7 +5,7 @@ import { backoffMs } from '@coppice/protocol'
 import type { Millis, NodeId } from '@coppice/protocol'
 import { DISTRUST_MAX_MS, DISTRUST_MIN_MS } from '../bounds.js'
 
-export class Distrust {
+export class RejoinBackoff {
   readonly #byId = new Map<NodeId, { until: Millis; times: number }>()
 
   add(now: Millis, id: NodeId): void {

@@ -6,9 +6,9 @@ import { Writer } from '@coppice/protocol'
 /** A block takes entries until it is this long, and is given out whole. */
 const BLOCK_BYTES = 16_384
 /** A block that a large value made longer than this is not used again. */
-const LONGEST_BYTES = 4 * BLOCK_BYTES
+const MAX_BYTES = 4 * BLOCK_BYTES
 
-export class Asides {
+export class CopyOnWriteBuffer {
   readonly #full: Writer[] = []
   readonly #empty: Writer[] = []
   #open = emptyBlock()
@@ -32,7 +32,7 @@ export class Asides {
       }
       out.raw(block.view())
       block.reset()
-      if (block.buffer.length <= LONGEST_BYTES) this.#empty.push(block)
+      if (block.buffer.length <= MAX_BYTES) this.#empty.push(block)
     }
   }
 }

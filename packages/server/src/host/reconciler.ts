@@ -16,7 +16,7 @@ const SETTLED_MS = 10_000
 /** New members learn the state first. */
 const CHANGE_MS = 60_000
 
-export class Steward {
+export class HostReconciler {
   readonly #dataDir: string
   readonly #servers: MachineServers
   readonly #admin: AdminClient

@@ -49,7 +49,7 @@ export interface Due {
   nameEnd: number
 }
 
-export class Agenda {
+export class ExpiryIndex {
   readonly table: Table
   /** Time of the first entry, while `#known`. */
   #dueAt: Millis = Infinity

@@ -6,9 +6,9 @@ import type { Shared } from '../shared.js'
 import type { Watches } from '../watches/watches.js'
 
 /** Clocks of backups lag a little: they do not look again before this, ms. */
-const LEAST_MS = 10
+const MIN_MS = 10
 
-export class Standing {
+export class TokenRevalidator {
   readonly #s: Shared
   readonly #reads: Reads
   readonly #watches: Watches
@@ -58,6 +58,6 @@ export class Standing {
   #lookBefore(endMs: Millis): void {
     if (endMs === Infinity) return
     const { now, sureElapsedMs } = this.#s
-    this.#lookAt = Math.min(this.#lookAt, now + Math.max(LEAST_MS, endMs - sureElapsedMs))
+    this.#lookAt = Math.min(this.#lookAt, now + Math.max(MIN_MS, endMs - sureElapsedMs))
   }
 }

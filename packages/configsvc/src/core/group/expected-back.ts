@@ -3,7 +3,7 @@
 import type { Millis, NodeId } from '@coppice/protocol'
 import { RETURN_MS } from '../bounds.js'
 
-export class Absentees {
+export class ExpectedBack {
   readonly #untilById = new Map<NodeId, Millis>()
 
   add(now: Millis, id: NodeId): void {

@@ -8,7 +8,7 @@ import type { Shared } from '../shared.js'
 /** After a round that failed the next one begins so much later, ms. */
 const PAUSE_MS = 100
 
-export class RightToTell {
+export class WatchLeaseGuard {
   readonly #s: Shared
   readonly #lease: Lease
   readonly #ping: Ping

@@ -38,7 +38,7 @@ class Looking extends AbortSignal {
 Reflect.deleteProperty(Looking.prototype, 'constructor')
 
 /** A signal that calls `isOver` whenever it is asked; that aborts it, if so. */
-export function lookingAbort(isOver: () => void): AbortController {
+export function deadlineAbortController(isOver: () => void): AbortController {
   const controller = new AbortController()
   looks.set(controller.signal, isOver)
   Object.setPrototypeOf(controller.signal, Looking.prototype)

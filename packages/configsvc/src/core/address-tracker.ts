@@ -5,7 +5,7 @@ import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerEntry, ConfigState, GroupName, Sender, StoreId } from '@coppice/protocol'
 import type { Proposer } from './register/proposer.js'
 
-export class Whereabouts {
+export class AddressTracker {
   readonly #proposers: ReadonlyMap<GroupName, Proposer>
   readonly #addressByStore = new Map<StoreId, string>()
   /** A value with the new addresses is proposed and not chosen yet. */

@@ -28,7 +28,7 @@ export function sharedGroup(): NonNullable<FamilyMark['shared']> {
   return { group, starter: process.pid, others }
 }
 
-export class Family {
+export class ProcessTree {
   /**
    * Processes beside the command that do not belong to it, though they look so: those that guard
    * it.

@@ -12,11 +12,11 @@ const WEIGHT = 1 / 16
  * Writes by the thread before one is tried on the spot again; twice as many each time that fails.
  */
 const FIRST_ASIDE = 64
-const LONGEST_ASIDE = 4_096
+const MAX_ASIDE = 4_096
 /** Writes on the spot after which the disk is as good as any. */
 const GOOD_AFTER = 256
 
-export class DiskTrust {
+export class InlineSyncPolicy {
   #aside = FIRST_ASIDE
   #nextAside = FIRST_ASIDE
   #meanMs = -1
@@ -39,7 +39,7 @@ export class DiskTrust {
       return
     }
     this.#aside = this.#nextAside
-    this.#nextAside = Math.min(this.#nextAside * 2, LONGEST_ASIDE)
+    this.#nextAside = Math.min(this.#nextAside * 2, MAX_ASIDE)
     this.#meanMs = -1
     this.#good = 0
   }
