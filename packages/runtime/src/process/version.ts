@@ -2,4 +2,4 @@
 // `import.meta`, which tools that compile to CommonJS do not have.
 
 /** Of all packages of Coppice. */
-export const VERSION = '0.1.0'
+export const VERSION = '0.3.0'
