@@ -1,0 +1,27 @@
+// The public types of an import. They are separate, so that users' compilers need not read the types of protobufjs.
+
+/** The address of an etcd cluster, and the credentials for it. */
+export interface EtcdSource {
+  /** The client ports as host:port. The first one that accepts a connection is used. */
+  readonly endpoints: readonly string[]
+  /** PEM texts. With this field the connection uses TLS, and without `ca` it trusts the CAs that Node trusts. */
+  readonly tls?:
+    | { readonly ca?: string | undefined; readonly cert?: string | undefined; readonly key?: string | undefined }
+    | undefined
+  /** The user to log in as, if the cluster has authentication enabled. */
+  readonly user?: { readonly name: string; readonly password: string } | undefined
+}
+
+/** The outcome of an import. */
+export interface EtcdImport {
+  /** The number of copied keys. */
+  readonly keys: number
+  /** The number of copied leases. */
+  readonly leases: number
+  /** The revision of the source that was copied. */
+  readonly sourceRevision: number
+  /** The number of revisions that the source has written since. They were not copied. */
+  readonly laterRevisions: number
+  /** The revision of the group after the import. */
+  readonly revision: number
+}
