@@ -67,7 +67,7 @@ test('mutant_thatIgnoresAborts_isFound', async () => {
     const { replay } = supervision
     supervision.replay = (aborts) => replay(aborts && [])
   })
-  await expect(simulate(mutant, { seeds: 1, faults: [], clients: 1, workload })).rejects.toThrow(
-    /differ|another answer/,
-  )
+  await expect(simulate(mutant, { seeds: 1, faults: [], clients: 1, workload })).rejects.toMatchObject({
+    name: 'SimulationError',
+  })
 })

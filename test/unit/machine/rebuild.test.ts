@@ -19,7 +19,7 @@ test.each(['primary', 'backup'])('a%s_thatDiverges_isRebuiltFromTheOthers', asyn
   const events: Any[] = []
   const cluster = await startEmbedded({
     // A plain function has no development variant, which would reject the command.
-    machine: (bytes, report) => dice(bytes, report),
+    machine: Object.assign((...args: Parameters<typeof dice>) => dice(...args), { calls: true }),
     onLog: ({ text, fields, server }) => events.push({ text, server, ...fields }),
   })
   const calls = (await cluster.connect({ timeout: '60s' })).machine(dice)
