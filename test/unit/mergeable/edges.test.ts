@@ -1,5 +1,18 @@
 // What cannot be stored or merged is refused by name; keys and texts are whatever users type.
-import { edit, latest, list, MergeError, parseType, record, set, storedText, text, textOf } from '@coppice/mergeable'
+import {
+  counter,
+  edit,
+  latest,
+  list,
+  map,
+  MergeError,
+  parseType,
+  record,
+  set,
+  storedText,
+  text,
+  textOf,
+} from '@coppice/mergeable'
 import { expect, test } from 'vitest'
 import { stamps } from './random-edits.js'
 
@@ -76,6 +89,12 @@ test('keys_thatObjectsHaveThemselves_areKeysLikeOthers', () => {
   const json = JSON.parse('{"__proto__":1,"constructor":2}')
   const merged = type.merge(type.empty, type.fromJson(json), type.fromJson(json))
   expect(textOf(type.toJson(merged))).toBe('{"__proto__":2,"constructor":4}')
+})
+
+test('map_numberAsAKey_isItsString', () => {
+  const type = map(counter())
+  const value = edit(type, type.fromJson({ 7: 1 }), stamps(), (draft) => draft.at(7 as never).add(1))
+  expect(storedText(type, value)).toBe('{"7":2}')
 })
 
 test('objects_withKeysLikeOurs_comeBackAsTheyWere', () => {

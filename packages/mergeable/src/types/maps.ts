@@ -181,7 +181,6 @@ function mapToObject<V, T>(entries: Entries<V>, convert: (value: V) => T): { rea
 
 /** Throws for a key that has no UTF-8 encoding. */
 export function checkedKey(key: string): string {
-  if (typeof key !== 'string') throw invalid(`a key must be a string, not a ${typeof key}`)
   if (!isWellFormed(key)) throw invalid(MESSAGES.loneSurrogateInKey())
   return key
 }
@@ -200,8 +199,13 @@ class MapEditor<V, Draft> implements Editing<Entries<V>, MapDraft<Draft>> {
         const changes = new Map([...touched].map(([key, editing]) => [key, editing && type.empty]))
         return [...before.with(changes).keys()]
       },
-      has: (key) => (touched.has(key) ? touched.get(key) !== undefined : before.has(key)),
-      at(key) {
+      // JavaScript callers pass numbers as keys too, as they would to an object.
+      has(given) {
+        const key = String(given)
+        return touched.has(key) ? touched.get(key) !== undefined : before.has(key)
+      },
+      at(given) {
+        const key = String(given)
         let editing = touched.get(key)
         if (editing === undefined) {
           const value = touched.has(checkedKey(key)) ? undefined : before.get(key)
@@ -210,7 +214,7 @@ class MapEditor<V, Draft> implements Editing<Entries<V>, MapDraft<Draft>> {
         }
         return editing.draft
       },
-      delete: (key) => void touched.set(key, undefined),
+      delete: (key) => void touched.set(String(key), undefined),
     }
   }
 

@@ -1,30 +1,27 @@
-// Which versions the machine has, and which types and rules the servers of a group have by each. The
-// types of @coppice/mergeable are part of vkv/4; vkv/5 deletes ranges, and answers merges briefly; vkv/6
-// increments numbers, keeps ttls, and takes larger transactions with conditions on ranges.
-// What somebody adds of his own must be in the program of every member before it is used: so each
-// addition, in its order, makes a further version of the machine, which the group changes to as to
-// any other.
+// The versions of the state machine, and the mergeable types and rules that each has. wire/since.ts
+// lists the features of each version. A custom type or rule must be in the program of every member
+// before it is used, so each one adds a further version, to which the group changes in the usual way.
 import { NOT_YET, type BytesPort } from '@coppice/protocol'
 import { parseType, withLegacyRules, type MergeRule, type MergeType } from '@coppice/mergeable/core'
 import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGE_PATCHES, SINCE_MERGES } from '../wire/since.js'
 import type { ParsedMerge } from '../wire/merge-operations.js'
 
-/** A type or a rule of one's own. Only add to the end of a list of them. */
+/** A custom type or rule. Only append to a list of them, because its order defines versions. */
 export type Mergeable = MergeType | MergeRule
 
 const nameOf = (version: number): string => `vkv/${version}`
 
-/** Types are parsed once, unless there are too many of them. */
+/** The most parsed types that are cached. */
 const MAX_PARSED = 1_000
 
 export class MergeRegistry {
-  /** Of the machine, oldest first. */
+  /** The versions of the state machine, oldest first. */
   readonly versions: readonly string[]
   readonly #own: readonly Mergeable[]
   readonly #bytes: BytesPort
-  /** How many of them are in force; -1: nothing is merged yet. */
+  /** The number of custom types and rules in force, or -1 before vkv/4. */
   #known = -1
-  /** Number of the version that is in force, as in vkv/6. */
+  /** The number of the version in force, as in vkv/6. */
   #version = SINCE_FIRST
   readonly #parsed = new Map<string, MergeType>()
 
@@ -43,7 +40,7 @@ export class MergeRegistry {
     return this.#known >= 0
   }
 
-  /** Answers say what a merge has changed in what came in, and old versions of short values take less. */
+  /** Whether answers are deltas, and short values keep fewer old versions, as from vkv/5 on. */
   get isBrief(): boolean {
     return this.#version >= SINCE_DELETED_RANGES
   }
@@ -61,12 +58,15 @@ export class MergeRegistry {
     this.#parsed.clear()
   }
 
-  /** The group could change to a version that knows more types and rules. */
+  /** Whether the group could change to a version with more types and rules. */
   get hasNewer(): boolean {
     return this.#known < this.#own.length
   }
 
-  /** Why a merge may not enter the log: members must have its types and rules. */
+  /**
+   * Returns the reason why a merge cannot enter the log, or undefined. Every member must have its types
+   * and rules.
+   */
   problemOf(merge: ParsedMerge, b: Uint8Array): string | undefined {
     if (merge.since > SINCE_MERGES && !this.has(merge.since)) return this.problemSince(merge.since, 'merge')
     const problem = this.merges ? this.#unknownIn(merge, b) : 'the store has not merged before'
@@ -76,12 +76,12 @@ export class MergeRegistry {
     return waits('merge', problem)
   }
 
-  /** Whether the version in force does what the one of this number has brought. */
+  /** Whether the version in force has the features of version `since`. */
   has(since: number): boolean {
     return since <= this.#version
   }
 
-  /** Why an operation that this version has brought may not enter the log yet, or undefined. */
+  /** Returns the reason why an operation of version `since` cannot enter the log yet, or undefined. */
   problemSince(since: number, what: string): string | undefined {
     return this.has(since)
       ? undefined
@@ -112,7 +112,7 @@ export class MergeRegistry {
     return undefined
   }
 
-  /** Throws a MergeError for what is no type here. */
+  /** Throws a MergeError for a type that the version in force does not have. */
   typeOf(name: string): MergeType {
     let type = this.#parsed.get(name)
     if (type === undefined) {
@@ -141,7 +141,7 @@ function waits(what: string, why: string): string {
   return `${what}${NOT_YET}${why}, and the group changes to a newer version once all members have it; the log of its primary names those that have not (versionWaits)`
 }
 
-/** It names what was added, so that members with other additions are told apart. */
+/** The name includes a checksum of the additions, which distinguishes members with different ones. */
 function versionOf(version: string, own: readonly Mergeable[], bytes: BytesPort): string {
   const names = own.map((each) => `${isType(each) ? 'type' : 'rule'} ${each.name}\n`).join('')
   const encoded = new Uint8Array(bytes.utf8Length(names))
