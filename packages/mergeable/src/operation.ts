@@ -4,7 +4,7 @@ import type { Conflict, MergeErrorCode } from './errors.js'
 
 /**
  * Identifies one version of a key in one history of the store. A restore from a backup file starts a
- * new history, in which the same version number can belong to a different value.
+ * new history, which lacks the versions that were written after the backup.
  */
 export interface Revision {
   readonly version: number
