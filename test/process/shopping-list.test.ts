@@ -109,6 +109,8 @@ test.skipIf(BROWSER === undefined)(
     const status = (page: Page, text: string) =>
       until(text, async () => (await page.getByRole('status').innerText()) === text)
     const type = async (page: Page, text: string) => {
+      // Unlike a key press, a click waits until the page has opened its workspace and enabled the field.
+      await field(page, 'notes').click()
       await field(page, 'notes').press('Control+End')
       await field(page, 'notes').pressSequentially(text)
     }
