@@ -49,7 +49,8 @@ async function replicaIn(
   if (problem !== undefined) return { ...known, diagnosis: notRunning(id, group, problem) }
   const status = await interview.statusIn(group, address)
   // Only the primary counts where writes come from.
-  if (status !== undefined && id === members[0]) return { ...known, status, vitals: await interview.vitalsIn(group, address) }
+  if (status !== undefined && id === members[0])
+    return { ...known, status, vitals: await interview.vitalsIn(group, address) }
   if (status !== undefined) return { ...known, status }
   return process === undefined
     ? known

@@ -118,7 +118,14 @@ function assess(
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), emptyConfigServers(seen))
   const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
   const hasQuorum = configServers.up.length >= quorumOf(configServers)
-  return { state, seen, liveness, configServers, groups, context: { by, options, hasQuorum, selected: state?.group ?? DEFAULT_GROUP } }
+  return {
+    state,
+    seen,
+    liveness,
+    configServers,
+    groups,
+    context: { by, options, hasQuorum, selected: state?.group ?? DEFAULT_GROUP },
+  }
 }
 
 function statusFindings({ state, seen, liveness, configServers, groups, context }: Assessment): Finding[] {

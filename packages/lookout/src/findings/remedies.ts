@@ -19,12 +19,13 @@ export interface Context {
 export type Remedy = Required<Pick<Finding, 'next' | 'commands'>>
 
 /** A complete `coppice` command line. */
-export function commandOf(
-  { options, selected }: Context,
-  args: string,
-  group: GroupName = DEFAULT_GROUP,
-): string {
-  const parts = ['coppice', args, group === DEFAULT_GROUP && selected === DEFAULT_GROUP ? '' : `--group ${group}`, options]
+export function commandOf({ options, selected }: Context, args: string, group: GroupName = DEFAULT_GROUP): string {
+  const parts = [
+    'coppice',
+    args,
+    group === DEFAULT_GROUP && selected === DEFAULT_GROUP ? '' : `--group ${group}`,
+    options,
+  ]
   return parts.filter((part) => part !== '').join(' ')
 }
 

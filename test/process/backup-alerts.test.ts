@@ -1,0 +1,71 @@
+// Scheduled backups fail while their destination is broken. Doctor must report it, and an alert must fire on the
+// metrics that were scraped in that state, until the destination is repaired.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { Dev } from './support/dev.js'
+import { checkAlerts, type Phase, type Scrapes } from './support/prometheus.js'
+import { findTool } from './support/tools.js'
+import { until } from './support/wait.js'
+
+const PROMTOOL = findTool('promtool')
+/** The cluster has one config server and one replica. */
+const NO_REDUNDANCY = ['CoppiceSingleCopy', 'CoppiceTooFewConfigServers']
+const dev = new Dev()
+const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-alerts-'))
+const phases: Phase[] = []
+
+afterAll(async () => {
+  await dev.remove()
+  rmSync(dir, { recursive: true, force: true })
+})
+
+function scrapeWhen(pattern: RegExp): Promise<Scrapes> {
+  return until(
+    String(pattern),
+    async () => {
+      const bodies = await Promise.all(
+        dev.servers.map(async ({ address }) => [address, await (await fetch(`http://${address}/metrics`)).text()]),
+      )
+      return bodies.some(([, body]) => pattern.test(body!)) && Object.fromEntries(bodies)
+    },
+    120_000,
+  )
+}
+
+async function backupFindings(): Promise<{ cause: string }[]> {
+  const { findings } = JSON.parse((await dev.coppice(['doctor', '-o', 'json'])).out)
+  return findings.filter(({ name }: { name: string }) => name === 'backup')
+}
+
+test('brokenDestination_isReportedByDoctor_untilItIsRepaired', async () => {
+  // A file stands where the replica's directory should be.
+  writeFileSync(join(dir, 'r1'), '')
+  await dev.start(['--config-servers', '1', '--replicas', '1', '--spares', '0'], {
+    COPPICE_BACKUP_TO: dir,
+    COPPICE_BACKUP_EVERY: '3s',
+  })
+  const failing = await scrapeWhen(/^coppice_backup_failing\{.* 1$/m)
+  phases.push({ scrapes: failing, minutes: 10, firing: [...NO_REDUNDANCY, 'CoppiceBackupFailing'] })
+  expect(await until('the finding', async () => (await backupFindings())[0])).toMatchObject({
+    cause: expect.stringContaining('backups of r1 fail'),
+  })
+  rmSync(join(dir, 'r1'))
+  phases.push({
+    scrapes: await scrapeWhen(/^coppice_backup_failing\{.* 0$[^]*^coppice_backup_age_seconds/m),
+    minutes: 20,
+    firing: NO_REDUNDANCY,
+  })
+  await until('the end of the finding', async () => (await backupFindings()).length === 0)
+})
+
+test.skipIf(PROMTOOL === undefined)('alertRules_fireForAFailedBackup_andForOneThatIsOverdue', async () => {
+  // The same scrape, as it would be after an hour in which the schedule hangs.
+  const hanging = Object.entries(phases[1]!.scrapes).map(([target, body]) => [
+    target,
+    body!.replace(/^(coppice_backup_age_seconds\S+) .*/m, '$1 3600'),
+  ])
+  const overdue = { scrapes: Object.fromEntries(hanging), minutes: 15, firing: [...NO_REDUNDANCY, 'CoppiceBackupOld'] }
+  expect(checkAlerts(PROMTOOL!, (await dev.coppice(['alerts'])).out, [...phases, overdue])).toBe('')
+})

@@ -1,0 +1,96 @@
+// Stands in for a kubelet: it runs the containers of a pod template as processes in a network namespace, with the
+// template's commands, environment and volume mounts. The image is replaced by this checkout.
+import { spawn, type ChildProcess } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { endOf, type Ran } from './command.js'
+import { shellEnv } from './shell.js'
+
+export interface Container {
+  readonly name: string
+  readonly command: readonly string[]
+  readonly env: readonly { readonly name: string; readonly value?: string; readonly valueFrom?: object }[]
+  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[]
+}
+
+export interface PodOptions {
+  readonly name: string
+  readonly containers: readonly Container[]
+  /** The command prefix that enters the pod's network namespace. */
+  readonly inNetwork: readonly string[]
+  /** Holds `hosts`, and the directories `scripts` and `account` that all pods mount. */
+  readonly dir: string
+  readonly apiServer: { readonly host: string; readonly port: number }
+}
+
+export class Pod {
+  readonly volume: string
+  /** The output of all containers. */
+  log = ''
+  readonly #options: PodOptions
+  readonly #running = new Set<ChildProcess>()
+  #isWanted = false
+
+  constructor(options: PodOptions) {
+    this.#options = options
+    this.volume = join(options.dir, options.name)
+  }
+
+  start(): void {
+    this.#isWanted = true
+    mkdirSync(this.volume, { recursive: true })
+    for (const container of this.#options.containers) this.#run(container)
+  }
+
+  async stop(): Promise<void> {
+    this.#isWanted = false
+    const ended = [...this.#running].map(
+      (child) => new Promise((resolve) => child.once('exit', resolve).kill('SIGTERM')),
+    )
+    await Promise.all(ended)
+  }
+
+  /** Like `kubectl exec` in the first container. */
+  exec(...command: string[]): Promise<Ran> {
+    return endOf(this.#spawn(this.#options.containers[0]!, command))
+  }
+
+  #run(container: Container): void {
+    const child = this.#spawn(container, container.command)
+    this.#running.add(child)
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (this.log += text))
+    child.once('exit', () => {
+      this.#running.delete(child)
+      if (this.#isWanted) this.#run(container)
+    })
+  }
+
+  #spawn({ env, volumeMounts }: Container, command: readonly string[]) {
+    const { name, inNetwork, dir, apiServer } = this.#options
+    const variables: Record<string, string> = {
+      KUBERNETES_SERVICE_HOST: apiServer.host,
+      KUBERNETES_SERVICE_PORT: String(apiServer.port),
+    }
+    // The only field reference in the chart is the pod's name.
+    for (const each of env)
+      variables[each.name] = each.value?.replace(/\$\((\w+)\)/g, (_, other) => variables[other]!) ?? name
+    const sources: Record<string, string> = {
+      data: this.volume,
+      scripts: join(dir, 'scripts'),
+      account: join(dir, 'account'),
+    }
+    const mounts = [...volumeMounts, { name: 'account', mountPath: '/var/run/secrets/kubernetes.io/serviceaccount' }]
+      .filter((mount) => mount.name in sources)
+      .map((mount) => `mkdir -p ${mount.mountPath} && mount --bind ${sources[mount.name]} ${mount.mountPath}`)
+    // The mount points are created on empty file systems that only this container sees.
+    const script = [
+      'mount -t tmpfs none /run',
+      'mount -t tmpfs none /var/lib',
+      `mount --bind ${dir}/hosts /etc/hosts`,
+      ...mounts,
+      'exec "$@"',
+    ]
+    const [program, ...args] = [...inNetwork, 'unshare', '--mount', 'sh', '-c', script.join(' && '), 'sh', ...command]
+    return spawn(program!, args, { env: shellEnv(variables) })
+  }
+}
