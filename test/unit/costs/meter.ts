@@ -8,6 +8,7 @@ import { count } from './counts.js'
 
 const KINDS = new Map([
   [1, 'requests'],
+  [26, 'requests'],
   [17, 'replies'],
   [32, 'append'],
   [33, 'appendAck'],

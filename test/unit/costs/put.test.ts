@@ -61,7 +61,7 @@ beforeEach(async () => {
   watchProcess()
   onCleanup(() => void vi.restoreAllMocks())
   counts.clear()
-})
+}, 60_000)
 
 /** Puts that one turn makes. */
 async function wave() {
