@@ -105,7 +105,7 @@ const replicaDialer = dialer('client-replica', (bytes) => {
   frames++
   // By the places of the layout: decoding would be the server's work.
   if (bytes[0] === 16) return [frame('reads', u32(bytes, 22), u53(bytes, 1))]
-  if (bytes[0] === 1) return [frame('requests', u32(bytes, 25), u53(bytes, 9))]
+  if (bytes[0] === 1 || bytes[0] === 26) return [frame('requests', u32(bytes, 25), u53(bytes, 9))]
   const message = decodeMessage(bytes, 'client-replica', nodeText)
   if (message.kind === 'register') {
     return [encodeMessage({ kind: 'registered', nonce: message.nonce, clerkId: 5, epoch: 1 }, nodeText)]
