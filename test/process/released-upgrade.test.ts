@@ -37,6 +37,8 @@ function seller(machine: object) {
 test('a rolling upgrade under load, with one rollback, fails no call', { timeout: 600_000 }, async () => {
   const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-upgrade-')))
   const directories = { released: join(scratch, 'released'), today: join(scratch, 'opt/today') }
+  // Vitest would transform the stored bundle, which the old client imports, anywhere else.
+  const data = join(scratch, 'node_modules/data')
   const installed = unpackPackages(directories.released, '7b201c16')
   mkdirSync(directories.today, { recursive: true })
   symlinkSync(join(root, 'node_modules'), join(directories.today, 'node_modules'), 'junction')
@@ -53,7 +55,7 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
     const role = CONFIG_SERVERS.includes(id)
       ? ['configsvc', '--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
       : ['replica', '--config', config.join(), '--machines', directories[release]]
-    const args = [commands[release], 'server', ...role, '--id', id, '--listen', at[id]!, '--data', join(scratch, id)]
+    const args = [commands[release], 'server', ...role, '--id', id, '--listen', at[id]!, '--data', join(data, id)]
     const cwd = release === 'today' ? scratch : directories.released
     const child = spawn(process.execPath, args, { cwd, env: withoutSettings() })
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (log += data))
@@ -89,7 +91,7 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
     const [main, shopDb] = dbs as [Db, Db]
     clients.push(...dbs)
     loads.push(new Load(main, name, 3, [main]))
-    const stored = pathToFileURL(join(scratch, 'r1/groups/shop/machine/shop-2.mjs')).href
+    const stored = pathToFileURL(join(data, 'r1/groups/shop/machine/shop-2.mjs')).href
     sellers.push(seller(shopDb.machine(name === 'today' ? shop : (await import(/* @vite-ignore */ stored)).shop)))
   }
 

@@ -17,15 +17,17 @@ const idIn = (message: string) => /--accept-machine-change (\S+)/.exec(message)!
 async function installation(storedBy: string) {
   const root = fs.mkdtempSync(join(tmpdir(), 'coppice-bundle-'))
   onTestFinished(() => fs.rmSync(root, { recursive: true, force: true }))
-  const [first, app, stored] = [join(root, 'first'), join(root, 'second'), join(root, 'machine', 'seats-1.mjs')]
+  // Vitest transforms every module outside node_modules, which takes seconds for a bundle.
+  const data = join(root, 'node_modules', 'data')
+  const [first, app, stored] = [join(root, 'first'), join(root, 'second'), join(data, 'machine', 'seats-1.mjs')]
   fs.cpSync(join(FIXTURES, 'app'), first, { recursive: true })
   fs.mkdirSync(join(first, 'node_modules/limits'), { recursive: true })
   fs.writeFileSync(join(first, 'node_modules/limits/index.js'), 'export const clamp = (n, most) => Math.min(n, most)')
   for (const name of ['@coppice', 'zod'])
     fs.symlinkSync(inRepository(`node_modules/${name}`), join(first, 'node_modules', name))
-  fs.mkdirSync(join(root, 'machine'))
+  fs.mkdirSync(join(data, 'machine'), { recursive: true })
   if (storedBy === '7b201c16') fs.writeFileSync(stored, RELEASED)
-  else await loadMachine(join(first, 'seats.mjs'), root)
+  else await loadMachine(join(first, 'seats.mjs'), data)
   fs.renameSync(first, app)
   const warnings: string[] = []
   const warn = (message: string) => void warnings.push(message)
@@ -33,7 +35,7 @@ async function installation(storedBy: string) {
     app,
     warnings,
     stored: () => fs.readFileSync(stored, 'utf8'),
-    load: (...acceptedChanges: string[]) => loadMachine(join(app, 'seats.mjs'), root, { warn, acceptedChanges }),
+    load: (...acceptedChanges: string[]) => loadMachine(join(app, 'seats.mjs'), data, { warn, acceptedChanges }),
     edit(file: string, from: string, to: string) {
       const text = fs.readFileSync(join(app, file), 'utf8')
       expect(text).toContain(from)
