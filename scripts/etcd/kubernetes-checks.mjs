@@ -1,4 +1,4 @@
-// What Kubernetes needs of its store, checked through the API server. Every check tolerates failovers.
+// Checks the guarantees that Kubernetes needs from its store, through the API server. Every check tolerates failovers.
 import assert from 'node:assert/strict'
 import { until } from './servers.mjs'
 

@@ -31,7 +31,7 @@ const PROGRAMS = {
     return `passed: ${Object.keys(ETCDCTL_CHECKS).join('; ')}`
   },
 
-  /** Its verdict depends on the speed of the host. */
+  /** The verdict of `etcdctl check perf` depends on the speed of the host. */
   async perf({ addresses }) {
     if (!isInstalled('etcdctl')) return SKIPPED
     return (await etcdctlAt(addresses)(['check', 'perf'])).match(/PASS.*/g).join('; ')

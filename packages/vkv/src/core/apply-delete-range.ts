@@ -1,5 +1,5 @@
-// A range of keys is deleted (PROTOCOL 9), as much of it as one entry may: all of these keys at one
-// index, or none. Whoever watches is told of each.
+// Deletes as much of a key range as one log entry may (PROTOCOL 9). The selected keys are deleted atomically at one
+// index, and watchers receive an event for each.
 import { MAX_VALUE_BYTES, Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from './key-store.js'
@@ -8,14 +8,14 @@ import type { ParsedDeleteRange } from './wire/delete-range.js'
 import { readU16, writeU16 } from './wire/operation-parts.js'
 import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from './wire/replies.js'
 
-/** Keys that one entry deletes: some milliseconds, while everything else waits. */
+/** Maximum number of keys that one entry deletes. This blocks the state machine for a few milliseconds. */
 export const DELETES_PER_ENTRY = 1_000
-/** Keys that it looks at, those that were written since included. */
+/** Maximum number of keys that one entry visits, including those skipped because they were written too recently. */
 const VISITS_PER_ENTRY = 4 * DELETES_PER_ENTRY
-/** It takes no further key once these values have so many bytes. */
+/** An entry selects no more keys once the selected values exceed this many bytes. */
 const BYTES_PER_ENTRY = MAX_VALUE_BYTES
 
-/** Applies one that was parsed from `b`. */
+/** Applies a range deletion that was parsed from `b`. */
 export function applyDeleteRange(
   range: ParsedDeleteRange,
   index: Index,
@@ -53,13 +53,13 @@ export function applyDeleteRange(
 }
 
 interface Found {
-  /** u16 n · key of each. */
+  /** The selected keys, each encoded as u16 n · key. */
   readonly names: Writer
-  /** The last one looked at, if there are more behind it. */
+  /** The last key visited, if the range has more keys after it. */
   readonly last: Uint8Array | undefined
 }
 
-/** The keys to delete, copied: their records move when others are deleted. */
+/** Selects the keys to delete. They are copied, because records move when others are deleted. */
 function find(range: ParsedDeleteRange, index: Index, b: Uint8Array, { keys }: KeyStore): Found {
   const names = new Writer(1_024)
   const startEnd = range.startEnd(b)

@@ -1,6 +1,5 @@
-// A number is added to the one that a key has as decimal text (PROTOCOL 9). Whatever refuses it, the key
-// stays as it is. A key that is missing has 0, and begins with the ttl that the operation names; one
-// that is there ends when it would have ended.
+// Adds to a number that a key stores as decimal text (PROTOCOL 9). A rejected increment leaves the key unchanged. A
+// missing key counts as 0 and is created with the operation's TTL. An existing key keeps its expiry time.
 import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from './key-store.js'
@@ -10,12 +9,12 @@ import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from './wir
 import { WRITE_FENCED, WRITE_MERGEABLE } from './wire/replies.js'
 import { KEPT_TTL } from './wire/step-cursor.js'
 
-/** Of a safe integer, with its sign. */
+/** Maximum length of a safe integer as text, including the sign. */
 const MAX_DIGITS = 17
 const MINUS = 45
 const ZERO = 48
 
-/** Applies one that was parsed from `b`; answers whether it was done. */
+/** Applies an increment that was parsed from `b`, and returns whether it succeeded. */
 export function applyIncrement(
   op: ParsedOperation,
   index: Index,
@@ -55,12 +54,12 @@ function refuse(out: Writer, status: number): false {
   return false
 }
 
-/** The safe integer that is written there as `String` writes it; undefined: something else is. */
+/** Parses a safe integer in the exact form that `String` produces. Returns undefined for anything else. */
 function numberIn(value: Uint8Array): number | undefined {
   const start = value[0] === MINUS ? 1 : 0
   const digits = value.length - start
   if (digits === 0 || value.length > MAX_DIGITS) return undefined
-  // Neither 007 nor -0.
+  // Reject leading zeros (007) and -0.
   if (value[start] === ZERO && value.length > 1) return undefined
   let number = 0
   for (let i = start; i < value.length; i++) {

@@ -1,11 +1,10 @@
-// One transaction is applied (PROTOCOL 6, 9): guards and comparisons, then the gets of its branch,
-// then its writes, all in one entry. Whatever refuses it, nothing of it is written: a broken guard,
-// a reply that could not be stored for its repetitions, a session that has ended or is full, the
-// leases of caches, a mergeable value in the way of a put.
+// Applies a transaction in one log entry (PROTOCOL 6, 9): first the guards and comparisons, then the gets of the chosen
+// branch, then its writes. A rejected transaction writes nothing. The causes are a broken guard, a reply too large to
+// store for retries, a session that has ended or is full, cache leases, and a put over a mergeable value.
 //
 //   reply:   u8 0 · u53 index · u8 1 · u16 n · n × result                    all comparisons held
-//            u8 0 · u53 index · u8 0 · u16 comparison · u16 n · n × result   this one is the first that did not
-//            u8 1 · u8 guard · u53 fence  |  u8 2  |  u8 3 · u32 waitMs  |  u8 4 · u53 session  |  u8 5  |  u8 6 · u8 of what  |  u8 7
+//            u8 0 · u53 index · u8 0 · u16 comparison · u16 n · n × result   the first comparison that failed
+//            u8 1 · u8 guard · u53 fence  |  u8 2  |  u8 3 · u32 waitMs  |  u8 4 · u53 session  |  u8 5  |  u8 6 · u8 limit  |  u8 7
 //   result:  u8 kind · put, delete: u8 existed · get: u8 found · [u53 version · u32 n · value]
 import { MAX_STORED_REPLY_BYTES, readU32, readU53, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
@@ -31,10 +30,7 @@ import {
 } from './wire/txn-operations.js'
 import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from './wire/txn-reply.js'
 
-/**
- * Applies one that was parsed; answers whether its branch writes and was done, so that the reply is
- * worth remembering.
- */
+/** Applies a parsed transaction. Returns true if a branch with writes ran, in which case the reply is worth storing. */
 export function applyTxn(
   txn: ParsedTxn,
   index: Index,
@@ -81,7 +77,7 @@ export function applyTxn(
   return writeKeys(txn.stepsOf(branch), index, b, store, changes)
 }
 
-/** Number of the first comparison that does not hold; -1: all do. */
+/** Returns the position of the first comparison that fails, or -1 if all hold. */
 function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
   let at = txn.comparisonsAt
   for (let i = 0; i < txn.comparisons; i++) {
@@ -97,13 +93,13 @@ function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
   return -1
 }
 
-/** Of a range that begins in [start, startEnd). */
+/** Evaluates RANGE_UNCHANGED for the range whose lower bound is b[start, startEnd). */
 function isUnchanged(b: Uint8Array, start: number, startEnd: number, keys: Table): boolean {
   const end = startEnd + 2
   const endEnd = end + readU16(b, startEnd)
   const isBehind = b[endEnd] === 1
   const since = readU53(b, endEnd + 1)
-  // Counted first: what is looked at key by key is bounded by the number that the operation names.
+  // Count first, so that the count in the operation bounds the scan below.
   if (keys.countKeys(b, start, startEnd, isBehind, end, endEnd) !== readU32(b, endEnd + 9)) return false
   let isOld = true
   keys.scan(b, start, startEnd, isBehind, (handle) => {
@@ -136,10 +132,7 @@ function holds(relation: number, handle: number, b: Uint8Array, operand: number,
   }
 }
 
-/**
- * What the branch's steps answer, from the state before its writes; false: more bytes than up to
- * `limit`.
- */
+/** Encodes the step results from the state before the branch's writes. Returns false if `out` would exceed `limit`. */
 function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer, limit: number): boolean {
   while (steps.next(b)) {
     const handle = keys.find(b, steps.keyStart, steps.keyEnd)
@@ -147,7 +140,7 @@ function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer
     out.u8(handle === 0 ? 0 : 1)
     if (steps.kind !== STEP_GET || handle === 0) continue
     const length = keys.valueLengthOf(handle)
-    // Asked before it is copied: a thousand gets of large values must not fill the memory.
+    // Check the size before copying, so that a thousand gets of large values cannot exhaust the memory.
     if (out.length + 12 + length > limit) return false
     out.u53(keys.versionOf(handle))
     out.u32(length)
@@ -157,9 +150,9 @@ function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer
 }
 
 /**
- * Whether a session that a key is to be bound to has ended, or has no room for all keys that are
- * new to it; then the reply from `start` on says so. What the transaction itself takes from a
- * session makes no room in it.
+ * Returns true if a put names a session that has ended or cannot hold all of its new keys, and then replaces the reply
+ * from `start` on with the rejection. Keys that the same transaction removes from the session still count towards its
+ * limit.
  */
 function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: Writer, start: number): boolean {
   const { lifetimes, sessions } = store
@@ -167,7 +160,7 @@ function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: 
   while (steps.next(b)) {
     const { session } = steps
     if (session === 0) continue
-    // Bound to a session that has ended it would never end.
+    // A key bound to a session that has ended would never expire.
     if (!sessions.serves(session)) {
       out.length = start
       refuseEnded(out, session)
@@ -185,7 +178,7 @@ function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: 
   return false
 }
 
-/** The keys that a branch writes: deleting a missing one writes nothing. */
+/** Visits the keys that a branch changes. Deleting a missing key is not a change. */
 function eachWritten(steps: StepCursor, b: Uint8Array, keys: Table, visit: (start: number, end: number) => void): void {
   while (steps.next(b)) {
     const { kind, keyStart, keyEnd } = steps
@@ -193,19 +186,19 @@ function eachWritten(steps: StepCursor, b: Uint8Array, keys: Table, visit: (star
   }
 }
 
-/** Whether it would be refused for a put in the place of a mergeable value. */
+/** Returns whether the transaction would be rejected for a put over a mergeable value. */
 export function isTxnOverMerged(txn: ParsedTxn, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
   if (brokenGuard(locks.table, b, txn.guardsAt, txn.guards) >= 0) return false
   return putsOverMerged(txn.stepsOf(firstFailed(txn, b, keys) < 0 ? 'success' : 'failure'), b, merges)
 }
 
-/** Whether it puts an ordinary value in the place of a mergeable one. */
+/** Returns whether a step puts an ordinary value over a mergeable one. */
 function putsOverMerged(steps: StepCursor, b: Uint8Array, merges: MergeTable): boolean {
   while (steps.next(b)) if (steps.kind === STEP_PUT && merges.has(b, steps.keyStart, steps.keyEnd)) return true
   return false
 }
 
-/** Answers whether there was anything to do: a missing key to be deleted is. */
+/** Runs the puts and deletes, and returns whether there were any. A delete of a missing key counts. */
 function writeKeys(steps: StepCursor, index: Index, b: Uint8Array, store: KeyStore, changes: ChangeSink): boolean {
   let wrote = false
   while (steps.next(b)) {

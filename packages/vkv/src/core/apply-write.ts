@@ -1,6 +1,5 @@
-// One put, condPut or delete is applied: its fences, its version, its expected value, its session
-// and the leases of caches are asked for, and then the key is written, all in one entry. Whatever
-// refuses it, nothing is written.
+// Applies a put, condPut or delete in one log entry. The fencing tokens, expected version, expected value, session and
+// cache leases are checked before the key is written. A rejected operation writes nothing.
 import type { Index, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from './key-store.js'
@@ -17,7 +16,7 @@ import {
   WRITE_OK,
 } from './wire/replies.js'
 
-/** Applies one that was parsed from `b`. */
+/** Applies a write that was parsed from `b`. */
 export function applyWrite(
   op: ParsedOperation,
   index: Index,
@@ -27,7 +26,7 @@ export function applyWrite(
   changes: ChangeSink,
 ): void {
   const { keys } = store
-  // The fences are checked in the entry that writes: a stale holder cannot come between.
+  // Fencing tokens are checked in the entry that writes, so the lock cannot change hands in between.
   if (op.guards > 0) {
     const locks = store.locks.table
     const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
@@ -42,7 +41,7 @@ export function applyWrite(
   if (op.hasNext && store.merges.has(b, keyStart, keyEnd)) return out.u8(WRITE_MERGEABLE)
   if (session !== 0) {
     const { sessions, lifetimes } = store
-    // Bound to a session that has ended it would never end.
+    // A key bound to a session that has ended would never expire.
     if (!sessions.serves(session)) return refuseEnded(out, session)
     const bound = lifetimes.sessionOf(b, keyStart, keyEnd)
     if (bound !== session && !sessions.hasRoom(session, 1)) return refuseFull(out, FULL_SESSION_KEYS)
@@ -59,14 +58,14 @@ export function applyWrite(
   out.u8(handle === 0 ? 0 : 1)
 }
 
-/** Whether the key is what the write depends on. */
+/** Returns whether the key has the version and the value that the write expects. */
 function isAsExpected(op: ParsedOperation, handle: number, b: Uint8Array, keys: Table): boolean {
   if (op.ifVersion >= 0 && (handle === 0 ? 0 : keys.versionOf(handle)) !== op.ifVersion) return false
   if (op.kind !== OP_COND_PUT) return true
   return op.hasExpected ? handle !== 0 && keys.valueEquals(handle, b, op.expectedStart, op.expectedEnd) : handle === 0
 }
 
-/** Whether it would be refused for nothing but the mergeable value that the key has. */
+/** Returns whether the write would be rejected only because the key holds a mergeable value. */
 export function isPutOverMerged(op: ParsedOperation, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
   const { hasNext, keyStart, keyEnd, guardsAt, guards } = op
   if (!hasNext || !merges.has(b, keyStart, keyEnd) || brokenGuard(locks.table, b, guardsAt, guards) >= 0) return false

@@ -1,15 +1,15 @@
-// Leases of client caches (PROTOCOL 9; Grove §6.2, by durations of the log's time instead of wall
-// clocks). A holder may answer a key from its memory while its own time runs and its lease on the
-// key was not revoked. A write to a leased key is refused as "blocked": it revokes the leases, the
-// holders give them back, and the writer comes again; a holder that does not answer ends by the
-// log's time. While a writer waits no lease is granted, so that it waits for one lease at the most.
+// Leases for client caches (PROTOCOL 9; Grove §6.2, but with durations in log time instead of wall clocks). A holder
+// may serve a key from memory while its own TTL runs and its lease on the key has not been revoked. A write to a leased
+// key is rejected as "blocked" and revokes the leases. The holders release them and the writer retries. A holder that
+// does not respond expires by log time. No lease is granted while a writer waits, so a writer waits for at most one
+// lease period.
 //
-//   holders:   u53 id → u32 ttlMs · u53 expiry · u32 revoked (leases revoked and not given back) · u53 waitedSince (elapsed time)
+//   holders:   u53 id → u32 ttlMs · u53 expiry · u32 revoked (leases revoked but not released) · u53 waitedSince (log time)
 //   interests: u16 n · key · u53 holder → u53 grantedAt (index) · u8 revoked
 //   held:      u53 holder · key → nothing
-//   marks:     key → u53 until        a writer waits
+//   marks:     key → u53 until        a writer is waiting
 //
-// Holders inside keys are eight bytes, highest first. Holders and marks end by the agenda.
+// A holder ID inside a table key takes eight bytes, big-endian. Holders and marks expire through the expiry index.
 import { readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import {
@@ -35,33 +35,24 @@ import { WRITE_BLOCKED } from './wire/replies.js'
 import type { Owners } from './lifetimes/owners.js'
 import { Table } from './table/table.js'
 
-/** Of all clients together. */
+/** Limits for all clients together. */
 const MAX_HOLDERS = 10_000
 const MAX_LEASES = 1_000_000
-/** A larger value would cost more to answer through the log than it saves. */
+/** For a larger value, returning it through the log would cost more than caching saves. */
 export const MAX_LEASED_VALUE_BYTES = 32 * 1024
-/** So long after its last attempt a waiting writer keeps leases from being granted. */
+/** A waiting writer prevents new leases for this long after its last attempt. */
 const MARK_MS = 5_000
-/**
- * A holder that has had so many times its ttl to give something back is not kept: writers wait for
- * it.
- */
+/** A holder is no longer renewed once writers have waited this multiple of its TTL for it to release a lease. */
 const TIMEOUT = 1
-/**
- * It is told to drop everything when it has had this part of its ttl: what it was told by a watch
- * seems to be lost.
- */
+/** After this fraction of its TTL, a holder is asked to drop all leases, since it probably missed the watch event. */
 const REMINDER = 1 / 3
-/** What the cache leases ask of the keys. */
+/** The access to keys that cache leases need. */
 export interface LeasedKeys {
-  /** Writes the answer of a get; its key is b[start, end). */
+  /** Encodes the reply to a get of the key b[start, end). */
   answer(b: Uint8Array, start: number, end: number, out: Writer): void
-  /** Bytes of the value; 0: there is none. */
+  /** Returns the size of the value in bytes, or 0 if the key is missing. */
   valueBytes(b: Uint8Array, start: number, end: number): number
-  /**
-   * For how long the key is sure to stay unless it is written, ms; Infinity: for ever; 0: nobody
-   * knows.
-   */
+  /** Returns for how many ms the key is certain not to expire: Infinity if it never expires, 0 if that is unknown. */
   restMs(b: Uint8Array, start: number, end: number, now: Millis): number
 }
 
@@ -90,7 +81,7 @@ export class CacheLeases {
     return [this.holders, this.interests, this.held, this.marks]
   }
 
-  /** Nobody holds a lease: writes need not ask. */
+  /** True if there are no leases and no waiting writers, so that writes can skip the check. */
   get idle(): boolean {
     return this.interests.count === 0 && this.marks.count === 0
   }
@@ -124,9 +115,8 @@ export class CacheLeases {
   }
 
   /**
-   * Whether a write of b[keyStart, keyEnd) must wait: then the leases on it are revoked, and the
-   * answer says for how long it may take. A write that need not wait ends the mark of those that
-   * had to.
+   * Returns whether a write of b[keyStart, keyEnd) must wait. If so, the key's leases are revoked and the reply states
+   * the longest possible wait. A write that need not wait clears the mark left by earlier writers.
    */
   blocks(
     index: Index,
@@ -149,8 +139,8 @@ export class CacheLeases {
   }
 
   /**
-   * For how long leases on any of these keys may hold up an operation that writes them all; they are
-   * revoked. -1: not at all. `each` visits the keys, the same ones every time.
+   * Revokes the leases on all keys of a multi-key write. Returns the longest possible wait, or -1 if there is none.
+   * `each` must visit the same keys on every call.
    */
   holdUp(
     index: Index,
@@ -159,15 +149,14 @@ export class CacheLeases {
     each: (visit: (keyStart: number, keyEnd: number) => void) => void,
     changes: ChangeSink,
   ): Millis {
-    // First all are revoked. Then, if the operation must wait for one of them, none is leased again
-    // meanwhile.
+    // Revoke all leases first. If the write must wait for any key, mark all keys so that none is leased meanwhile.
     let waitMs = -1
     each((start, end) => (waitMs = Math.max(waitMs, this.revoke(index, now, b, start, end, changes))))
     each((start, end) => (waitMs < 0 ? this.unmark(index, b, start, end) : this.mark(index, now, b, start, end)))
     return waitMs
   }
 
-  /** Whether some holder has a lease on the key, revoked or not. */
+  /** Returns whether any holder has a lease on the key, revoked or not. */
   isLeased(b: Uint8Array, keyStart: number, keyEnd: number): boolean {
     const { buffer, length } = this.#interestName(b, keyStart, keyEnd, undefined)
     let found = false
@@ -178,7 +167,7 @@ export class CacheLeases {
     return found
   }
 
-  /** No writer waits for the key any more. */
+  /** Records that no writer is waiting for the key any more. */
   unmark(index: Index, b: Uint8Array, keyStart: number, keyEnd: number): void {
     const mark = this.marks.find(b, keyStart, keyEnd)
     if (mark === 0) return
@@ -187,15 +176,15 @@ export class CacheLeases {
   }
 
   /**
-   * A holder's time is over: ends up to `most` of its leases, the rest at the next tick, and it
-   * after them; answers how many.
+   * Removes up to `most` leases of an expired holder and returns how many. The next tick removes the rest, and the
+   * holder itself is removed last.
    */
   endHolder(index: Index, now: Millis, holder: Index, most: number): number {
     const dropped = this.#dropAll(index, now, holder, Infinity, most)
     const name = this.#holderName(holder)
     const handle = this.holders.find(name, 0, ID_BYTES)
     if (handle === 0) return dropped
-    // Its leases count until the last of them is gone.
+    // The holder stays until its last lease has been removed.
     if (dropped === most)
       this.#agenda.add(index, readHolder(this.holders, handle).expiry, AGENDA_HOLDER, name, 0, ID_BYTES)
     else {
@@ -205,7 +194,7 @@ export class CacheLeases {
     return dropped
   }
 
-  /** The writer that waited for the key has not come again. */
+  /** Removes the expired mark of a writer that did not retry. */
   endMark(index: Index, key: Uint8Array, start: number, end: number): void {
     const handle = this.marks.find(key, start, end)
     if (handle !== 0) this.marks.remove(handle, index)
@@ -225,7 +214,7 @@ export class CacheLeases {
   #keep(index: Index, now: Millis, holder: Index, out: Writer): void {
     const name = this.#holderName(holder)
     const handle = this.holders.find(name, 0, ID_BYTES)
-    // One whose time is up has ended, though its leases may not all be gone yet.
+    // An expired holder cannot be renewed, even if some of its leases have not been removed yet.
     const known = handle === 0 ? undefined : readHolder(this.holders, handle)
     if (known === undefined || known.expiry <= now) {
       out.u8(KEEP_UNKNOWN)
@@ -279,9 +268,7 @@ export class CacheLeases {
     return true
   }
 
-  /**
-   * Revokes the leases on a key; for how long the longest of them may last, ms; -1: there are none.
-   */
+  /** Revokes the leases on a key. Returns the ms until the last of them expires, or -1 if there are none. */
   revoke(index: Index, now: Millis, b: Uint8Array, keyStart: number, keyEnd: number, changes: ChangeSink): number {
     if (this.interests.count === 0) return -1
     const prefix = this.#interestName(b, keyStart, keyEnd, undefined).take()
@@ -310,7 +297,7 @@ export class CacheLeases {
     return waitMs
   }
 
-  /** A writer waits for the key. */
+  /** Records that a writer is waiting for the key. */
   mark(index: Index, now: Millis, b: Uint8Array, keyStart: number, keyEnd: number): void {
     const known = this.marks.find(b, keyStart, keyEnd)
     if (known !== 0) this.#agenda.remove(index, readU53(this.marks.valueOf(known), 0), AGENDA_MARK, b, keyStart, keyEnd)
@@ -322,7 +309,7 @@ export class CacheLeases {
     this.#agenda.add(index, now + MARK_MS, AGENDA_MARK, b, keyStart, keyEnd)
   }
 
-  /** Ends a lease if it was granted up to that index. */
+  /** Releases a lease if it was granted at or before the index `upTo`. */
   #giveBack(
     index: Index,
     now: Millis,
@@ -344,11 +331,11 @@ export class CacheLeases {
     if (ownHandle !== 0) this.held.remove(ownHandle, index)
     if (!wasRevoked) return
     const known = readHolder(this.holders, this.holders.find(this.#holderName(holder), 0, ID_BYTES))
-    // It answers: whatever else it has to give back, it is given time anew.
+    // The holder is responding, so restart the timeout for its other revoked leases.
     this.#saveHolder(index, holder, { ...known, revoked: known.revoked - 1, waitedSince: now })
   }
 
-  /** Gives back up to `most` leases of a holder that were granted up to that index; how many. */
+  /** Releases up to `most` of a holder's leases that were granted at or before `upTo`. Returns the number visited. */
   #dropAll(index: Index, now: Millis, holder: Index, upTo: Index, most: number): number {
     const prefix = this.#holderName(holder).slice(0, ID_BYTES)
     const keys: Uint8Array[] = []
@@ -433,7 +420,7 @@ function readHolder(holders: Table, handle: number): Holder {
   }
 }
 
-/** Eight bytes, highest first. */
+/** Appends an ID as eight bytes, big-endian. */
 function addOrdered(w: Writer, id: Index): void {
   const at = w.grow(ID_BYTES)
   writeOrdered(w.buffer, at, id)

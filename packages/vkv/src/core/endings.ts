@@ -1,6 +1,6 @@
-// Ends what is due (PROTOCOL 6): a key by its ttl, a session with everything bound to it, an
-// idempotency key, the holding of a lock. Expiry is a log entry, so every replica expires a key at
-// the same index, and watchers are told.
+// Expires everything that is due (PROTOCOL 6): keys with a TTL, sessions with everything bound to them, idempotency
+// keys and lock holds. Expiry is a log entry, so every replica expires a key at the same index, and watchers are
+// notified.
 import type { Index, Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import {
@@ -24,7 +24,7 @@ import type { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import type { LockTable } from './locks/lock-table.js'
 import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
 
-/** What one tick ends at the most, before a last session ends with all that is bound to it. */
+/** Maximum number of expirations per tick. The last session may exceed it, because its keys expire together. */
 export const ENDS_PER_TICK = 1_000
 
 export interface Endable {
@@ -32,16 +32,16 @@ export interface Endable {
   readonly sessions: SessionTable
   readonly once: IdempotencyTable
   readonly caches: CacheLeases
-  /** Told of the entry before. */
+  /** The caller must have passed the current entry to `locks.at` first. */
   readonly locks: LockTable
   readonly etcd: EtcdState
   /** Moves one batch of etcd side keys into `etcd`. */
   migrate(index: Index, changes: ChangeSink): void
-  /** A key ends by its ttl or with its session. */
+  /** Deletes a key because its TTL has run out or its session has ended. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void
 }
 
-/** Ends what is due at `now`, or as much of it as one tick may; the rest stays due. */
+/** Expires the items that are due at `now`, up to the limit of one tick. The rest stay due. */
 export function endDue(state: Endable, index: Index, now: Millis, changes: ChangeSink): void {
   for (let ends = 0; ends < ENDS_PER_TICK;) {
     const due = state.agenda.takeDue(index, now)
@@ -77,8 +77,8 @@ export function endDue(state: Endable, index: Index, now: Millis, changes: Chang
 }
 
 /**
- * Ends a session and the keys bound to it; answers how many these were, -1: there is no such
- * session. Its places in queues go by ticks.
+ * Ends a session and deletes its keys. Returns their number, or -1 if the session does not exist. Later ticks remove
+ * its places in lock queues.
  */
 export function endSession(state: Endable, index: Index, id: Index, why: number, changes: ChangeSink): number {
   if (!state.sessions.has(id)) return -1

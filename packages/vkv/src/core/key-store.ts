@@ -1,6 +1,6 @@
-// Everything of the store that is replicated: the keys with their lifetimes, and what stands beside
-// them. Keys are written here, by plain writes and by transactions alike, so that each write ends
-// what the key had before and is told to those who watch.
+// The replicated state of the KV store: the keys, their lifetimes and the auxiliary tables. Plain writes and
+// transactions both change keys through this class, so that every write replaces the key's previous lifetime and
+// notifies watchers.
 import { EMPTY_BYTES, ETCD_HISTORY_BYTES, HISTORY_BYTES, MIN_ETCD_HISTORY_BYTES } from '@coppice/protocol'
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
@@ -29,17 +29,17 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly once: IdempotencyTable
   readonly caches: CacheLeases
   readonly merges: MergeTable
-  /** What keys were before. */
+  /** The previous values of keys. */
   readonly undo: UndoLog
   readonly history: HistoryIndex
   readonly etcd: EtcdState
-  /** All tables of the first version, in the order in which they are captured. */
+  /** The tables of the first state machine version, in snapshot order. */
   readonly firstTables: readonly Table[]
-  /** The same with those of vkv/4. */
+  /** `firstTables` plus the tables that vkv/4 added. */
   readonly mergingTables: readonly Table[]
   /** All tables, including those that vkv/7 added. */
   readonly tables: readonly Table[]
-  /** The log's time at the entry that is applied. */
+  /** The log time of the entry being applied. */
   elapsedMs: Millis
   readonly #historyBytes: number | undefined
 
@@ -75,14 +75,14 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     migrateSideKeys(this, index, changes)
   }
 
-  /** The next entry is applied: answers the log's time at it, which never goes back. */
+  /** Advances the log time for the next entry and returns it. The log time never decreases. */
   passTo(elapsedMs: Millis): Millis {
     return (this.elapsedMs = Math.max(this.elapsedMs, Math.floor(elapsedMs)))
   }
 
   /**
-   * Writes a key. `handle`: what `find` of this key answered last. `ttlMs`, `session`: 0: none;
-   * what the key had of them before is over.
+   * Writes a key. `handle` is the latest result of `find` for this key. `ttlMs` and `session` (0 for none) replace the
+   * key's previous TTL and session.
    */
   put(
     handle: number,
@@ -105,7 +105,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes.change(STREAM_KEYS, CHANGE_PUT, b, keyStart, keyEnd, b, valueStart, valueEnd)
   }
 
-  /** Writes a mergeable key. It has neither a ttl nor a session. */
+  /** Writes a mergeable key, which has neither a TTL nor a session. */
   putMerged(
     index: Index,
     b: Uint8Array,
@@ -121,7 +121,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes.change(STREAM_KEYS, CHANGE_PUT, b, keyStart, keyEnd, value, 0, value.length)
   }
 
-  /** Deletes a key that is there: `handle` is not 0. */
+  /** Deletes an existing key. `handle` must not be 0. */
   remove(handle: number, index: Index, b: Uint8Array, keyStart: number, keyEnd: number, changes: ChangeSink): void {
     this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
     this.keys.remove(handle, index)
@@ -131,7 +131,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes.change(STREAM_KEYS, CHANGE_DELETE, b, keyStart, keyEnd, b, keyEnd, keyEnd)
   }
 
-  /** The key ends by itself. */
+  /** Deletes a key that has expired. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void {
     const handle = this.keys.find(key, start, end)
     if (handle !== 0) this.undo.note(index, this.elapsedMs, handle, this, key, start, end)
@@ -142,7 +142,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes.change(STREAM_KEYS, CHANGE_EXPIRE, key, start, end, EMPTY_BYTES, 0, 0)
   }
 
-  /** Writes what a get of the key answers whose handle this is. */
+  /** Encodes the reply to a get of the key with this handle. */
   writeFound(handle: number, out: Writer): void {
     out.u8(handle === 0 ? 0 : 1)
     if (handle === 0) return

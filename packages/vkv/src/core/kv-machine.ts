@@ -1,6 +1,6 @@
-// vKV, the versioned key-value store as a replicated state machine (PROTOCOL 9, Grove §6): key →
-// {value, version}, locks beside them. A version is the index of the entry that wrote the value and
-// part of the state.
+// vKV, the versioned key-value store, as a replicated state machine (PROTOCOL 9, Grove §6). It maps each key to a value
+// and a version, and also holds locks. A version is the index of the log entry that wrote the value, and is part of the
+// state.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type {
   Allowed,
@@ -88,9 +88,9 @@ import { isPastQuery, pastProblem } from './wire/past-queries.js'
 import { SINCE_ETCD, SINCE_FIRST } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
-/** The store as a state machine: keys with values and versions, and locks. */
+/** The KV store as a state machine: keys with values and versions, and locks. */
 export class KvMachine implements StateMachine {
-  /** What operations and queries are called in metrics. */
+  /** The names of operations and queries in metrics. */
   readonly names = NAMES
   /** @internal */
   readonly repeats: RepeatRules
@@ -101,13 +101,13 @@ export class KvMachine implements StateMachine {
   #store: KeyStore
   #merges: Merges
   readonly #historyBytes: number | undefined
-  /** Of the state that is being loaded, once there is any. */
+  /** Loads the history that accompanies a snapshot. Undefined until its first piece arrives. */
   #memories: MemoryLoader | undefined
   #lastIndex: Index = 0
 
   /**
-   * `own`: types and rules of one's own for mergeable values, the same in all servers of a group.
-   * `historyBytes`: memory for what keys were before; 0: none.
+   * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
+   * `historyBytes` is the memory for previous values of keys; 0 disables the history.
    */
   constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
     this.#bytes = bytes
@@ -155,7 +155,7 @@ export class KvMachine implements StateMachine {
   get history(): MergeTable {
     return this.#store.merges
   }
-  /** The log's time, ms. */
+  /** The log time in ms. */
   get elapsedMs(): Millis {
     return this.#store.elapsedMs
   }
@@ -170,7 +170,7 @@ export class KvMachine implements StateMachine {
     return { bytes: bytes + this.#store.undo.usedBytes, spareBytes }
   }
 
-  /** Number of keys, of locks that are held or waited for, of sessions, and of idempotency keys. */
+  /** The numbers of keys, locks that are held or awaited, sessions, and idempotency keys. */
   get counts(): { readonly keys: number; readonly locks: number; readonly sessions: number; readonly once: number } {
     const { keys, locks, sessions, once } = this.#store
     return { keys: keys.count, locks: locks.table.count, sessions: sessions.table.count, once: once.table.count }
@@ -198,13 +198,13 @@ export class KvMachine implements StateMachine {
     return isEtcdOperation(op.kind) ? etcdNeedsNoRoom(op.etcd) : needsNoRoom(op, buffer)
   }
 
-  /** Clients of the first release know no mergeable values. */
+  /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */
   refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
     const store = this.#store
     const op = this.#op
     if (store.merges.types.count === 0 || isCacheOperation(buffer[start]!)) return undefined
     if (op.parse(buffer, start, end) !== undefined) return undefined
-    // What was done under its idempotency key is answered as then.
+    // An operation whose idempotency key is already known gets its usual reply.
     if (op.onceEnd > op.onceStart && store.once.find(op, buffer) !== 'new') return undefined
     const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
     const isRefused = isTxn
@@ -271,8 +271,7 @@ export class KvMachine implements StateMachine {
       return
     }
     const op = this.#op
-    // Entries were validated before they got an index (R5); what is malformed all the same changes
-    // nothing, everywhere alike.
+    // Entries are validated before they get an index (R5). One that is still malformed is a no-op on every replica.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     switch (op.kind) {
@@ -331,8 +330,8 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * A write or a transaction under an idempotency key: done once, and answered as then for as long
-   * as that is remembered.
+   * Applies an operation that has an idempotency key. It runs once, and retries get the stored reply until that
+   * expires.
    */
   #once(index: Index, b: Uint8Array, out: Writer, changes: ChangeSink): void {
     const store = this.#store
@@ -395,7 +394,7 @@ export class KvMachine implements StateMachine {
         return readRange(this.#tableOf(buffer[start + 1]!), buffer, start, out, this.#ttlMsAt(position))
       case QUERY_COUNT:
         readCount(this.#tableOf(buffer[start + 1]!), buffer, start, out)
-        // Whatever was inserted or deleted last may have been counted.
+        // The count may reflect the most recent insertion or deletion.
         return this.#lastIndex
       default: {
         const here = position ?? { nextIndex: this.#lastIndex + 1, elapsedMs: store.elapsedMs }
@@ -407,7 +406,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Of keys. Lists of locks and sessions show what the log says. */
+  /** Checks keys only. Lists of locks and sessions show the state as of the log. */
   isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return showsEnded(this.#store, buffer, start, end, elapsedMs)
   }
@@ -423,7 +422,7 @@ export class KvMachine implements StateMachine {
     return table === TABLE_KEYS ? keys : table === TABLE_LOCKS ? locks.table : sessions.table
   }
 
-  /** What is captured and hashed: members of one group may have programs of several versions. */
+  /** The tables in snapshots and hashes. They follow the version in use, since members may run different releases. */
   get #tables(): readonly Table[] {
     if (this.#registry.has(SINCE_ETCD)) return this.#store.tables
     return this.#registry.merges ? this.#store.mergingTables : this.#store.firstTables
@@ -452,7 +451,7 @@ export class KvMachine implements StateMachine {
   }
 
   setState(): StateLoader {
-    // The old state is dropped at once, so that two never stand in memory together.
+    // The old state is dropped immediately, so that two states are never in memory together.
     const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes)
     this.#memories = undefined
     this.#store = store

@@ -1,12 +1,12 @@
-// Which operations are taken while disks or memory of the servers are nearly full: those that remove
-// something, or keep what is there.
+// Decides which operations are still accepted while the servers' disks or memory are nearly full: those that remove
+// something or keep something alive.
 import { OP_DELETE_RANGE } from './wire/delete-range.js'
 import { OP_DELETE, OP_COND_PUT, OP_RELEASE, OP_RENEW, type ParsedOperation } from './wire/operations.js'
 import { OP_END_SESSION, OP_KEEP_ALIVE } from './wire/session-operations.js'
 import { STEP_PUT } from './wire/step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/txn-operations.js'
 
-/** Of the operation that was parsed from `b`. */
+/** Returns whether the operation parsed from `b` is accepted without free space. */
 export function needsNoRoom(op: ParsedOperation, b: Uint8Array): boolean {
   switch (op.kind) {
     case OP_DELETE:
@@ -26,7 +26,7 @@ export function needsNoRoom(op: ParsedOperation, b: Uint8Array): boolean {
   }
 }
 
-/** Whether this branch puts something. */
+/** Returns whether the branch contains a put. */
 function writes(txn: ParsedTxn, branch: 'success' | 'failure', b: Uint8Array): boolean {
   const steps = txn.stepsOf(branch)
   while (steps.next(b)) if (steps.kind === STEP_PUT) return true

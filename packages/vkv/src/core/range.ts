@@ -1,17 +1,14 @@
-// Answers ranges and counts (PROTOCOL 4): one page of keys, forwards or backwards, and the version
-// that the answer depends on, deletes included.
+// Answers range and count queries (PROTOCOL 4). A range returns one page of keys, in ascending or descending order, and
+// the version on which the result depends, which accounts for deletes too.
 import { MAX_PAGE_BYTES, readU32, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import { readU16 } from './wire/operation-parts.js'
 import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_TTL } from './wire/queries.js'
 import type { Table } from './table/table.js'
 
-/** In so many ms the key in [start, end) ends by its ttl; 0: it has none. */
+/** Returns the remaining TTL of the key b[start, end) in ms, or 0 if it has none. */
 export type TtlMsOf = (b: Uint8Array, start: number, end: number) => Millis
 
-/**
- * Answers the range query at `start`; it was validated. `ttlMsOf`: when the key in these bytes ends,
- * if it is asked for.
- */
+/** Answers the validated range query at `start`. `ttlMsOf` is called only if the query asks for TTLs. */
 export function readRange(table: Table, b: Uint8Array, start: number, out: Writer, ttlMsOf: TtlMsOf): Index {
   const flags = b[start + 2]!
   const keysOnly = (flags & RANGE_KEYS_ONLY) !== 0
@@ -37,7 +34,7 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
     } else if (bounded && table.compareKey(handle, b, toAt, toEnd) >= 0) return false
     const valueBytes = keysOnly ? 0 : table.valueLengthOf(handle)
     const full = out.length - first + valueBytes + table.keyLengthOf(handle) > MAX_PAGE_BYTES
-    // That there is more is part of the answer.
+    // The reply also depends on the first key beyond the page, because it reports that there are more.
     version = Math.max(version, table.versionOf(handle))
     if (count === limit || (count > 0 && full)) {
       more = true
@@ -64,8 +61,8 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
 }
 
 /**
- * Answers the count query at `start`: u53. It looks at leaves, not at keys, so what it depends on
- * is not known: the caller says.
+ * Answers the count query at `start` with a u53. Counting visits leaves rather than keys, so the caller must supply the
+ * version on which the result depends.
  */
 export function readCount(table: Table, b: Uint8Array, start: number, out: Writer): void {
   const behindStart = (b[start + 2]! & RANGE_BEHIND_START) !== 0

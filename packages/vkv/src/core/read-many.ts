@@ -1,12 +1,12 @@
-// Answers a query for several keys (PROTOCOL 4): all values at one index, and the version that the
-// answer depends on.
+// Answers a query for several keys (PROTOCOL 4) with all values as of one index, and returns the version on which the
+// result depends.
 import { MAX_PAGE_BYTES, writeU32, type Index, type Writer } from '@coppice/protocol'
 import { brokenGuard, fenceOf } from './locks/lock-record.js'
 import type { TtlMsOf } from './range.js'
 import { readU16, writeU16 } from './wire/operation-parts.js'
 import type { Table } from './table/table.js'
 
-/** Answers the query at `start`; it was validated. `ttlMsOf`: undefined: nobody asks when keys end. */
+/** Answers the validated query at `start`. TTLs are included only if `ttlMsOf` is given. */
 export function readMany(
   keys: Table,
   locks: Table,
@@ -21,7 +21,7 @@ export function readMany(
   for (let i = 0; i < guards; i++) {
     const end = at + 2 + readU16(b, at)
     const handle = locks.find(b, at + 2, end)
-    // The answer depends on the guards too, whichever way they go.
+    // The result also depends on the guards, whether they hold or not.
     version = Math.max(version, handle === 0 ? locks.missingVersion() : locks.versionOf(handle))
     if (brokenGuard(locks, b, at, 1) === 0) {
       out.u8(1)
@@ -40,7 +40,7 @@ export function readMany(
   for (; done < count; done++) {
     const end = at + 2 + readU16(b, at)
     const handle = keys.find(b, at + 2, end)
-    // A full answer ends early and says how far it came; the first value always fits.
+    // A full reply ends early and reports how many keys it covers. The first value always fits.
     if (done > 0 && out.length - first + (handle === 0 ? 0 : keys.valueLengthOf(handle)) > MAX_PAGE_BYTES) break
     version = Math.max(version, handle === 0 ? keys.missingVersion() : keys.versionOf(handle))
     out.u8(handle === 0 ? 0 : 1)

@@ -1,5 +1,5 @@
-// The operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block,
-// and a range deletion that takes several entries. The primary asks before it admits the client's next write.
+// The operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block, and a range
+// deletion that takes several entries. The primary checks for them before it admits the client's next write.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { RepeatRules } from '@coppice/replica'
 import type { CacheLeases } from './cache-leases.js'
@@ -9,7 +9,7 @@ import { ParsedOperation } from './wire/operations.js'
 import { WRITE_BLOCKED } from './wire/replies.js'
 import { eachWrittenKey } from './wire/written-keys.js'
 
-/** The state of the machine, as far as entries are applied. */
+/** The state machine's state as of the last applied entry. */
 interface Applied {
   caches(): CacheLeases
   lastIndex(): Index

@@ -1,6 +1,6 @@
-// The platform's AbortSignal for what is held for a time: a program that computes gives no timer a
-// turn, so the signal looks whether the time is over before it says anything. It is Node's own in
-// every other way, so all that takes signals takes it.
+// An AbortSignal for a resource that is held until a deadline. A busy program keeps timers from firing, so the signal
+// checks the deadline whenever it is inspected. In every other way it is Node's own signal, so any API that takes a
+// signal accepts it.
 
 const looks = new WeakMap<AbortSignal, () => void>()
 
@@ -8,10 +8,7 @@ function look(signal: AbortSignal): void {
   looks.get(signal)?.()
 }
 
-/**
- * What stands before the platform's own methods. Its objects are made by AbortController, never by
- * this class.
- */
+/** A prototype that intercepts the platform's methods. AbortController creates the objects, never this class. */
 class Looking extends AbortSignal {
   override get aborted(): boolean {
     look(this)
@@ -30,14 +27,14 @@ class Looking extends AbortSignal {
 
   override addEventListener(...args: Parameters<AbortSignal['addEventListener']>): void {
     super.addEventListener(...args)
-    // Who listens without asking first is told as well, once its own code has run.
+    // Also notify a listener that never reads `aborted`, once the caller's synchronous code has finished.
     queueMicrotask(() => look(this))
   }
 }
-// Some libraries know a signal by the name of its constructor.
+// Some libraries recognize a signal by the name of its constructor.
 Reflect.deleteProperty(Looking.prototype, 'constructor')
 
-/** A signal that calls `isOver` whenever it is asked; that aborts it, if so. */
+/** Returns a controller whose signal calls `isOver` whenever it is inspected. The callback aborts it if due. */
 export function deadlineAbortController(isOver: () => void): AbortController {
   const controller = new AbortController()
   looks.set(controller.signal, isOver)

@@ -1,17 +1,17 @@
-// Makes the data of a replica that hosts the key-value store from a backup.
+// Creates the data directory of a KV replica from a backup file.
 import { restoreReplica, type RestoredReplica, type RestoreReplicaOptions } from '@coppice/replica/server'
 import { KvMachine, type Mergeable } from '../core.js'
 
-/** How the data of a replica is made from a backup of the store. */
+/** Options for restoring a KV replica from a backup file. */
 export interface RestoreVkvReplicaOptions extends Omit<RestoreReplicaOptions, 'machine'> {
-  /** The same as the replicas had from which the backup was taken, or more. */
+  /** The custom types and rules of the replicas that were backed up. The list may have been extended. */
   readonly mergeables?: readonly Mergeable[] | undefined
 }
 
 /**
- * Resolves when all of it is on the disk. Start the replica with this directory, and the other servers
- * of the new cluster with empty ones. Rejects when the backup is not whole, and when the directory
- * holds data: then it is as it was.
+ * Restores a backup file into a data directory, and resolves once the data is on disk. Start the replica with this
+ * directory, and the other servers of the new cluster with empty ones. Rejects if the backup file is incomplete, or if
+ * the directory already holds data, which is then left unchanged.
  */
 export function restoreVkvReplica({ mergeables, ...options }: RestoreVkvReplicaOptions): Promise<RestoredReplica> {
   return restoreReplica({ ...options, machine: (bytes) => new KvMachine(bytes, mergeables) })

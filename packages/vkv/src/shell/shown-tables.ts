@@ -1,4 +1,4 @@
-// /locks and /sessions: what a replica shows of them by HTTP, to those who may list them.
+// The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
 import type { ReadAs } from '@coppice/replica/server'
 import { sendJson, sendText, type Route } from '@coppice/lookout'
 import { EMPTY_BYTES } from '@coppice/protocol'
@@ -7,10 +7,10 @@ import { decodeLock } from '../core/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS, TABLE_SESSIONS, type RangeQuery } from '../core/wire/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
 
-/** People read no more of them. */
+/** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100
 
-/** `?prefix=TEXT`: only locks whose names begin so. */
+/** Returns the routes. `?prefix=TEXT` restricts /locks to names with that prefix. */
 export function shownTables(read: ReadAs): ReadonlyMap<string, Route> {
   const route = (table: RangeQuery['table'], show: (entry: RangeEntry) => object): Route => ({
     for: 'readers',

@@ -4,24 +4,23 @@ import { startReplica, type GroupParts, type RunningReplica, type StartReplicaOp
 import { KvMachine, type Mergeable } from '../core.js'
 import { shownTables } from './shown-tables.js'
 
-/** Options of a replica that hosts the store. */
+/** Options for a replica that hosts the KV store. */
 export interface StartVkvReplicaOptions extends Omit<StartReplicaOptions, 'machine' | 'shows'> {
   /**
-   * Types and rules of your own for mergeable values. Give all replicas of a group the same list, and
-   * only add to its end: the group uses each once every member has it.
+   * Custom types and rules for mergeable values. Give all replicas of a group the same list, and only append to it. The
+   * group uses each entry once every member has it.
    */
   readonly mergeables?: readonly Mergeable[] | undefined
   /**
-   * Memory in which it remembers what keys were before, bytes; 0: none. Default 128 MiB, and 512 MiB once the
-   * etcd API is used. It goes to
-   * the disk with each snapshot.
+   * The memory for previous values of keys, in bytes; 0 disables the history. The default is 128 MiB, or 512 MiB once
+   * the etcd API is used. The history is written to disk with each snapshot.
    */
   readonly historyBytes?: number | undefined
 }
 
 /**
- * Resolves when the replica has loaded its state and takes part. Rejects with a StartupError that
- * says why it cannot.
+ * Starts a KV replica, and resolves once it has loaded its state and is running. Rejects with a StartupError that gives
+ * the reason otherwise.
  */
 export function startVkvReplica({
   mergeables,
@@ -31,7 +30,7 @@ export function startVkvReplica({
   return startReplica({ ...options, ...vkvParts({ mergeables, historyBytes }) })
 }
 
-/** What a group that is a key-value store needs of its own, for a replica that hosts several groups. */
+/** Returns the parts that are specific to a KV group, for a replica that hosts several groups. */
 export function vkvParts({
   mergeables,
   historyBytes,

@@ -1,6 +1,6 @@
-// What a token needs for an operation of a client's cache (PROTOCOL 10): its leases are reads that
-// last. Holders are named by numbers, which no prefix binds: they belong to the token that opened them
-// (lifetimes/owners.ts). Keys are bound as ever.
+// Authorizes the operations of client caches (PROTOCOL 10). A cache lease counts as a long-lived read. Holders have
+// numeric IDs, which prefixes cannot restrict, so each holder belongs to the token that opened it
+// (lifetimes/owners.ts). Keys are restricted by prefix as usual.
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import {
   OP_CACHE_CLOSE,
@@ -13,7 +13,7 @@ import {
 import { readU16 } from '../wire/operation-parts.js'
 import { nameDenial, scopeDenial, unknown } from './denials.js'
 
-/** Why the token may not do the valid cache operation at `start`; undefined: it may. */
+/** Returns why the token may not run the valid cache operation at `start`, or undefined if it may. */
 export function cacheDenial(b: Uint8Array, start: number, allowed: Allowed): NotAllowed | undefined {
   const denial = scopeDenial(allowed, 'a cache', 'read')
   if (denial !== undefined) return denial

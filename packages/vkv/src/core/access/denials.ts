@@ -1,16 +1,16 @@
-// What every refusal of a token is made of (PROTOCOL 10): the scope that is missing, or the name that
-// is outside the token's prefixes.
+// Building blocks for authorization (PROTOCOL 10). A denial names either the missing scope or the name that lies
+// outside the token's prefixes.
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { keyBehindPrefix } from '../wire/queries.js'
 import { meantFrom } from './records-of-keys.js'
 
-/** Of a long name only the beginning is shown. */
+/** Messages truncate a name to this many bytes. */
 const SHOWN_BYTES = 64
 const SHOWN_PREFIXES = 3
 
-/** Why the token may not do `what`, which needs one of these scopes; undefined: it may. */
+/** Returns a denial for the action `what` unless the token has at least one of `scopes`. */
 export function scopeDenial(
   allowed: Allowed,
   what: string,
@@ -20,7 +20,7 @@ export function scopeDenial(
   return { why: 'scope', message: `${what} needs the scope ${scopes.join(' or ')}, which this token does not have` }
 }
 
-/** Why the token may not do `what` with the name in [start, end); undefined: it may. */
+/** Returns a denial for the action `what` unless the token's prefixes cover the name in [start, end). */
 export function nameDenial(
   allowed: Allowed,
   what: string,
@@ -35,30 +35,30 @@ export function nameDenial(
   return outside(prefixes, `${what} ${shown(b.subarray(start, end))}`)
 }
 
-/** Why the token may not do `what` with all names between two bounds, which begin at `at`. */
+/** Returns a denial for the action `what` unless one prefix covers the whole range whose bounds are encoded at `at`. */
 export function namesDenial(what: string, b: Uint8Array, at: number, allowed: Allowed): NotAllowed | undefined {
   const fromEnd = at + 2 + readU16(b, at)
   const toEnd = fromEnd + 2 + readU16(b, fromEnd)
   const { prefixes } = allowed
   let from = meantFrom(b, at + 2, fromEnd)
   let to = meantFrom(b, fromEnd + 2, toEnd)
-  // A range of records alone.
+  // The side-key prefix is skipped only if both bounds have it, so that the range holds nothing but side keys.
   if (from === at + 2 || to === fromEnd + 2) [from, to] = [at + 2, fromEnd + 2]
   const inside = prefixes.some((prefix) => {
     if (compareBytes(b, from, fromEnd, prefix, 0, prefix.length) < 0) return false
     const behind = keyBehindPrefix(prefix)
-    // No end of its own: a range to the very last name.
+    // A prefix without an upper bound covers everything up to the last possible name.
     return behind.length === 0 || (to < toEnd && compareBytes(b, to, toEnd, behind, 0, behind.length) <= 0)
   })
   return inside ? undefined : unbound(allowed, `${what} of more than its names`)
 }
 
-/** Of what no prefix can bind: only a token without any may do it. */
+/** Returns a denial for an action that prefixes cannot restrict, unless the token has no prefixes. */
 export function unbound({ prefixes }: Allowed, what: string): NotAllowed | undefined {
   return prefixes.length === 0 ? undefined : outside(prefixes, what)
 }
 
-/** What is not judged here is nobody's. */
+/** Denies by default: an operation without an authorization rule is forbidden to every token. */
 export function unknown(what: string): NotAllowed {
   return { why: 'scope', message: `${what} is unknown to this server, so no token allows it` }
 }
@@ -75,10 +75,10 @@ function beginsWith(b: Uint8Array, start: number, end: number, prefix: Uint8Arra
   return prefixEnd <= end && compareBytes(b, start, prefixEnd, prefix, 0, prefix.length) === 0
 }
 
-/** As text where the bytes are some; core code has no decoder but this one. */
+/** Formats a name as text if it is valid UTF-8. `decodeURIComponent` is the only decoder available to core code. */
 function shown(name: Uint8Array): string {
   let end = Math.min(name.length, SHOWN_BYTES)
-  // Not in the middle of a character.
+  // Do not cut in the middle of a character.
   while (end < name.length && (name[end]! & 0xc0) === 0x80 && end > 0) end--
   let escaped = ''
   for (const byte of name.subarray(0, end)) escaped += `%${byte.toString(16).padStart(2, '0')}`

@@ -1,7 +1,7 @@
-// What a token needs for an operation (PROTOCOL 10), every part of it: its keys, the locks of its
-// guards, and each step of both branches of a transaction.
+// Authorizes every part of an operation (PROTOCOL 10): its keys, the locks of its guards, and each step in both
+// branches of a transaction.
 //
-// Sessions are named by numbers, which no prefix binds: they belong to the token that opened them
+// Sessions have numeric IDs, which prefixes cannot restrict, so each session belongs to the token that opened it
 // (lifetimes/owners.ts).
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { END_REVOKED } from '../wire/changes.js'
@@ -24,7 +24,7 @@ import { STEP_GET } from '../wire/step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
 import { nameDenial, namesDenial, scopeDenial, unbound, unknown } from './denials.js'
 
-/** Why the token may not do the operation that was parsed from `b`; undefined: it may. */
+/** Returns why the token may not run the operation parsed from `b`, or undefined if it may. */
 export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   const { kind, keyStart, keyEnd } = op
   switch (kind) {
@@ -33,7 +33,7 @@ export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: All
     case OP_COND_PUT:
       return writeDenial(op, b, allowed)
     case OP_INCREMENT:
-      // The answer tells the number.
+      // The reply reveals the number, so the read scope is needed too.
       return (
         scopeDenial(allowed, 'increment', 'write') ??
         scopeDenial(allowed, 'increment', 'read') ??
@@ -70,7 +70,7 @@ export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: All
 
 function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   const what = op.kind === OP_DELETE ? 'delete' : 'put'
-  // The answer tells what is there instead; that of a repeated update, what the first one wrote.
+  // A failed condition returns the current value, and a repeated update returns the first one's value.
   const reads = op.kind === OP_COND_PUT || op.ifVersion >= 0 || (op.onceEnd > op.onceStart && op.anyValue)
   return (
     scopeDenial(allowed, what, 'write') ??
@@ -80,7 +80,7 @@ function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotA
   )
 }
 
-/** Of guards that begin at `at`: each tells of a lock. */
+/** Authorizes the guards encoded at `at`. Each guard reveals the state of a lock. */
 export function guardsDenial(allowed: Allowed, b: Uint8Array, at: number, guards: number): NotAllowed | undefined {
   for (let i = 0; i < guards; i++) {
     const end = at + 2 + readU16(b, at)
@@ -92,7 +92,7 @@ export function guardsDenial(allowed: Allowed, b: Uint8Array, at: number, guards
 }
 
 function txnDenial(txn: ParsedTxn, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
-  // Also one that only looks at locks, or does nothing.
+  // A scope is needed even if the transaction only checks locks or is empty.
   const denial = scopeDenial(allowed, 'a transaction', 'read', 'write')
   return (
     denial ??
@@ -103,7 +103,7 @@ function txnDenial(txn: ParsedTxn, b: Uint8Array, allowed: Allowed): NotAllowed 
   )
 }
 
-/** The answer tells what was merged with. */
+/** A merge needs the read scope too, because the reply reveals the stored value. */
 function mergeDenial(
   { guards, guardsAt, edits }: ParsedMerge,
   b: Uint8Array,
@@ -118,7 +118,7 @@ function mergeDenial(
   return guardsDenial(allowed, b, guardsAt, guards)
 }
 
-/** The answer tells how far it came. */
+/** A range deletion needs the read scope too, because the reply reveals the last key visited. */
 function deleteRangeDenial(
   { guards, guardsAt, boundsAt }: ParsedDeleteRange,
   b: Uint8Array,
@@ -147,7 +147,7 @@ function comparisonsDenial(txn: ParsedTxn, b: Uint8Array, allowed: Allowed): Not
   return undefined
 }
 
-/** Whichever branch is done is known only when the transaction is applied. */
+/** Both branches are authorized, because the one that runs is not known until the transaction is applied. */
 function stepsDenial(
   txn: ParsedTxn,
   branch: 'success' | 'failure',

@@ -1,6 +1,5 @@
-// What a token needs for a query or a watch (PROTOCOL 10): every key and lock in it, and the whole
-// of a range. Locks and sessions may be looked at with the scope `read` too: observing a leader
-// needs no right to become one.
+// Authorizes queries and watches (PROTOCOL 10): every key and lock that they name, and the whole of a range. The `read`
+// scope is enough to inspect locks and sessions, because observing a leader should not require the right to become one.
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { ID_BYTES } from '../table/expiry-index.js'
 import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'
@@ -22,7 +21,7 @@ import {
 import { nameDenial, namesDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
 
-/** Why the token may not ask the valid query in [start, end); undefined: it may. */
+/** Returns why the token may not run the valid query in [start, end), or undefined if it may. */
 export function queryDenial(b: Uint8Array, start: number, end: number, allowed: Allowed): NotAllowed | undefined {
   switch (b[start]) {
     case QUERY_GET:
@@ -69,14 +68,14 @@ function manyDenial(b: Uint8Array, start: number, allowed: Allowed): NotAllowed 
   return undefined
 }
 
-/** Of all names between two bounds, which begin at `at`. */
+/** Authorizes a read of all names between the two bounds encoded at `at`. */
 function spanDenial(what: string, b: Uint8Array, table: number, at: number, allowed: Allowed): NotAllowed | undefined {
   const denial = table === TABLE_KEYS ? scopeDenial(allowed, what, 'read') : scopeDenial(allowed, what, 'read', 'lock')
   if (denial !== undefined) return denial
   return table === TABLE_SESSIONS ? unbound(allowed, 'the list of sessions') : namesDenial(what, b, at, allowed)
 }
 
-/** Why the token may not watch these changes; undefined: it may. */
+/** Returns why the token may not watch these changes, or undefined if it may. */
 export function watchDenial(
   stream: number,
   exact: boolean,
@@ -89,7 +88,7 @@ export function watchDenial(
     case STREAM_LOCKS: {
       const denial = scopeDenial(allowed, 'observing a lock', 'read', 'lock')
       if (denial !== undefined) return denial
-      // The name stands behind its length, and the owner behind the name.
+      // The topic consists of the name's length, the name and the owner, in that order.
       if (topic.length < 2) return unbound(allowed, 'observing all locks')
       return nameDenial(allowed, 'observing lock', topic, 2, Math.min(topic.length, 2 + readU16(topic, 0)))
     }

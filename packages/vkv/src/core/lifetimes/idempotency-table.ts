@@ -1,12 +1,12 @@
-// Idempotency keys: a write or a transaction that carries one is done once however many processes
-// ask for it, for as long as its answer is kept. Where the exactly-once table follows one clerk,
-// this follows the caller's own name for the operation, over the death of its process.
+// Idempotency keys. A write or transaction that carries one runs only once, however many processes send it, for as long
+// as its reply is stored. The exactly-once table deduplicates the requests of one clerk. This table uses the caller's
+// own name for the operation, and so works across a crash of the calling process.
 //
-//   key → u53 expiry · u32 length, u32 crc and u32 hash of the operation · reply [· u8 there is a value · value]
+//   key → u53 expiry · u32 length, u32 crc and u32 hash of the operation · reply [· u8 has value · value]
 //
-// Only what was written is remembered: a comparison that failed, a broken guard or a refusal
-// changed nothing and is made again; so is a transaction that only read. The answer of one that
-// wrote is kept with all that its gets found: MAX_STORED_REPLY_BYTES, as any reply of one.
+// Only operations that wrote are stored. A failed comparison, a broken guard, a rejection or a read-only transaction
+// changed nothing and runs again on retry. The stored reply of a transaction includes the results of its gets, and is
+// limited to MAX_STORED_REPLY_BYTES like any transaction reply.
 import { MAX_IDEMPOTENCY_BYTES, MAX_IDEMPOTENCY_KEYS, readU53, Writer } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { AGENDA_ONCE, type ExpiryIndex } from '../table/expiry-index.js'
@@ -16,20 +16,20 @@ import { endOf } from './session-table.js'
 import type { Table } from '../table/table.js'
 
 const HEAD_BYTES = 20
-/** So many first bytes of an operation are hashed a second time, beside the crc of all. */
+/** This many leading bytes of an operation get a second hash, in addition to the CRC of all its bytes. */
 const HASHED_BYTES = 4_096
 
 export type Known = 'new' | 'same' | 'other'
 
 export class IdempotencyTable {
   readonly table: Table
-  /** Bytes of all keys and records. */
+  /** The total size of all keys and records in bytes. */
   bytes = 0
   readonly #agenda: ExpiryIndex
   readonly #port: BytesPort
   readonly #record = new Writer(128)
   readonly #head = new Writer(HEAD_BYTES)
-  /** Of the last `find`. */
+  /** The handle from the last `find`. */
   #handle = 0
 
   constructor(table: Table, agenda: ExpiryIndex, port: BytesPort) {
@@ -42,7 +42,7 @@ export class IdempotencyTable {
     return this.table.count >= MAX_IDEMPOTENCY_KEYS || this.bytes >= MAX_IDEMPOTENCY_BYTES
   }
 
-  /** Whether an operation with this idempotency key was done: this one, or another. */
+  /** Returns whether the idempotency key is new, was used for the same operation, or was used for another. */
   find(op: ParsedOperation, b: Uint8Array): Known {
     const handle = this.table.find(b, op.onceStart, op.onceEnd)
     this.#handle = handle
@@ -54,7 +54,7 @@ export class IdempotencyTable {
     return 'same'
   }
 
-  /** The answer given to the operation of the last `find`, which was the same. */
+  /** Encodes the stored reply. The last `find` must have returned 'same'. */
   writeReply(out: Writer): void {
     const at = out.length
     this.table.writeValue(this.#handle, out)
@@ -62,10 +62,7 @@ export class IdempotencyTable {
     out.length -= HEAD_BYTES
   }
 
-  /**
-   * Remembers the reply in [start, end) of `reply` for the operation of the last `find`, which was
-   * new.
-   */
+  /** Stores reply[start, end) for the operation. The last `find` must have returned 'new'. */
   keep(
     index: Index,
     now: Millis,
@@ -99,9 +96,9 @@ export class IdempotencyTable {
     this.table.remove(handle, index)
   }
 
-  /** What names the operation, into the record's head. */
+  /** Writes the operation's fingerprint into the record header. */
   #describe(op: ParsedOperation, b: Uint8Array): void {
-    // An update is the same whatever value its caller computed: the first one counts.
+    // Updates of one key count as the same operation whatever value the caller computed. The first one wins.
     const start = op.anyValue ? op.keyStart : op.innerStart
     const end = op.anyValue ? op.keyEnd : op.innerEnd
     const w = this.#record

@@ -1,7 +1,7 @@
-// Keys that end by their ttl or with their session, whichever comes first. A key with neither is
-// not here, so a store without such keys pays one look at a count.
+// Keys that expire by TTL or with their session, whichever comes first. Other keys have no row here, so a store without
+// expiring keys pays only for checking a count.
 //
-//   key → u53 expiry (0: no ttl) · u53 session (0: none)
+//   key → u53 expiry (0: no TTL) · u53 session (0: none)
 import { readU53, Writer, type Index, type Millis } from '@coppice/protocol'
 import { AGENDA_KEY, type ExpiryIndex } from '../table/expiry-index.js'
 import { KEPT_TTL } from '../wire/step-cursor.js'
@@ -20,15 +20,14 @@ export class Lifetimes {
     this.#sessions = sessions
   }
 
-  /** Session that the key is bound to, 0: none. */
+  /** Returns the session that the key is bound to, or 0. */
   sessionOf(key: Uint8Array, start: number, end: number): Index {
     const handle = this.table.find(key, start, end)
     return handle === 0 ? 0 : readU53(this.table.pageOf(handle), this.table.valueOffset(handle) + 8)
   }
 
   /**
-   * For how long the key is sure to stay unless it is written; 0: nobody knows, for a session may
-   * be revoked at any time.
+   * Returns for how long the key is certain not to expire. That is 0 with a session, which can be revoked at any time.
    */
   restMs(key: Uint8Array, start: number, end: number, now: Millis): Millis {
     const handle = this.table.count === 0 ? 0 : this.table.find(key, start, end)
@@ -38,16 +37,14 @@ export class Lifetimes {
     return readU53(page, at + 8) === 0 ? Math.max(0, readU53(page, at) - now) : 0
   }
 
-  /**
-   * In so many ms the key ends by its ttl, at least 1 as long as it is there; 0: it has no ttl.
-   */
+  /** Returns the key's remaining TTL in ms, which is at least 1 while the key exists, or 0 if it has no TTL. */
   ttlMs(key: Uint8Array, start: number, end: number, now: Millis): Millis {
     const handle = this.table.count === 0 ? 0 : this.table.find(key, start, end)
     const expiry = handle === 0 ? 0 : readU53(this.table.pageOf(handle), this.table.valueOffset(handle))
     return expiry === 0 ? 0 : Math.max(1, Math.ceil(expiry - now))
   }
 
-  /** Whether the key should have ended at `now` or before, by its ttl or with its session. */
+  /** Returns whether the key's TTL or its session is due at or before `now`. */
   isOver(key: Uint8Array, start: number, end: number, now: Millis): boolean {
     const handle = this.table.count === 0 ? 0 : this.table.find(key, start, end)
     if (handle === 0) return false
@@ -59,9 +56,8 @@ export class Lifetimes {
   }
 
   /**
-   * The key was written at `now`: what it had before is over. `ttlMs` 0: it has no ttl, KEPT_TTL: the
-   * one that it had; `session` 0: none (or, with KEPT_TTL, the one that it had), else one that is
-   * there.
+   * Replaces the lifetime of a key that was written at `now`. `ttlMs` is 0 for no TTL, or KEPT_TTL to keep the current
+   * one. `session` is an existing session, or 0 for none. KEPT_TTL with session 0 keeps the current session too.
    */
   set(index: Index, now: Millis, ttlMs: Millis, session: Index, key: Uint8Array, start: number, end: number): void {
     if (ttlMs === KEPT_TTL && session === 0) return
@@ -83,7 +79,7 @@ export class Lifetimes {
     if (session !== 0 && session !== before) this.#sessions.bind(index, session, BOUND_KEY, key, start, end)
   }
 
-  /** The key is gone, or lives on without an end. */
+  /** Removes the lifetime of a key that was deleted or no longer expires. */
   remove(index: Index, key: Uint8Array, start: number, end: number): void {
     const handle = this.table.find(key, start, end)
     if (handle === 0) return
@@ -92,8 +88,7 @@ export class Lifetimes {
   }
 
   /**
-   * Takes the key off the agenda and from its session unless that is `kept`; answers which it was
-   * bound to.
+   * Removes the key from the expiry index, and from its session unless that is `kept`. Returns the previous session.
    */
   #release(handle: number, index: Index, kept: Index, key: Uint8Array, start: number, end: number): Index {
     if (handle === 0) return 0

@@ -1,19 +1,19 @@
-// Whose sessions and caches are (PROTOCOL 10). Their numbers are easy to guess and no prefix binds
-// them, so each belongs to the token with which it was opened: to any other token it is not there.
-// What was opened without a token is everybody's.
+// Ownership of sessions and caches (PROTOCOL 10). Their IDs are easy to guess and prefixes cannot restrict them, so
+// each belongs to the token that opened it and appears not to exist to any other token. One that was opened without a
+// token is available to everyone.
 //
-//   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       beside what is bound to sessions
+//   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
 import { readU53, Writer, type Index } from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
 import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
 import type { Table } from '../table/table.js'
 
-/** Behind the id; 0 are keys. */
+/** The kind byte that follows the ID. Kind 0 is a bound key. */
 const OWNER = 1
 const NAME_BYTES = ID_BYTES + 1
 
 export class Owners {
-  /** Of the operation that is applied. */
+  /** The caller of the operation being applied. */
   asker: Asker | undefined
   readonly #table: Table
   readonly #name = new Uint8Array(NAME_BYTES)
@@ -24,7 +24,7 @@ export class Owners {
     this.#name[ID_BYTES] = OWNER
   }
 
-  /** What the entry `id` has opened belongs to whoever asked for it. */
+  /** Records the current caller as the owner of the session or cache that the entry `id` opened. */
   opened(id: Index): void {
     if (this.asker === undefined) return
     const w = this.#serial
@@ -38,14 +38,14 @@ export class Owners {
     if (handle !== 0) this.#table.remove(handle, index)
   }
 
-  /** The same id for whoever may use it; 0, which nothing has, for others. */
+  /** Returns `id` if the caller may use it, and otherwise 0, which is never a valid ID. */
   own(id: Index): Index {
     if (this.asker === undefined) return id
     const handle = this.#find(id)
     return handle === 0 || readU53(this.#table.valueOf(handle), 0) === this.asker.serial ? id : 0
   }
 
-  /** The same for what only ends it: who administers the cluster may end what is another's. */
+  /** Like `own`, for operations that only end a session. An administrator may end another token's session. */
   endable(id: Index): Index {
     return this.asker?.scopes.includes('admin') === true ? id : this.own(id)
   }

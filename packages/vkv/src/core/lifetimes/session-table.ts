@@ -1,9 +1,8 @@
-// Sessions of clients (`db.session`): kept alive by their client, ended by the log's time, and with
-// each ends what is bound to it, at the same entry. A session's id is the index of the entry that
-// opened it.
+// Client sessions (`db.session`). A session is kept alive by its client and expires by log time. Everything bound to it
+// ends in the same log entry. A session's ID is the index of the entry that opened it.
 //
-//   sessions: id (8 bytes, big-endian) → u53 expiry · u53 ttl · u32 number of what is bound to it · name
-//   bound:    id · u8 kind · name → nothing                 beside them whose the session is (owners.ts)
+//   sessions: id (8 bytes, big-endian) → u53 expiry · u53 ttl · u32 number of bound items · name
+//   bound:    id · u8 kind · name → nothing                 also holds each session's owner (owners.ts)
 import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 import { AGENDA_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
@@ -12,24 +11,24 @@ import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../wire/replies.js'
 import type { Table } from '../table/table.js'
 import { Owners } from './owners.js'
 
-/** A key of the store is bound to the session. */
+/** The kind byte of a key that is bound to a session. */
 export const BOUND_KEY = 0
 
 const HEAD_BYTES = 20
 const BOUND_HEAD_BYTES = ID_BYTES + 1
 
-/** A session's record, for those who list them. */
+/** A decoded session record, used for listing sessions. */
 export interface SessionRecord {
   readonly id: Index
-  /** The log's time at which it ends unless it is kept alive. */
+  /** The log time at which the session expires unless it is kept alive. */
   readonly expiry: Millis
   readonly ttlMs: Millis
-  /** Keys bound to it. */
+  /** The number of keys bound to the session. */
   readonly keys: number
   readonly name: Uint8Array
 }
 
-/** The views are good as long as the given ones. */
+/** Decodes a session record. `name` is a view into `value` and is valid only as long as that is. */
 export function decodeSession(key: Uint8Array, value: Uint8Array): SessionRecord {
   return {
     id: readOrdered(key, 0),
@@ -41,9 +40,8 @@ export function decodeSession(key: Uint8Array, value: Uint8Array): SessionRecord
 }
 
 /**
- * When something ends that was asked to last `ttlMs` at the log's time `now`. Both are rounded down
- * to whole milliseconds, the one at which it is asked and the one at which it ends: without the one
- * more it could end early.
+ * Returns the expiry time for a TTL that starts at the log time `now`. Log times are rounded down to whole milliseconds
+ * at both the start and the end, so one millisecond is added to prevent an early expiry.
  */
 export function endOf(now: Millis, ttlMs: Millis): Millis {
   return now + ttlMs + 1
@@ -52,7 +50,7 @@ export function endOf(now: Millis, ttlMs: Millis): Millis {
 export class SessionTable {
   readonly table: Table
   readonly bound: Table
-  /** Of caches, too. */
+  /** The owners of both sessions and caches. */
   readonly owners: Owners
   readonly #agenda: ExpiryIndex
   readonly #id = new Uint8Array(ID_BYTES)
@@ -90,7 +88,7 @@ export class SessionTable {
     this.owners.opened(index)
   }
 
-  /** Each lives for its ttl from now; the reply names those that have ended. */
+  /** Restarts the TTL of each listed session. The reply lists the sessions that have already ended. */
   keepAlive(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer): void {
     out.u8(WRITE_OK)
     for (let i = 0; i < op.ids; i++) {
@@ -122,7 +120,7 @@ export class SessionTable {
     return readU53(this.#copyOf(this.#find(id)).buffer, 8)
   }
 
-  /** The log's time at which it ends unless it is kept alive; Infinity: it is not there. */
+  /** Returns the log time at which the session expires unless it is kept alive, or Infinity if it does not exist. */
   expiryOf(id: Index): Millis {
     const handle = this.#find(id)
     return handle === 0 ? Infinity : readU53(this.table.pageOf(handle), this.table.valueOffset(handle))
@@ -132,17 +130,17 @@ export class SessionTable {
     return this.#find(id) !== 0
   }
 
-  /** Whether it is there for whoever asks. */
+  /** Returns whether the session exists and the current caller may use it. */
   serves(id: Index): boolean {
     return this.has(this.owners.own(id))
   }
 
-  /** Whether so many more may be bound to a session that is there. */
+  /** Returns whether `more` additional keys can be bound to an existing session. */
   hasRoom(id: Index, more: number): boolean {
     return readU32(this.#copyOf(this.#find(id)).buffer, 16) + more <= MAX_SESSION_KEYS
   }
 
-  /** Binds something to a session that is there. */
+  /** Binds an item to an existing session. */
   bind(index: Index, id: Index, kind: number, name: Uint8Array, start: number, end: number): void {
     const length = this.#boundKey(id, kind, name, start, end)
     const handle = this.bound.find(this.#bound, 0, length)
@@ -159,7 +157,7 @@ export class SessionTable {
     this.#count(index, id, -1)
   }
 
-  /** What is bound to a session, `kind · name` each, in the order of their bytes. */
+  /** Returns the items bound to a session, each as `kind · name`, in byte order. */
   boundTo(id: Index): Uint8Array[] {
     const found: Uint8Array[] = []
     writeOrdered(this.#bound, 0, id)
@@ -171,10 +169,7 @@ export class SessionTable {
     return found
   }
 
-  /**
-   * Takes the session itself out; whatever is bound to it must have been unbound. False: it is not
-   * there.
-   */
+  /** Removes the session record, after its items have been unbound. Returns false if the session does not exist. */
   remove(index: Index, id: Index): boolean {
     const handle = this.#find(id)
     if (handle === 0) return false

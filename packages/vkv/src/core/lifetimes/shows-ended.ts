@@ -1,5 +1,5 @@
-// Whether a query would show a key whose time is over, though no entry has ended it yet (PROTOCOL 6). Asked only
-// while a tick is overdue; such a read is put off.
+// Checks whether a query would return a key that is due to expire but that no log entry has deleted yet (PROTOCOL 6).
+// The check runs only while a tick is overdue, and such a read is deferred.
 import type { Millis } from '@coppice/protocol'
 import { AGENDA_KEY, AGENDA_SESSION, readOrdered, type ExpiryIndex } from '../table/expiry-index.js'
 import { compareBytes } from '../table/compare-bytes.js'
@@ -19,7 +19,7 @@ import {
 import type { Lifetimes } from './lifetimes.js'
 import { BOUND_KEY, type SessionTable } from './session-table.js'
 
-/** With more than so much overdue, a range is put off unseen: looking would keep the replica from its failover. */
+/** With more overdue items than this, a range read is deferred unchecked, because the check would delay a failover. */
 const MAX_LOOKS = 1_000
 
 interface Ending {
@@ -28,7 +28,7 @@ interface Ending {
   readonly sessions: SessionTable
 }
 
-/** The query in [start, end) was validated. */
+/** The query in [start, end) must have been validated. */
 export function showsEnded(store: Ending, b: Uint8Array, start: number, end: number, now: Millis): boolean {
   switch (b[start]) {
     case QUERY_GET:
@@ -58,7 +58,7 @@ function amongKeys({ lifetimes }: Ending, b: Uint8Array, guardsAt: number, end: 
   return false
 }
 
-/** Goes through what is overdue, which is little, and not through the range, which may be the whole store. */
+/** Scans the overdue items, which are few, rather than the range, which may be the whole store. */
 function withinBounds({ agenda, sessions }: Ending, b: Uint8Array, boundsAt: number, now: Millis): boolean {
   const fromEnd = boundsAt + 2 + readU16(b, boundsAt)
   const toAt = fromEnd + 2

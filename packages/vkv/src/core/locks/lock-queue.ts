@@ -1,10 +1,10 @@
-// Who waits for which lock: two rows of one table for each waiter, so that every step costs the
-// logarithm of their number, and captures take them as they take keys.
+// The wait queues of all locks. Each waiter has two rows in one table, so that every operation takes logarithmic time
+// and snapshots capture the rows like keys.
 //
-//   place:  u8 1 · u16 n · name · u64 place            →  u53 session · owner    first come, first served: in the order of places
-//   member: u8 2 · u64 session · u16 n · name · owner  →  u53 place              what a session that ends takes with it
+//   place:  u8 1 · u16 n · name · u64 place            →  u53 session · owner    the FIFO queue, ordered by place
+//   member: u8 2 · u64 session · u16 n · name · owner  →  u53 place              the places to remove when a session ends
 //
-// Numbers in keys are big-endian, so that the order of the bytes is theirs.
+// Numbers in keys are big-endian, so that byte order equals numeric order.
 import { readU53, Writer, type Index } from '@coppice/protocol'
 import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
 import type { Table } from '../table/table.js'
@@ -14,9 +14,9 @@ const ROW_MEMBER = 2
 const MEMBER_NAME_AT = 1 + ID_BYTES + 2
 
 export interface Waiter {
-  /** Index of the entry that queued it. */
+  /** The index of the entry that queued the waiter. */
   readonly place: Index
-  /** With whose end its place lapses. */
+  /** The waiter loses its place when this session ends. */
   readonly session: Index
   readonly owner: Uint8Array
 }
@@ -34,7 +34,7 @@ export class LockQueue {
     this.table = table
   }
 
-  /** Waiters of all locks. */
+  /** The number of waiters for all locks. */
   get count(): number {
     return this.table.count / 2
   }
@@ -58,7 +58,7 @@ export class LockQueue {
     this.#remove(index)
   }
 
-  /** The waiter that came first. */
+  /** Returns the waiter at the head of the lock's queue. */
   first(name: Uint8Array): Waiter | undefined {
     this.#placeKey(name, 0)
     const prefixEnd = this.#key.length - ID_BYTES
@@ -69,14 +69,14 @@ export class LockQueue {
     return { place, session: readU53(value, 0), owner: value.slice(8) }
   }
 
-  /** Place of this owner in the lock's queue; 0: it has none. */
+  /** Returns the owner's place in the lock's queue, or 0 if it has none. */
   placeOf(session: Index, name: Uint8Array, owner: Uint8Array): Index {
     this.#memberKey(session, name, owner)
     const handle = this.table.find(this.#key.buffer, 0, this.#key.length)
     return handle === 0 ? 0 : readU53(this.table.pageOf(handle), this.table.valueOffset(handle))
   }
 
-  /** Some waiter of this session; undefined: it has none. */
+  /** Returns one of the session's waiters, or undefined if it has none. */
   someOf(session: Index): Membership | undefined {
     this.#begin(ROW_MEMBER)
     this.#ordered(session)
@@ -87,7 +87,7 @@ export class LockQueue {
     return { name: key.slice(MEMBER_NAME_AT, nameEnd), owner: key.slice(nameEnd) }
   }
 
-  /** First row from the scratch key on that begins with its first `prefixBytes`; 0: none. */
+  /** Returns the first row at or after the scratch key that shares its first `prefixBytes` bytes, or 0. */
   #next(prefixBytes: number): number {
     const { buffer, length } = this.#key
     let found = 0
@@ -127,7 +127,7 @@ export class LockQueue {
     this.#key.u8(row)
   }
 
-  /** With its length before it, so that no name is the beginning of another. */
+  /** Appends a name after its length, so that no encoded name is a prefix of another. */
   #name(name: Uint8Array): void {
     this.#key.u8(name.length >>> 8)
     this.#key.u8(name.length)

@@ -1,4 +1,4 @@
-// A lock as the table of locks keeps it under its name (PROTOCOL 9).
+// The record that the lock table stores under a lock's name (PROTOCOL 9).
 //
 //   u53 fence · u53 expiry · u8 flags · u32 waiters · u8 n · owner · value …
 import { copyOf, EMPTY_BYTES, Reader, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
@@ -9,21 +9,18 @@ const FLAG_INHERITED = 1
 const FLAG_GRANTED = 2
 
 export interface LockRecord {
-  /** Index of the entry that gave the lock to its owner; 0: nobody has it. */
+  /** The fencing token: the index of the entry that gave the lock to its owner, or 0 if the lock is free. */
   readonly fence: Index
-  /**
-   * End of the holding by the log's elapsed time. Of a free lock with waiters: when it is next
-   * looked at.
-   */
+  /** The log time at which the hold expires. For a free lock with waiters, the time of the next attempt to grant it. */
   readonly expiry: Millis
-  /** The last one who held it did not release it, and nobody has held and released it since. */
+  /** True if the last holder did not release the lock, and nobody has held and released it since. */
   readonly inherited: boolean
-  /** It was given to a waiter that has not confirmed yet, and does not hold it before. */
+  /** True if the lock was granted to a waiter, which does not hold it until it confirms. */
   readonly granted: boolean
-  /** Places in its queue, also those of waiters whose session has ended and was not swept yet. */
+  /** The length of the queue, including waiters whose session has ended but that have not been swept yet. */
   readonly waiters: number
   readonly owner: Uint8Array
-  /** What the holder says of itself to those who observe the lock. */
+  /** The value that the holder publishes to observers of the lock. */
   readonly value: Uint8Array
 }
 
@@ -37,7 +34,7 @@ export const FREE: LockRecord = {
   value: EMPTY_BYTES,
 }
 
-/** Owner and value are copies. */
+/** Decodes a lock record. The owner and the value are copied. */
 export function decodeLock(record: Uint8Array): LockRecord {
   const r = new Reader(record)
   const fence = r.u53()
@@ -63,26 +60,28 @@ export function encodeLock(lock: LockRecord, w: Writer): void {
   w.raw(lock.value)
 }
 
-/** The fence with which the lock of this name is held; 0: free. */
+/** Returns the current fencing token of the named lock, or 0 if it is free. */
 export function fenceOf(locks: Table, name: Uint8Array, start: number, end: number): Index {
   const handle = locks.find(name, start, end)
   return handle === 0 ? 0 : readU53(locks.pageOf(handle), locks.valueOffset(handle))
 }
 
-/** What a refusal says of a guard that does not hold: u8 its number · u53 the fence its lock has now. `at`: where the guards begin. */
+/**
+ * Encodes the details of a broken guard: u8 its position · u53 the current fencing token of its lock. `at` is the
+ * offset of the first guard.
+ */
 export function writeBroken(locks: Table, b: Uint8Array, at: number, broken: number, out: Writer): void {
   for (let i = 0; i < broken; i++) at += 10 + readU16(b, at)
   out.u8(broken)
   out.u53(fenceOf(locks, b, at + 2, at + 2 + readU16(b, at)))
 }
 
-/** Number of the first of `count` guards at `at` that does not hold; -1: all do. */
+/** Returns the position of the first broken guard among the `count` guards at `at`, or -1 if all hold. */
 export function brokenGuard(locks: Table, b: Uint8Array, at: number, count: number): number {
   for (let i = 0; i < count; i++) {
     const end = at + 2 + readU16(b, at)
     const fence = readU53(b, end)
-    // Fence 0 is "not held", so no guard may name it: a write would be allowed exactly when nobody
-    // holds the lock.
+    // Token 0 means "not held". A guard with it would allow a write exactly when the lock is free, so it never holds.
     if (fence === 0 || fenceOf(locks, b, at + 2, end) !== fence) return i
     at = end + 8
   }

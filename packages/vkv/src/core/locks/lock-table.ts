@@ -1,8 +1,8 @@
-// Locks as operations of the log (PROTOCOL 9): {owner, fence, expiry by the log's elapsed time}.
-// Whoever finds it free takes it; others stand in a queue, and the entry that ends a holding (a
-// release, an abandonment, a tick) gives the lock to the first of them. A fence is the index of the
-// entry that gave the lock to its owner, unchanged by renewals. A waiter that was given the lock
-// confirms it by a renewal, and does not hold it before; one that is dead loses it soon.
+// Locks as log operations (PROTOCOL 9). A lock has an owner, a fencing token and an expiry in log time. A free lock is
+// acquired at once. Otherwise the caller joins a queue, and the entry that ends the hold (a release, an abandonment or
+// a tick) grants the lock to the first waiter. The fencing token is the index of the entry that gave the lock to its
+// owner, and renewals do not change it. A waiter holds a granted lock only after confirming it with a renewal, so a
+// dead waiter loses it quickly.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { AGENDA_LOCK, AGENDA_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
@@ -30,29 +30,26 @@ import {
 } from '../wire/replies.js'
 import type { Table } from '../table/table.js'
 
-/** Waiters of all locks together. */
+/** Maximum number of waiters for all locks together. */
 export const MAX_WAITERS = 100_000
-/**
- * A waiter that was given the lock confirms within this time, by the log's, or the next one gets
- * it.
- */
+/** A waiter must confirm a grant within this much log time, or the lock passes to the next waiter. */
 export const GRANT_MS = 3_000
-/** Waiters without a live session that one entry passes over for one lock; a tick goes on. */
+/** Maximum number of waiters with an ended session that one entry skips for one lock. A tick continues from there. */
 const MAX_PASSED_OVER = 256
-/** Places of an ended session that one tick sweeps. */
+/** Maximum number of an ended session's queue places that one tick removes. */
 const MAX_SWEPT = 256
 
 export class LockTable {
   readonly table: Table
   readonly #queue: LockQueue
-  /** Whether a session lives: places of those that do not are never given the lock. */
+  /** Returns whether a session is alive. A waiter whose session has ended is never granted the lock. */
   readonly #lives: (session: Index) => boolean
   readonly #agenda: ExpiryIndex
   readonly #scratch = new Writer(128)
   readonly #payload = new Writer(128)
   readonly #topic = new Writer(128)
   readonly #id = new Uint8Array(ID_BYTES)
-  // Of the entry that is being applied.
+  // The context of the entry being applied.
   #index: Index = 0
   #now: Millis = 0
   #changes!: ChangeSink
@@ -73,12 +70,12 @@ export class LockTable {
     this.#lives = lives
   }
 
-  /** Who waits; captured with the locks. */
+  /** The table of waiters, which snapshots capture together with the locks. */
   get waiting(): Table {
     return this.#queue.table
   }
 
-  /** The entry whose operations follow. */
+  /** Sets the log entry to which the following calls belong. */
   at(index: Index, now: Millis, changes: ChangeSink): this {
     this.#index = index
     this.#now = now
@@ -92,7 +89,7 @@ export class LockTable {
     const lock = this.#settled(name)
     const until = this.#now + op.ttlMs
     if (lock.fence !== 0 && sameBytes(lock.owner, me)) {
-      // A retry of the one who has it: the same fence again, and the time it asks for.
+      // The current holder is retrying: return the same fencing token and apply the requested TTL.
       const taken = lock.inherited ? TAKEN_EXPIRED : lock.granted ? TAKEN_FREE : TAKEN_OWN
       this.#hold(name, lock, op, b, until)
       return acquired(out, lock.fence, taken)
@@ -106,7 +103,7 @@ export class LockTable {
     this.#wait(name, lock, me, op.session, out)
   }
 
-  /** Keeps a place for `me` if it came with a session. */
+  /** Queues the owner `me`, provided that the request names a session. */
   #wait(name: Uint8Array, lock: LockRecord, me: Uint8Array, session: Index, out: Writer): void {
     if (session === 0) return refused(out, ACQUIRE_BUSY, lock.fence)
     if (!this.#lives(session)) return refused(out, ACQUIRE_NO_SESSION, lock.fence)
@@ -136,26 +133,25 @@ export class LockTable {
     const name = b.slice(op.keyStart, op.keyEnd)
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && (op.fence === 0 || lock.fence === op.fence) && isOwner(lock.owner, op, b)
-    // One who does not know whether it got the lock does not know how it was found either: that
-    // must not be forgotten.
+    // A caller that never learned of its hold has not seen `inherited` either, so the flag must be preserved.
     if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
     else if (op.session !== 0) this.#leave(name, lock, op.session, b.slice(op.ownerStart, op.ownerEnd))
     out.u8(mine ? 1 : 0)
   }
 
-  /** A session ended: its places are given nothing any more, and ticks sweep them. */
+  /** Schedules the removal of an ended session's queue places. Until ticks have swept them, they are never granted. */
   endSession(index: Index, session: Index): void {
     if (this.#queue.someOf(session) === undefined) return
     writeOrdered(this.#id, 0, session)
     this.#agenda.add(index, 0, AGENDA_PLACES, this.#id, 0, ID_BYTES)
   }
 
-  /** The agenda says that a holding is over. */
+  /** Ends a hold that the expiry index reports as due. */
   endDue(name: Uint8Array): void {
     this.#settled(name)
   }
 
-  /** The agenda says that a session has ended; answers how many places went. */
+  /** Removes one batch of an ended session's queue places, and returns how many. */
   sweep(session: Index): number {
     for (let swept = 0; swept < MAX_SWEPT; swept++) {
       const waiter = this.#queue.someOf(session)
@@ -166,16 +162,16 @@ export class LockTable {
     return MAX_SWEPT
   }
 
-  /** The lock as it is at this entry: a holding whose time is over has ended. */
+  /** Returns the lock as of this entry, after ending its hold if that has expired. */
   #settled(name: Uint8Array): LockRecord {
     const lock = this.#load(name)
     if ((lock.fence === 0 && lock.waiters === 0) || this.#now < lock.expiry) return lock
-    // Who did not confirm has not held it: what it found is what the next one finds.
+    // A waiter that did not confirm never held the lock, so `inherited` passes on unchanged.
     this.#pass(name, lock, lock.fence === 0 || lock.granted ? lock.inherited : true)
     return this.#load(name)
   }
 
-  /** The owner holds it, if it did not before, and at least until then. */
+  /** Confirms or extends the owner's hold, so that it lasts at least until `until`. */
   #hold(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array, until: Millis): void {
     const held = {
       ...lock,
@@ -187,7 +183,7 @@ export class LockTable {
     if (lock.granted || op.hasNext) this.#publish(CHANGE_LOCK_HELD, name, held)
   }
 
-  /** The holding is over: the first waiter that lives is given the lock, in this entry. */
+  /** Ends the hold and, in the same entry, grants the lock to the first waiter whose session is alive. */
   #pass(name: Uint8Array, lock: LockRecord, inherited: boolean): void {
     let { waiters } = lock
     for (let passed = 0; waiters > 0; passed++) {
@@ -205,12 +201,12 @@ export class LockTable {
       this.#save(name, lock, next)
       return this.#publish(CHANGE_LOCK_GRANTED, name, next)
     }
-    // With waiters left over it is looked at again, in another entry.
+    // If waiters remain, a later entry tries again.
     this.#save(name, lock, { ...FREE, expiry: this.#now + 1, inherited, waiters })
     if (lock.fence !== 0) this.#publish(CHANGE_LOCK_FREE, name, { ...lock, inherited })
   }
 
-  /** The owner's place is given up. */
+  /** Removes the owner from the lock's queue. */
   #leave(name: Uint8Array, lock: LockRecord, session: Index, owner: Uint8Array): void {
     const place = this.#queue.placeOf(session, name, owner)
     if (place === 0) return
@@ -242,7 +238,7 @@ export class LockTable {
     } else if (handle !== 0) this.table.remove(handle, this.#index)
   }
 
-  /** Who has the lock has changed. */
+  /** Notifies watchers that the lock's holder has changed. */
   #publish(kind: number, name: Uint8Array, lock: LockRecord): void {
     const w = this.#payload
     w.reset()
@@ -264,7 +260,7 @@ export class LockTable {
   }
 }
 
-/** When time changes something about the lock; Infinity: never. */
+/** Returns the log time at which the lock needs a tick, or Infinity if it needs none. */
 function dueOf(lock: LockRecord): Millis {
   return lock.fence !== 0 || lock.waiters > 0 ? lock.expiry : Infinity
 }

@@ -1,5 +1,5 @@
-// The query for the changes of a mergeable value since a version. Its reply also says whether that
-// version is part of the key's history, which is how a working copy notices a restore.
+// The query for the changes of a mergeable value since a version. The reply also reports whether that version is part
+// of the key's history, which is how a working copy detects a restore.
 //
 //   query:  u8 kind · u8 flags · u53 version · u32 stamp · u16 n · key
 //   reply:  u8 lineage · u8 flags · u32 stamp · [u32 n · n × (u32 stamp · u32 n · patch)] · reply of read-mergeable.ts

@@ -1,4 +1,4 @@
-// One page of the keys that are not what they were after an entry: what each was then, and is now.
+// One page of the keys that differ from their state after a given entry, each with its old and its current state.
 import type { Index, Millis, Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
@@ -7,7 +7,7 @@ import { NO_RECORD } from './history-index.js'
 import { KeyState } from './key-state.js'
 import { PageWriter, PASSED_PER_PAGE, walk } from './page.js'
 
-/** Bytes of values that one page compares. */
+/** Maximum number of value bytes that one page compares. */
 const COMPARED_BYTES = 4 * 1024 * 1024
 
 export function writeChanged(store: KeyStore, index: Index, query: ParsedPastRange, now: Millis, out: Writer): void {

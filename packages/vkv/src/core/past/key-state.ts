@@ -1,5 +1,5 @@
-// What a key is, or was, at some index: its value, and when or with what it ends. An instance is used
-// again, so that looking through many keys allocates nothing.
+// The state of a key at some index: its value, expiry time and session. Instances are reused, so that scanning many
+// keys allocates nothing.
 import { EMPTY_BYTES, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { EtcdState } from '../etcd/state.js'
 import type { Lifetimes } from '../lifetimes/lifetimes.js'
@@ -9,14 +9,14 @@ import type { Table } from '../table/table.js'
 
 export const KEY_MISSING = 0
 export const KEY_PLAIN = 1
-/** It has a ttl, a session, or both. */
+/** A key with a TTL, a session, or both. */
 export const KEY_LASTING = 2
 export const KEY_MERGEABLE = 3
 
-/** A ttl that was brought back ends so exactly as it did before, ms. */
+/** Expiry times closer than this many ms count as equal, because a restored TTL is only this precise. */
 const SAME_END_MS = 1_000
 
-/** What a key is made of, at the present index. */
+/** The tables that hold the current state of keys. */
 export interface Keys {
   readonly keys: Table
   readonly lifetimes: Lifetimes
@@ -26,22 +26,22 @@ export interface Keys {
 
 export class KeyState {
   kind = KEY_MISSING
-  /** 0: it is missing. */
+  /** The key's version, or 0 if it is missing. */
   version: Index = 0
-  /** By the log's time; 0: it has no ttl. */
+  /** The expiry in log time, or 0 if the key has no TTL. */
   expiry: Millis = 0
-  /** 0: none. */
+  /** The key's session, or 0 if it has none. */
   session: Index = 0
   typeVersion = 0
   type: Uint8Array = EMPTY_BYTES
-  /** Holds the value, until the next change of the store. */
+  /** The buffer that holds the value. Valid until the next change of the store. */
   bytes: Uint8Array = EMPTY_BYTES
   valueStart = 0
   valueEnd = 0
   /** The offset in `bytes` of the etcd fields of a history record, or -1 if it has none. */
   metaStart = -1
 
-  /** What the key in b[start, end) is now; `handle`: its record, 0: it is missing. */
+  /** Loads the current state of the key b[start, end). `handle` is its record, or 0 if it is missing. */
   present({ keys, lifetimes, merges }: Keys, handle: number, b: Uint8Array, start: number, end: number): this {
     this.clear(KEY_MISSING)
     if (handle === 0) return this
@@ -91,7 +91,7 @@ export class KeyState {
     out.rawRange(this.bytes, this.valueStart, this.valueEnd)
   }
 
-  /** The same but for its version. */
+  /** Returns whether two states are equal apart from their versions. */
   equals(other: KeyState): boolean {
     const endsAlike = Math.abs(this.expiry - other.expiry) < SAME_END_MS
     if (this.kind !== other.kind || !endsAlike || this.session !== other.session) return false

@@ -1,7 +1,6 @@
-// What keys were before, on its way with a snapshot (PROTOCOL 7): so it outlives restarts, and new
-// members have it too.
+// Transfers the history of keys with a snapshot (PROTOCOL 7), so that it survives restarts and reaches new members.
 //
-//   piece:  u53 oldest entry to read at · [a piece of the undo log]       the first one has none
+//   piece:  u53 oldest readable index · [a piece of the undo log]       the first piece has only the index
 import { EMPTY_BYTES, Reader, Writer, type Index } from '@coppice/protocol'
 import type { ChangeCapture, ChangeLoader, StateCapture } from '@coppice/replica'
 import type { UndoLog } from './undo-log.js'
@@ -36,12 +35,12 @@ export class MemoryLoader {
   readonly #pieces: ChangeLoader
   #oldest: Index = 0
 
-  /** `log`: an empty one. */
+  /** `log` must be empty. */
   constructor(log: UndoLog) {
     this.#pieces = log.loader()
   }
 
-  /** Throws DecodeError on what no capture wrote. */
+  /** Adds a piece. Throws DecodeError if it is malformed. */
   add(piece: Uint8Array): void {
     const r = new Reader(piece)
     this.#oldest = r.u53()

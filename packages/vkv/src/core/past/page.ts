@@ -1,10 +1,9 @@
-// One page of an answer about the past, written entry by entry until it is full; and the walk over the
-// keys of its query.
+// Writes one page of a historical query, entry by entry until it is full, and iterates over the query's keys.
 import { MAX_PAGE_BYTES, writeU32, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../table/table.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
 
-/** Keys that one page passes over at the most, whether they are in it or not. */
+/** Maximum number of keys that one page visits, whether or not it includes them. */
 export const PASSED_PER_PAGE = 4_096
 
 export class PageWriter {
@@ -14,7 +13,7 @@ export class PageWriter {
   readonly #first: number
   #count = 0
   #more = false
-  /** The last one that was passed. */
+  /** The last record visited. */
   #table: Table | undefined
   #handle = 0
 
@@ -26,25 +25,25 @@ export class PageWriter {
     this.#first = out.length
   }
 
-  /** Whether an entry with values of so many bytes has room; if not, the page ends before it. */
+  /** Returns whether an entry with this many value bytes fits. If not, the page ends before it. */
   hasRoom(valueBytes: number): boolean {
     const isFull = this.#count > 0 && this.out.length - this.#first + valueBytes > MAX_PAGE_BYTES
     this.#more ||= isFull || this.#count === this.#limit
     return !this.#more
   }
 
-  /** There is more than was looked at. */
+  /** Ends the page early and marks it as having more keys. */
   cutHere(): void {
     this.#more = true
   }
 
-  /** The key of this record is done. */
+  /** Marks the key of this record as visited. */
   pass(table: Table, handle: number): void {
     this.#table = table
     this.#handle = handle
   }
 
-  /** An entry begins, and the key of this record is done with it. */
+  /** Starts an entry for the key of this record, and marks the key as visited. */
   begin(table: Table, handle: number): void {
     this.pass(table, handle)
     this.#count++

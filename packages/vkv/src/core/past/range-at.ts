@@ -1,5 +1,5 @@
-// One page of the store as it was after an entry: the present keys, and in the place of each that has
-// changed since what it was then.
+// One page of the store as it was after a given entry. It consists of the current keys, with each key that has changed
+// since replaced by its earlier state.
 import type { Index, Millis, Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
@@ -50,10 +50,10 @@ export function writeRangeAt(store: KeyStore, index: Index, query: ParsedPastRan
       if (order < 0) break
       isFull = !addChanged()
       if (isFull) return false
-      // What the key is now does not count.
+      // The key has history, so its current record is skipped.
       if (order === 0) return true
     }
-    // Behind the last of a cut list any key may have changed.
+    // The list of changed keys was truncated, so any key after its end may have changed.
     if (isCut && next === handles.length) return false
     const at = keys.valueOffset(handle)
     state.present(store, handle, keys.pageOf(handle), at - keys.keyLengthOf(handle), at)
@@ -65,7 +65,7 @@ export function writeRangeAt(store: KeyStore, index: Index, query: ParsedPastRan
   page.end()
 }
 
-/** Of the key of a record against that of another table's. */
+/** Compares the key of a record with the key of a record in another table. */
 function orderOf(table: KeyStore['keys'], handle: number, otherTable: KeyStore['keys'], other: number): number {
   const end = otherTable.valueOffset(other)
   return table.compareKey(handle, otherTable.pageOf(other), end - otherTable.keyLengthOf(other), end)

@@ -1,11 +1,10 @@
-// What keys were before they changed (PROTOCOL 9): a ring in memory beside the state, bounded by bytes.
-// The store as it was after some entry is the present one, with the oldest record behind that entry in
-// the place of each key that has one. It is no part of the state: it may reach further back at one
-// member than at another.
+// The previous states of keys (PROTOCOL 9), in a ring buffer in memory that is bounded in bytes. The store as of some
+// entry is the current store, with each key replaced by its oldest record after that entry, if it has one. The undo log
+// is not part of the replicated state, and may reach further back on one member than on another.
 //
-// A record is a change as change-log.ts keeps them; its index is that of the entry that changed the key:
+// A record has the format of a change in change-log.ts. Its index is that of the entry that changed the key.
 //
-//   kind: what the key was · topic: u53 version · u53 time of the change · key
+//   kind: the key's previous kind · topic: u53 version · u53 time of the change · key
 //   stream: 1 if the payload begins with the key's etcd fields (vkv/7), otherwise 0
 //   payload: [etcd fields] · [u53 expiry · u53 session  |  u32 typeVersion · u16 n · type] · value
 import {
@@ -27,14 +26,14 @@ import { readU16 } from '../wire/operation-parts.js'
 import { KEY_LASTING, KEY_MERGEABLE, KEY_PLAIN, KeyState, type Keys } from './key-state.js'
 import type { Table } from '../table/table.js'
 
-/** Of a topic, before the key. */
+/** The bytes of a topic that precede the key. */
 const HEAD_BYTES = 16
-/** Of a payload, before the value of a key that ends by itself. */
+/** The bytes of a payload that precede the value of a key with a TTL or session. */
 const LASTING_BYTES = 16
-/** The same of a mergeable one, before its type. */
+/** The bytes of a payload that precede the type of a mergeable key. */
 const TYPE_HEAD_BYTES = 6
 
-/** Shows a record by its place, and its key; false: it ends before this one. */
+/** Visits a record by its position and key. Returning false stops the scan before this record. */
 type VisitRecord = (at: Position, index: Index, b: Uint8Array, keyStart: number, keyEnd: number) => boolean
 
 export class UndoLog {
@@ -44,7 +43,7 @@ export class UndoLog {
   #keeps: boolean
   readonly #before = new KeyState()
 
-  /** `limitBytes` 0: nothing is kept. */
+  /** With a `limitBytes` of 0, no history is kept. */
   constructor(limitBytes: number) {
     this.#log = new ChangeLog(limitBytes)
     this.#baseBytes = limitBytes
@@ -76,15 +75,12 @@ export class UndoLog {
     return this.#log.end - this.#log.start
   }
 
-  /** Nothing is known of what was before the end of this entry. */
+  /** Declares that the state before the end of this entry is unknown. */
   beginAfter(index: Index): void {
     this.#log.floor = index + 1
   }
 
-  /**
-   * The key in b[start, end) is about to change in entry `index`. `handle`: of its record, 0: it is
-   * missing.
-   */
+  /** Records the key b[start, end) before entry `index` changes it. `handle` is its record, or 0 if it is missing. */
   note(index: Index, now: Millis, handle: number, from: Keys, b: Uint8Array, start: number, end: number): void {
     if (!this.#keeps) return this.beginAfter(index)
     if (isPlain(from, handle) && !from.etcd.enabled) return this.#notePlain(index, now, handle, from.keys)
@@ -120,7 +116,7 @@ export class UndoLog {
     copyRange(bytes, valueStart, valueEnd, to, at + extraBytes)
   }
 
-  /** In the table the key and its value lie as they do in a record: most keys take one copy. */
+  /** The fast path. The table stores a key and its value adjacently, as a record does, so one copy suffices. */
   #notePlain(index: Index, now: Millis, handle: number, keys: Table): void {
     const log = this.#log
     const page = keys.pageOf(handle)
@@ -135,7 +131,7 @@ export class UndoLog {
     copyRange(page, keyStart, valueStart + valueBytes, to, at + HEAD_BYTES)
   }
 
-  /** Whether the record there was dropped. */
+  /** Returns whether the record at this position has been dropped. */
   isGone(at: Position): boolean {
     return at < this.#log.start
   }
@@ -144,10 +140,10 @@ export class UndoLog {
     return at >= this.#log.end
   }
 
-  /** Shows the records from `from` on, about `maxBytes` of them; answers where it stopped. */
+  /** Visits about `maxBytes` of records, starting at `from`, and returns the position where it stopped. */
   scan(from: Position, maxBytes: number, visit: VisitRecord): Position {
     const log = this.#log
-    // What was dropped meanwhile is passed over.
+    // Skip records that have been dropped in the meantime.
     let at = Math.max(from, log.start)
     return log.scan(at, log.end, maxBytes, (b, start, end, index) => {
       const here = at
@@ -156,7 +152,7 @@ export class UndoLog {
     })
   }
 
-  /** The log's time at the change whose record is at `at`. */
+  /** Returns the log time of the change whose record is at `at`. */
   timeAt(at: Position): Millis {
     let time = 0
     this.#log.scan(at, at + 1, 1, (b, start) => {
@@ -166,10 +162,10 @@ export class UndoLog {
     return time
   }
 
-  /** The newest entry at this time, no newer than `newest`; undefined: it is forgotten. */
+  /** Returns the latest entry at `time`, at most `newest`, or undefined if the history does not reach that far back. */
   indexAtTime(time: Millis, newest: Index): Index | undefined {
     const log = this.#log
-    // The first record that was made later.
+    // Binary search for the first record that is later than `time`.
     let low = log.floor
     let high = newest + 1
     while (low < high) {
@@ -181,7 +177,7 @@ export class UndoLog {
     return low === log.floor && log.floor > GENESIS_NEXT ? undefined : low - 1
   }
 
-  /** What the key was before the change whose record is at `at`. */
+  /** Reads the state of the key before the change whose record is at `at`. */
   read(at: Position, into: KeyState): KeyState {
     this.#log.scan(at, at + 1, 1, (b, start, end) => {
       into.clear(b[start + 13]!)
@@ -217,7 +213,7 @@ export class UndoLog {
   }
 }
 
-/** Whether a key is there, ends by no ttl or session, has no type, and lies in a page with its value. */
+/** Returns true if the key exists, its value is stored inline, and no key has a TTL, a session or a mergeable type. */
 function isPlain({ keys, lifetimes, merges }: Keys, handle: number): boolean {
   return handle !== 0 && lifetimes.table.count === 0 && merges.types.count === 0 && keys.largeOf(handle) === undefined
 }

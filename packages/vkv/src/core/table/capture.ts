@@ -1,11 +1,10 @@
-// A consistent image of the tables in pieces, and its loader (PROTOCOL 5, 7: getState is chunked
-// and consistent while apply goes on).
+// Captures a consistent image of the tables in pieces, and loads it (PROTOCOL 5, 7: getState is chunked and stays
+// consistent while entries are applied).
 //
-// The capture walks through the records (table-walk.ts); what would be changed before its turn is
-// copied aside first. So nothing is copied at the beginning, and memory grows only by what is
-// overwritten before its turn.
+// The capture walks through the records (table-walk.ts) and copies a record aside if it is about to change before the
+// walk reaches it. Nothing is copied up front, and memory grows only by the records overwritten ahead of the walk.
 //
-//   piece:  (entry | header | u8 254) …      the header comes first; 254 is nothing, in a piece that would be empty
+//   piece:  (entry | header | u8 254) …      the header comes first; 254 pads a piece that would be empty
 //   entry:  u8 table · u53 version · u16 n · key · u32 n · value
 //   header: u8 255 · u8 format · u53 lastIndex · u53 elapsed · u53 bytes of idempotency keys · tables × (u53 count · u53 lastDelete)
 import { DecodeError, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
@@ -16,26 +15,26 @@ import { TableWalk } from './table-walk.js'
 
 const HEADER = 255
 const NOTHING = 254
-/** Of the tables of vkv/3, and of those of vkv/4. */
+/** The snapshot formats for the tables of vkv/3 and of vkv/4. */
 export const FIRST_FORMAT = 2
 export const MERGING_FORMAT = 3
 /** The format of the tables of vkv/7. */
 export const ETCD_FORMAT = 4
 
 export interface MachineMarks {
-  /** Index of the newest applied operation. */
+  /** The index of the last applied operation. */
   readonly lastIndex: Index
   readonly elapsedMs: Millis
-  /** Bytes of idempotency keys and their answers. */
+  /** The total size of idempotency keys and their stored replies, in bytes. */
   readonly onceBytes: number
 }
 
 export class TableCapture implements StateCapture {
   readonly #walk: TableWalk
   #header: Uint8Array | undefined
-  /** Records as they were before they changed. */
+  /** Copies of records from before they changed. */
   #asides = new CopyOnWriteBuffer()
-  /** The piece that was given out last. */
+  /** The piece that was returned last. */
   readonly #out = new Writer(0)
   #released = false
 
@@ -107,7 +106,7 @@ export class TableLoader implements StateLoader {
   /** The newest entry that wrote or deleted a record of the first table. */
   #lastChange: Index = 0
 
-  /** `tables` are empty and in the order in which they were captured. */
+  /** `tables` must be empty and in the order in which they were captured. */
   constructor(
     tables: readonly Table[],
     onFinish: (marks: MachineMarks, lastChange: Index) => void,

@@ -1,7 +1,7 @@
-// The order of keys: byte by byte, and a prefix before everything it begins.
+// The order of keys: lexicographic by byte, with a prefix sorting before its extensions.
 
 /**
- * Below zero, zero or above zero as a[aStart … aEnd) stands before, at or behind b[bStart … bEnd).
+ * Returns a negative number, zero or a positive number if a[aStart, aEnd) is below, equal to or above b[bStart, bEnd).
  */
 export function compareBytes(
   a: Uint8Array,

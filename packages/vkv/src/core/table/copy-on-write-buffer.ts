@@ -1,11 +1,10 @@
-// What a capture puts aside because it is about to change (PROTOCOL 5): entries one behind the
-// other in a few blocks that are used again, so that tens of thousands of them a second leave the
-// garbage collector nothing to do.
+// Holds the records that a capture copies because they are about to change (PROTOCOL 5). Entries are packed into a few
+// reusable blocks, so that tens of thousands per second create no work for the garbage collector.
 import { Writer } from '@coppice/protocol'
 
-/** A block takes entries until it is this long, and is given out whole. */
+/** A block accepts entries until it has this many bytes, and is emitted whole. */
 const BLOCK_BYTES = 16_384
-/** A block that a large value made longer than this is not used again. */
+/** A block that a large value has grown beyond this size is not reused. */
 const MAX_BYTES = 4 * BLOCK_BYTES
 
 export class CopyOnWriteBuffer {
@@ -13,7 +12,7 @@ export class CopyOnWriteBuffer {
   readonly #empty: Writer[] = []
   #open = emptyBlock()
 
-  /** Where the next entry is to be written, whole. */
+  /** The writer for the next entry, which must be written to it in full. */
   get out(): Writer {
     if (this.#open.length < BLOCK_BYTES) return this.#open
     this.#full.push(this.#open)
@@ -37,7 +36,7 @@ export class CopyOnWriteBuffer {
   }
 }
 
-/** With room for the entry that makes it full, when that is a small one. */
+/** Allocates a block with spare capacity for the entry that fills it, provided that entry is small. */
 function emptyBlock(): Writer {
   return new Writer(BLOCK_BYTES + 1_024)
 }

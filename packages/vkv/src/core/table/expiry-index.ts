@@ -1,24 +1,24 @@
-// What ends by the log's time, in the order of its end (PROTOCOL 6, expiry by log position): keys
-// with a ttl, sessions, idempotency keys, leases of caches, holdings of locks. A table whose keys
-// are big-endian times, so that its order is the agenda's and a capture takes it like any other.
+// Everything that expires by log time, ordered by expiry (PROTOCOL 6, expiry by log position): keys with a TTL,
+// sessions, idempotency keys, cache leases and lock holds. The index is a table whose keys begin with a big-endian
+// time, so key order is expiry order and snapshots capture it like any other table.
 //
 //   key: u64 time, big-endian · u8 kind · name          value: nothing
 import { MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { Table } from './table.js'
 
-/** A key of the store, by its name. */
+/** A key with a TTL. The name is the key. */
 export const AGENDA_KEY = 0
-/** A session, by its id in eight bytes, big-endian. */
+/** A session. The name is its ID in eight bytes, big-endian. */
 export const AGENDA_SESSION = 1
 /** An idempotency key. */
 export const AGENDA_ONCE = 2
-/** A holder of cached keys, by its id likewise. */
+/** A cache holder. The name is its ID in eight bytes, big-endian. */
 export const AGENDA_HOLDER = 3
-/** A writer that waits for a cached key, by the key. */
+/** The mark of a writer that waits for a cached key. The name is the key. */
 export const AGENDA_MARK = 4
-/** A lock, by its name: its holding ends. */
+/** The end of a lock hold. The name is the lock's. */
 export const AGENDA_LOCK = 5
-/** The places in queues of a session that has ended, by its id. */
+/** The queue places of a session that has ended. The name is the session's ID. */
 export const AGENDA_PLACES = 6
 /** The next batch of the migration of etcd side keys (vkv/7). It has no name. */
 export const AGENDA_MIGRATION = 7
@@ -27,7 +27,7 @@ export const ID_BYTES = 8
 const HEAD_BYTES = 9
 const TWO_32 = 0x1_0000_0000
 
-/** Whole numbers below 2^53 whose bytes have the order of the numbers. */
+/** Encodes an integer below 2^53 in eight bytes, so that byte order equals numeric order. */
 export function writeOrdered(b: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_32)
   for (let i = 0; i < 4; i++) {
@@ -42,7 +42,7 @@ export function readOrdered(b: Uint8Array, at: number): number {
   return value
 }
 
-/** What is due, copied out of the table, in a buffer that is used again. */
+/** A due item, copied out of the table into a reused buffer. */
 export interface Due {
   kind: number
   name: Uint8Array
@@ -51,7 +51,7 @@ export interface Due {
 
 export class ExpiryIndex {
   readonly table: Table
-  /** Time of the first entry, while `#known`. */
+  /** The cached time of the first entry. Valid only while `#known` is true. */
   #dueAt: Millis = Infinity
   #known = false
   readonly #key = new Uint8Array(HEAD_BYTES + MAX_KEY_BYTES)
@@ -61,7 +61,7 @@ export class ExpiryIndex {
     this.table = table
   }
 
-  /** When the first of all ends; Infinity: nothing does. */
+  /** The earliest expiry time, or Infinity if the index is empty. */
   get dueAt(): Millis {
     if (!this.#known) {
       const first = this.#first()
@@ -71,7 +71,7 @@ export class ExpiryIndex {
     return this.#dueAt
   }
 
-  /** The table was filled by somebody else. */
+  /** Invalidates the cached time after a snapshot has been loaded into the table. */
   loaded(): void {
     this.#known = false
   }
@@ -83,7 +83,7 @@ export class ExpiryIndex {
     if (at < this.#dueAt) this.#dueAt = at
   }
 
-  /** Takes an entry out, if it is there. */
+  /** Removes an entry if it exists. */
   remove(index: Index, at: Millis, kind: number, name: Uint8Array, start: number, end: number): void {
     const length = this.#keyOf(at, kind, name, start, end)
     const handle = this.table.find(this.#key, 0, length)
@@ -92,7 +92,7 @@ export class ExpiryIndex {
     if (at <= this.#dueAt) this.#known = false
   }
 
-  /** Whether `test` holds for an entry whose time is `now` or before. */
+  /** Returns whether `test` holds for any entry that is due at or before `now`. */
   someDue(now: Millis, test: (kind: number, name: Uint8Array) => boolean): boolean {
     let found = false
     this.table.scan(this.#key, 0, 0, false, (handle) => {
@@ -104,10 +104,7 @@ export class ExpiryIndex {
     return found
   }
 
-  /**
-   * Takes the first entry out if its time is `now` or before. The answer is good until the next
-   * call.
-   */
+  /** Removes and returns the first entry if it is due at `now`. The result is valid until the next call. */
   takeDue(index: Index, now: Millis): Due | undefined {
     if (this.dueAt > now) return undefined
     const { table } = this

@@ -1,20 +1,19 @@
-// Key bytes -> handle: open addressing in 256 shards, so that growing one never takes more than a
-// few milliseconds (a V8 Map stalls 993 ms at 8.4 M entries and holds at most 16.7 M; PROTOCOL 7).
-// Each cell keeps the hash, so growth and removal touch no record. Few shards, so that what leads
-// to a cell stays in the nearest caches: a look-up costs one miss for the cell and one for the
-// record.
+// A hash index from key bytes to handles. It uses open addressing in 256 shards, so that growing a shard never takes
+// more than a few milliseconds (a V8 Map stalls for 993 ms at 8.4 M entries and holds at most 16.7 M; PROTOCOL 7). Each
+// cell stores the hash, so growth and removal touch no record. There are few shards so that their headers stay in the
+// CPU caches: a lookup costs one cache miss for the cell and one for the record.
 import type { Slab } from './slab.js'
 
 const SHARD_BITS = 8
 const SHARDS = 1 << SHARD_BITS
 const FIRST_CELLS = 4
-/** A table is doubled when more than 3/4 of its cells are taken. */
+/** A shard doubles in size when more than 3/4 of its cells are occupied. */
 const LOAD_NUMERATOR = 3
 const LOAD_DENOMINATOR = 4
 
 /**
- * Hash of a byte range: FNV-1a, then the finish of MurmurHash3. Its upper bits choose the shard,
- * its lower ones the cell.
+ * Hashes a byte range with FNV-1a and the finalizer of MurmurHash3. The high bits select the shard and the low bits the
+ * cell.
  */
 export function hashKey(buffer: Uint8Array, start: number, end: number): number {
   let h = 0x811c9dc5
@@ -30,7 +29,7 @@ const NO_CELLS = new Uint32Array(FIRST_CELLS * 2)
 
 export class HashIndex {
   readonly #slab: Slab
-  /** By shard: pairs (hash, handle); handle 0: free cell. Lengths are powers of two. */
+  /** The cells of each shard as (hash, handle) pairs. Handle 0 marks a free cell. Lengths are powers of two. */
   readonly #cells: Uint32Array[] = new Array<Uint32Array>(SHARDS).fill(NO_CELLS)
   readonly #counts = new Uint32Array(SHARDS)
   count = 0
@@ -39,7 +38,7 @@ export class HashIndex {
     this.#slab = slab
   }
 
-  /** Handle of the record with this key; 0 when there is none. */
+  /** Returns the handle of the record with this key, or 0 if there is none. */
   find(hash: number, key: Uint8Array, start: number, end: number): number {
     const cells = this.#cells[hash >>> (32 - SHARD_BITS)]!
     const mask = cells.length - 1
@@ -50,7 +49,7 @@ export class HashIndex {
     }
   }
 
-  /** Adds a record whose key is not there. */
+  /** Adds a record whose key is not in the index yet. */
   add(hash: number, handle: number): void {
     const shard = hash >>> (32 - SHARD_BITS)
     let cells = this.#cells[shard]!
@@ -62,13 +61,13 @@ export class HashIndex {
     this.count++
   }
 
-  /** The record moved to another handle. */
+  /** Updates the index after a record has moved to another handle. */
   move(hash: number, from: number, to: number): void {
     const cells = this.#cells[hash >>> (32 - SHARD_BITS)]!
     cells[cellOf(cells, hash, from) + 1] = to
   }
 
-  /** Removes a record; later cells of its chain move up, so there are no tombstones to clean. */
+  /** Removes a record by backward-shift deletion, which leaves no tombstones. */
   remove(hash: number, handle: number): void {
     const shard = hash >>> (32 - SHARD_BITS)
     const cells = this.#cells[shard]!
@@ -76,8 +75,7 @@ export class HashIndex {
     let hole = cellOf(cells, hash, handle)
     for (let at = (hole + 2) & mask; cells[at + 1] !== 0; at = (at + 2) & mask) {
       const home = (cells[at]! << 1) & mask
-      // The cell may move up to the hole only if its home does not lie (cyclically) behind the
-      // hole.
+      // A cell may move into the hole only if its home position is not (cyclically) after the hole.
       if (((at - home) & mask) < ((at - hole) & mask)) continue
       cells[hole] = cells[at]!
       cells[hole + 1] = cells[at + 1]!

@@ -1,6 +1,5 @@
-// One inner node of the key order: children[i] holds the keys ≥ separators[i − 1] and <
-// separators[i]. As in a leaf, a search goes by four bytes of each separator and looks at a whole
-// one only to settle a tie.
+// An inner node of the B+tree: children[i] holds the keys ≥ separators[i − 1] and < separators[i]. As in a leaf, a
+// search compares four bytes of each separator, and reads a whole separator only to break a tie.
 import { compareBytes } from './compare-bytes.js'
 import { headOf, type Leaf } from './key-leaf.js'
 
@@ -10,7 +9,7 @@ export class Inner {
   readonly children: (Leaf | Inner)[]
   readonly #separators: Uint8Array[]
   readonly #heads = new Uint32Array(INNER_CHILDREN)
-  /** All separators have this many first bytes in common. */
+  /** The length of the prefix that all separators share. */
   #skip = 0
 
   constructor(children: (Leaf | Inner)[], separators: Uint8Array[]) {
@@ -19,7 +18,7 @@ export class Inner {
     this.#rehead()
   }
 
-  /** Which child holds the key. */
+  /** Returns the position of the child whose interval contains the key. */
   childOf(key: Uint8Array, start: number, end: number): number {
     const separators = this.#separators
     const count = separators.length
@@ -47,8 +46,7 @@ export class Inner {
   }
 
   /**
-   * Puts a child behind child `at`; the answer is the node's upper half when it became too large,
-   * with what separates it.
+   * Inserts a child after child `at`. If the node overflows, it splits and returns its upper half with the separator.
    */
   insert(at: number, separator: Uint8Array, child: Leaf | Inner): { node: Inner; separator: Uint8Array } | undefined {
     this.#separators.splice(at, 0, separator)
@@ -64,7 +62,7 @@ export class Inner {
     return { node: upper, separator: between }
   }
 
-  /** Takes a child out; a neighbour inherits its interval. */
+  /** Removes a child. A neighbour inherits its interval. */
   remove(at: number): void {
     this.children.splice(at, 1)
     this.#separators.splice(Math.max(0, at - 1), 1)

@@ -1,6 +1,6 @@
-// One leaf of the key order: up to 128 handles in the order of their keys, each beside the first
-// four bytes that its key does not share with the whole leaf. A search looks at those and touches a
-// record only to settle a tie: in a large store every record is a cache miss.
+// A leaf of the B+tree: up to 128 handles in key order, each with the four key bytes that follow the leaf's common
+// prefix. A search compares those bytes and reads a record only to break a tie, because in a large store every record
+// is a cache miss.
 import type { Index } from '@coppice/protocol'
 import { compareBytes } from './compare-bytes.js'
 import { RECORD_HEADER, type Slab } from './slab.js'
@@ -14,15 +14,12 @@ export class Leaf {
   next: Leaf | undefined = undefined
   /** No key of this leaf's interval was deleted after this version. */
   deleted: Index = 0
-  /**
-   * heads[i]: bytes [skip, skip + 4) of the key of handles[i], as a big-endian number; missing ones
-   * are zero.
-   */
+  /** heads[i] is bytes [skip, skip + 4) of the key of handles[i] as a big-endian number, padded with zeros. */
   readonly #heads = new Uint32Array(LEAF_HANDLES)
-  /** All keys of the leaf have this many first bytes in common (they may have more). */
+  /** The length of a prefix that all keys of the leaf share. Their longest common prefix may be longer. */
   #skip = 0
 
-  /** Place of the first handle whose key is ≥ the given one. */
+  /** Returns the position of the first handle whose key is ≥ the given key. */
   lowerBound(slab: Slab, key: Uint8Array, start: number, end: number): number {
     const { count } = this
     if (count === 0) return 0
@@ -37,7 +34,7 @@ export class Leaf {
       if (heads[middle]! < head) low = middle + 1
       else high = middle
     }
-    // Among equal heads the keys themselves decide.
+    // Among equal heads, compare the full keys.
     high = low
     while (high < count && heads[high] === head) high++
     while (low < high) {
@@ -48,7 +45,7 @@ export class Leaf {
     return low
   }
 
-  /** Puts a record at its place; there must be room. */
+  /** Inserts a record at position `at`. The leaf must not be full. */
   insert(slab: Slab, at: number, handle: number): void {
     const { handles, count } = this
     const heads = this.#heads
@@ -58,7 +55,7 @@ export class Leaf {
     }
     handles[at] = handle
     this.count = count + 1
-    // Only a new first or last key can have less in common with the others.
+    // Only a new first or last key can shorten the common prefix.
     if (at > 0 && at < count) heads[at] = recordHead(slab, handle, this.#skip)
     else this.#fit(slab, at, count === 0)
   }
@@ -69,7 +66,7 @@ export class Leaf {
     this.count--
   }
 
-  /** Moves the handles from `keep` on to a new leaf behind this one. */
+  /** Moves the handles from `keep` onwards to a new leaf after this one. */
   split(slab: Slab, keep: number): Leaf {
     const right = new Leaf()
     right.deleted = this.deleted
@@ -85,7 +82,7 @@ export class Leaf {
     return right
   }
 
-  /** After the record at `at`, first or last, was put in: makes `skip` hold again. */
+  /** Restores the invariant of `#skip` after a record was inserted at the first or last position, `at`. */
   #fit(slab: Slab, at: number, first: boolean): void {
     const common = commonLength(slab, this.handles[0]!, this.handles[this.count - 1]!)
     if (first || common < this.#skip) this.#rehead(slab)
@@ -99,10 +96,7 @@ export class Leaf {
     for (let i = 0; i < count; i++) this.#heads[i] = recordHead(slab, handles[i]!, this.#skip)
   }
 
-  /**
-   * Where a key stands that does not begin as all keys of the leaf do: below (-1) or above (1)
-   * them; 0: it does.
-   */
+  /** Returns 0 if the key has the leaf's common prefix, -1 if it sorts before all keys of the leaf, and 1 if after. */
   #comparePrefix(slab: Slab, key: Uint8Array, start: number, end: number): number {
     const bytes = slab.bytesOf(this.handles[0]!)
     const at = slab.offsetOf(this.handles[0]!) + RECORD_HEADER
@@ -115,13 +109,13 @@ export class Leaf {
   }
 }
 
-/** Order of the record's key against another. */
+/** Compares the record's key with key[start, end). */
 export function compareKey(slab: Slab, handle: number, key: Uint8Array, start: number, end: number): number {
   const at = slab.offsetOf(handle) + RECORD_HEADER
   return compareBytes(slab.bytesOf(handle), at, at + slab.keyLengthOf(handle), key, start, end)
 }
 
-/** Number of first bytes that two records' keys have in common. */
+/** Returns the length of the common prefix of two records' keys. */
 export function commonLength(slab: Slab, left: number, right: number): number {
   const a = slab.bytesOf(left)
   const b = slab.bytesOf(right)
@@ -138,7 +132,7 @@ function recordHead(slab: Slab, handle: number, skip: number): number {
   return headOf(slab.bytesOf(handle), at + skip, at + slab.keyLengthOf(handle))
 }
 
-/** Bytes [at, at + 4) as a big-endian number; what lies at or behind `end` is zero. */
+/** Returns bytes [at, at + 4) as a big-endian number. Bytes at or after `end` count as zero. */
 export function headOf(bytes: Uint8Array, at: number, end: number): number {
   if (at + 4 <= end) {
     return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0

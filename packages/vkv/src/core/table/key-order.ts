@@ -1,7 +1,7 @@
-// The keys in byte order, for ranges: a B+tree whose leaves hold handles of records (4 bytes a key)
-// and whose inner nodes hold short separators. Only new keys, deletes and moved records touch it.
-// Each leaf knows the version of the last delete in its interval, so that a range's answer depends
-// on the deletes near it and not on all of them (PROTOCOL 4, "deletes and ranges included").
+// The keys in byte order, for range queries: a B+tree whose leaves hold record handles (4 bytes per key) and whose
+// inner nodes hold short separators. Only new keys, deletes and moved records change it. Each leaf stores the version
+// of the last delete in its interval, so that a range result depends only on nearby deletes (PROTOCOL 4, "deletes and
+// ranges included").
 import { assert, type Index } from '@coppice/protocol'
 import { Inner } from './key-inner.js'
 import { commonLength, compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
@@ -12,15 +12,9 @@ type Node = Leaf | Inner
 export class KeyOrder {
   readonly #slab: Slab
   #root: Node
-  /**
-   * The rightmost leaf: keys that arrive in order, from a snapshot or an import, go there without a
-   * descent.
-   */
+  /** The rightmost leaf. Keys that arrive in order, from a snapshot or an import, are appended without a descent. */
   #last: Leaf
-  /**
-   * The first `#depth` elements: inner nodes passed by the last descent, and the child taken in
-   * each.
-   */
+  /** The first `#depth` elements are the inner nodes on the last descent and the child chosen in each. */
   readonly #path: Inner[] = []
   readonly #taken: number[] = []
   #depth = 0
@@ -31,7 +25,7 @@ export class KeyOrder {
     this.#root = this.#last
   }
 
-  /** Adds a record whose key is not there. */
+  /** Adds a record whose key is not in the tree yet. */
   add(handle: number): void {
     const slab = this.#slab
     const key = slab.bytesOf(handle)
@@ -48,11 +42,11 @@ export class KeyOrder {
     const leaf = this.#descend(key, start, end)
     const at = leaf.lowerBound(slab, key, start, end)
     if (leaf.count < LEAF_HANDLES) return leaf.insert(slab, at, handle)
-    // Keys that arrive in order leave full leaves behind; others split in the middle.
+    // An append keeps the old leaf full. Any other insertion splits it in the middle.
     const keep = at === leaf.count && leaf.next === undefined ? leaf.count : leaf.count >>> 1
     const right = leaf.split(slab, keep)
     if (right.next === undefined) this.#last = right
-    // The separator is taken after the new record is in: it may stand on either side of the cut.
+    // Compute the separator after inserting the new record, which may land on either side of the split.
     if (at > keep || right.count === 0) right.insert(slab, at - keep, handle)
     else leaf.insert(slab, at, handle)
     this.#insertChild(this.#separator(leaf.handles[leaf.count - 1]!, right.handles[0]!), right)
@@ -68,8 +62,7 @@ export class KeyOrder {
     leaf.remove(at)
     leaf.deleted = version
     if (leaf.count > 0 || this.#depth === 0) return
-    // A neighbour takes over the interval of the dropped leaf; which one depends on the tree, so
-    // both learn of its deletes.
+    // One neighbour inherits the dropped leaf's interval. Which one depends on the tree, so update both.
     for (const neighbour of [leaf.prev, leaf.next]) {
       if (neighbour !== undefined) neighbour.deleted = Math.max(neighbour.deleted, leaf.deleted)
     }
@@ -79,16 +72,15 @@ export class KeyOrder {
     this.#dropChild()
   }
 
-  /** The record moved to another handle; both must still hold the key. */
+  /** Updates the tree after a record has moved to another handle. Both handles must still hold the key. */
   move(from: number, to: number): void {
     const leaf = this.#leafOf(from)
     leaf.handles[this.#position] = to
   }
 
   /**
-   * Visits records from the first key ≥ (or > when `after`) the given one on, until `visit` answers
-   * false. Returns the version of the last delete that may have hidden something between the first
-   * and the last visited key.
+   * Visits records in order, starting at the first key ≥ the given key (> if `after`), until `visit` returns false.
+   * Returns the version of the last delete that may have removed a key from the visited interval.
    */
   scan(key: Uint8Array, start: number, end: number, after: boolean, visit: (handle: number) => boolean): Index {
     let leaf: Leaf | undefined = this.#descend(key, start, end)
@@ -104,10 +96,7 @@ export class KeyOrder {
     }
   }
 
-  /**
-   * The same backwards, from the last key < the given one; an empty one is above all keys. Until
-   * `visit` answers false.
-   */
+  /** Like `scan`, but descending from the last key < the given key. An empty key means the end of the tree. */
   scanBack(key: Uint8Array, start: number, end: number, visit: (handle: number) => boolean): Index {
     const unbounded = start === end
     let leaf: Leaf | undefined = unbounded ? this.#last : this.#descend(key, start, end)
@@ -122,10 +111,7 @@ export class KeyOrder {
     }
   }
 
-  /**
-   * Number of keys ≥ (or > when `after`) the given one and < the other, whose empty form is above
-   * all keys.
-   */
+  /** Counts the keys ≥ the lower bound (> if `after`) and < the upper bound. An empty upper bound means no limit. */
   count(b: Uint8Array, start: number, startEnd: number, after: boolean, end: number, endEnd: number): number {
     const slab = this.#slab
     let leaf: Leaf | undefined = this.#descend(b, start, startEnd)
@@ -143,7 +129,7 @@ export class KeyOrder {
     return Math.max(0, total)
   }
 
-  /** Set by #leafOf: the place of the handle in its leaf. */
+  /** The position of the handle in its leaf, set by `#leafOf`. */
   #position = 0
 
   #leafOf(handle: number): Leaf {
@@ -176,7 +162,7 @@ export class KeyOrder {
     return slab.bytesOf(right).slice(at, at + commonLength(slab, left, right) + 1)
   }
 
-  /** Puts `child` behind the child taken by the last descent; splits full nodes on the way up. */
+  /** Inserts `child` after the child chosen by the last descent, and splits full nodes on the way up. */
   #insertChild(separator: Uint8Array, child: Node): void {
     for (let depth = this.#depth - 1; ; depth--) {
       if (depth < 0) {
@@ -190,7 +176,7 @@ export class KeyOrder {
     }
   }
 
-  /** Drops the child taken by the last descent, and every node that becomes empty by it. */
+  /** Removes the child chosen by the last descent, and every node that this leaves empty. */
   #dropChild(): void {
     for (let depth = this.#depth - 1; depth >= 0; depth--) {
       const node = this.#path[depth]!

@@ -1,9 +1,9 @@
-// Memory of a table's records (PROTOCOL 7: state in memory): pages of 64 KiB cut into slots of one
-// size class each, outside the garbage collector's sight, so that a million keys cost it nothing.
-// Values too large for a slot are buffers of their own.
+// A slab allocator for a table's records (PROTOCOL 7: state in memory). Each 64 KiB page is divided into slots of one
+// size class. The garbage collector does not trace the pages' contents, so a million keys cost it nothing. A value too
+// large for a slot gets its own buffer.
 //
-// A record: u53 version · u32 value length · u16 key length · u8 class · u8 large · key · value (or u32 place of the large value)
-// A handle is page << 12 | granule, a granule being 16 bytes; handle 0 is no record.
+//   record: u53 version · u32 value length · u16 key length · u8 class · u8 large · key · (value | u32 index of the large value)
+//   handle: page << 12 | granule        a granule is 16 bytes; handle 0 means no record
 import { assert, copyOfRange, copyRange } from '@coppice/protocol'
 
 const PAGE_BITS = 16
@@ -16,7 +16,7 @@ const MAX_PAGES = 1 << (32 - GRANULES_BITS)
 export const RECORD_HEADER = 16
 const TWO_32 = 0x1_0000_0000
 
-/** Records up to this size live in slots; above, the value is a buffer of its own. */
+/** A record up to this size fits in a slot. The value of a larger record gets its own buffer. */
 export const MAX_SLOT_BYTES = 16_384
 
 /**
@@ -25,23 +25,23 @@ export const MAX_SLOT_BYTES = 16_384
  */
 const CLASS_BYTES: number[] = []
 for (let n = 16; n <= MAX_SLOT_BYTES; n += n < 256 ? 16 : n < 1_024 ? 64 : n < 4_096 ? 256 : 1_024) CLASS_BYTES.push(n)
-/** Class by number of granules, rounded up. */
+/** The size class for each number of granules, rounded up. */
 const CLASS_BY_GRANULES = new Uint8Array((MAX_SLOT_BYTES >> GRANULE_BITS) + 1)
 for (let g = 0, c = 0; g < CLASS_BY_GRANULES.length; g++) {
   if (CLASS_BYTES[c]! < g << GRANULE_BITS) c++
   CLASS_BY_GRANULES[g] = c
 }
 
-/** Bookkeeping of one page: free slots are chained through their first word. */
+/** The bookkeeping of one page. Free slots form a linked list through their first word. */
 interface Page {
   readonly bytes: Uint8Array
   readonly words: Uint32Array
   slotClass: number
   freeHead: number
-  /** Slots never handed out begin here. */
+  /** The offset of the first slot that has never been allocated. */
   fresh: number
   live: number
-  /** Where it stands in its class's list of pages with room; -1: not there. */
+  /** The page's position in its class's list of pages with free slots, or -1 if it is not listed. */
   place: number
 }
 
@@ -62,16 +62,16 @@ export class Slab {
   readonly #roomByClass: number[][] = CLASS_BYTES.map(() => [])
   readonly #large: (Uint8Array | undefined)[] = []
   readonly #largeFree: number[] = []
-  /** Bytes of the slots in use, and of large values. */
+  /** The bytes used by allocated slots and by large values. */
   #slotBytes = 0
   #largeBytes = 0
 
-  /** Bytes of all records. */
+  /** The bytes used by all records. */
   get usedBytes(): number {
     return this.#slotBytes + this.#largeBytes
   }
 
-  /** Bytes of the pages that no record uses. */
+  /** The bytes of allocated pages that no record uses. */
   get spareBytes(): number {
     return (this.#pages.length - 1) * PAGE_BYTES - this.#slotBytes
   }
@@ -79,7 +79,7 @@ export class Slab {
   bytesOf(handle: number): Uint8Array {
     return this.#pages[handle >>> GRANULES_BITS]!.bytes
   }
-  /** Where the record begins in `bytesOf`. */
+  /** Returns the offset of the record in `bytesOf(handle)`. */
   offsetOf(handle: number): number {
     return (handle & GRANULE_MASK) << GRANULE_BITS
   }
@@ -100,7 +100,7 @@ export class Slab {
   keyLengthOf(handle: number): number {
     return this.#pages[handle >>> GRANULES_BITS]!.words[((handle & GRANULE_MASK) << 2) + 3]! & 0xffff
   }
-  /** Whether the record's key is key[start … end). */
+  /** Returns whether the record's key equals key[start, end). */
   hasKey(handle: number, key: Uint8Array, start: number, end: number): boolean {
     const page = this.#pages[handle >>> GRANULES_BITS]!
     const length = end - start
@@ -111,14 +111,14 @@ export class Slab {
     for (let i = 0; i < length; i++) if (bytes[at + i] !== key[start + i]) return false
     return true
   }
-  /** The buffer of a large value, or undefined when the value lies behind the key in the slot. */
+  /** Returns the buffer of a large value, or undefined if the value follows the key in the slot. */
   largeOf(handle: number): Uint8Array | undefined {
     const page = this.#pages[handle >>> GRANULES_BITS]!
     const at = (handle & GRANULE_MASK) << GRANULE_BITS
     return isLarge(page, at) ? this.#large[this.#largePlace(page, at)] : undefined
   }
 
-  /** Makes a record with this key and value, copied from the given ranges. */
+  /** Allocates a record and copies the key and the value into it. */
   add(
     version: number,
     key: Uint8Array,
@@ -151,10 +151,7 @@ export class Slab {
     return handle
   }
 
-  /**
-   * Overwrites version and value in the record's own slot; false when the new value needs a slot of
-   * another size.
-   */
+  /** Overwrites the version and the value in place. Returns false if the new value needs another size class. */
   replace(handle: number, version: number, value: Uint8Array, valueStart: number, valueEnd: number): boolean {
     const page = this.#pages[handle >>> GRANULES_BITS]!
     const at = (handle & GRANULE_MASK) << GRANULE_BITS
@@ -164,7 +161,7 @@ export class Slab {
     if (large !== isLarge(page, at)) return false
     if (large) {
       this.#largeBytes += valueLength - page.words[(at >>> 2) + 2]!
-      // A new buffer, never the old one overwritten: a capture may still hold the old one.
+      // Always allocate a new buffer, because a capture may still refer to the old one.
       this.#large[this.#largePlace(page, at)] = copyOfRange(value, valueStart, valueEnd)
     } else {
       if (classFor(RECORD_HEADER + keyLength + valueLength) !== page.slotClass) return false
@@ -177,7 +174,7 @@ export class Slab {
     return true
   }
 
-  /** Gives the record's memory back. */
+  /** Frees the record's memory. */
   free(handle: number): void {
     const number = handle >>> GRANULES_BITS
     const page = this.#pages[number]!
@@ -198,8 +195,7 @@ export class Slab {
       page.place = room.length
       room.push(number)
     }
-    // An empty page may serve any class; each class keeps one, so that a slot taken and freed in
-    // turn moves no page.
+    // An empty page can serve any class. Each class keeps one, so that alternating allocs and frees move no page.
     if (page.live === 0 && room.length > 1) {
       this.#unlist(page, room)
       this.#idlePages.push(number)
@@ -245,7 +241,7 @@ export class Slab {
     return handle
   }
 
-  /** A page for this class: one that became empty, or fresh memory. */
+  /** Returns a page for this class, reusing an empty page if there is one. */
   #newPage(slotClass: number): number {
     const idle = this.#idlePages.pop()
     if (idle !== undefined) {

@@ -1,12 +1,11 @@
-// The hash of the tables at one moment (I9), taken in slices while apply goes on: a sum over their
-// records, so that their order does not matter, nor whether one was hashed in its turn or just
-// before it changed.
+// The hash of the tables at one index (I9), computed in slices while entries are applied. It is a sum over the records,
+// so their order does not matter, nor whether a record was hashed by the walk or just before it changed.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { StateHashing } from '@coppice/replica'
 import type { Table } from './table.js'
 import { TableWalk } from './table-walk.js'
 
-/** Bytes of keys and values hashed in one slice: it takes about a millisecond. */
+/** The bytes of keys and values hashed in one slice, which takes about a millisecond. */
 const SLICE_BYTES = 512 * 1024
 
 export class TableHash implements StateHashing {
@@ -17,7 +16,7 @@ export class TableHash implements StateHashing {
   readonly #maxSliceBytes: number
   #sliceBytes = 0
 
-  /** Of the tables as they are now, after entry `lastIndex`. */
+  /** Starts hashing the tables in their current state, which is that after entry `lastIndex`. */
   constructor(tables: readonly Table[], lastIndex: Index, bytes: BytesPort, maxSliceBytes = SLICE_BYTES) {
     this.#bytes = bytes
     this.#maxSliceBytes = maxSliceBytes
@@ -44,7 +43,7 @@ export class TableHash implements StateHashing {
 
   readonly #isFull = (): boolean => this.#sliceBytes >= this.#maxSliceBytes
 
-  // The table's number tells equal records of different tables apart.
+  // The table's number distinguishes equal records in different tables.
   readonly #add = (number: number, table: Table, handle: number): void => {
     this.#sliceBytes += table.keyLengthOf(handle) + table.valueLengthOf(handle)
     const sums = this.#sums
@@ -57,7 +56,7 @@ export class TableHash implements StateHashing {
   }
 }
 
-/** The finish of MurmurHash3: every input bit reaches every output bit. */
+/** The finalizer of MurmurHash3: every input bit affects every output bit. */
 function mix(h: number): number {
   h ^= h >>> 16
   h = Math.imul(h, 0x85ebca6b)

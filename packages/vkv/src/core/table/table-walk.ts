@@ -1,11 +1,10 @@
-// A walk through the records that tables had at one moment, taken in parts while apply goes on
-// (PROTOCOL 5). It goes through the keys in their order, which a loader takes fastest. A record
-// behind the walk that still has its old version when it is about to change is put aside first;
-// whatever has a newer version than that moment's is not part of it.
+// Walks through the records that the tables had at one index, in steps, while entries are applied (PROTOCOL 5). Keys
+// are visited in order, which is the fastest to load. A record that the walk has not reached yet is copied aside before
+// its first change. Records with a newer version than the starting index are skipped.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { Table } from './table.js'
 
-/** Records one call passes at the most: those written since the walk began are passed over. */
+/** Maximum number of records that one call examines, including those skipped as too new. */
 const MAX_VISITS = 1_024
 
 export type Visit = (number: number, table: Table, handle: number) => void
@@ -16,12 +15,12 @@ export class TableWalk {
   readonly #aside: Visit
   readonly #stopListening: (() => void)[]
   #table = 0
-  /** All keys of `#table` up to this one were visited; undefined: none yet. */
+  /** The last key of `#table` that was visited, or undefined if none has been. */
   #passed: Uint8Array | undefined
 
   /**
-   * Of the tables as they are now, after entry `lastIndex`. `aside` gets what would be changed
-   * before it is visited, once each.
+   * Starts a walk of the tables in their current state, which is that after entry `lastIndex`. `aside` is called once
+   * for each record that is about to change before the walk has visited it.
    */
   constructor(tables: readonly Table[], lastIndex: Index, aside: Visit) {
     this.#tables = tables
@@ -30,12 +29,12 @@ export class TableWalk {
     this.#stopListening = tables.map((table, number) => table.listen((handle) => this.#beforeChange(number, handle)))
   }
 
-  /** All was visited, or put aside. */
+  /** True once every record has been visited or copied aside. */
   get isOver(): boolean {
     return this.#table >= this.#tables.length
   }
 
-  /** Visits records in key order until `isFull` or enough were passed. */
+  /** Visits records in key order until `isFull` returns true or MAX_VISITS records have been examined. */
   go(isFull: () => boolean, visit: Visit): void {
     let visits = 0
     for (; this.#table < this.#tables.length; this.#table++, this.#passed = undefined) {
@@ -55,7 +54,7 @@ export class TableWalk {
     }
   }
 
-  /** Nothing more is put aside; idempotent. */
+  /** Stops copying records aside. Idempotent. */
   release(): void {
     for (const stop of this.#stopListening.splice(0)) stop()
   }

@@ -1,52 +1,49 @@
-// One versioned map from bytes to bytes: records in a slab, found by hash, ordered for ranges. It
-// knows from which version on a missing key is surely missing, and tells whoever walks through it
-// of a record before that changes.
+// A versioned map from bytes to bytes, with records in a slab, a hash index for lookups and a B+tree for ranges. The
+// table tracks the version since which a missing key is certain to be missing, and notifies running walks before a
+// record changes.
 import { copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import { HashIndex, hashKey } from './hash-index.js'
 import { compareBytes } from './compare-bytes.js'
 import { KeyOrder } from './key-order.js'
 import { RECORD_HEADER, Slab } from './slab.js'
 
-/** Of the hash, for the versions of deletes. */
+/** The number of hash bits that select a bucket of `#deletedByHash`. */
 const DELETED_BITS = 12
 
-/** Hears of every record that is about to be changed or removed. */
+/** Called for every record that is about to be changed or removed. */
 export type ChangeListener = (handle: number) => void
 
 export class Table {
   readonly #slab = new Slab()
   readonly #index = new HashIndex(this.#slab)
   readonly #order = new KeyOrder(this.#slab)
-  /** By some bits of the hash: no key with these was deleted after this version. */
+  /** The version of the last delete of any key in each hash bucket. */
   readonly #deletedByHash = new Float64Array(1 << DELETED_BITS)
-  /**
-   * The same for all keys, of deletes before this state was loaded: a snapshot keeps one number
-   * only.
-   */
+  /** The version of the last delete before the snapshot was loaded. A snapshot stores one number for all keys. */
   #deletedFloor: Index = 0
-  /** Version of the last delete. */
+  /** The version of the last delete. */
   lastDelete: Index = 0
   readonly #listeners: ChangeListener[] = []
-  /** All of them as one. */
+  /** All listeners combined into one function. */
   #onChange: ChangeListener | undefined
-  /** Hash of the key of the last `find`. */
+  /** The hash of the key of the last `find`. */
   #hash = 0
 
   get count(): number {
     return this.#index.count
   }
 
-  /** Bytes of its records. */
+  /** The bytes used by the table's records. */
   get usedBytes(): number {
     return this.#slab.usedBytes
   }
 
-  /** Bytes of memory that it holds for records to come. */
+  /** The bytes allocated for future records. */
   get spareBytes(): number {
     return this.#slab.spareBytes
   }
 
-  /** From now on `listener` hears of every record before it changes; the answer ends that. */
+  /** Calls `listener` before every change of a record. Returns a function that removes the listener. */
   listen(listener: ChangeListener): () => void {
     const listeners = this.#listeners
     const update = (): void => {
@@ -61,22 +58,21 @@ export class Table {
     }
   }
 
-  /** Handle of the key's record, 0: missing. Valid until the next change of the table. */
+  /** Returns the handle of the key's record, or 0 if it is missing. Valid until the table next changes. */
   find(key: Uint8Array, start: number, end: number): number {
     this.#hash = hashKey(key, start, end)
     return this.#index.find(this.#hash, key, start, end)
   }
 
   /**
-   * Version of "the key of the last find is missing": no less than that of the delete that removed
-   * it. It is shared with 1 of 4,096 keys, so a read of a missing key seldom waits for somebody
-   * else's delete.
+   * Returns the version on which the absence of the last `find`'s key depends, which is at least that of its deletion.
+   * One key in 4,096 shares it, so a read of a missing key rarely waits for an unrelated delete.
    */
   missingVersion(): Index {
     return Math.max(this.#deletedFloor, this.#deletedByHash[this.#hash >>> (32 - DELETED_BITS)]!)
   }
 
-  /** Sets the key of the last find, whose answer was `handle`. */
+  /** Sets the key of the last `find`, which returned `handle`. */
   put(
     handle: number,
     version: Index,
@@ -101,7 +97,7 @@ export class Table {
     this.#slab.free(handle)
   }
 
-  /** Removes the key of the last find, whose answer was `handle`, not 0. */
+  /** Removes the key of the last `find`, which returned `handle`. The handle must not be 0. */
   remove(handle: number, version: Index): void {
     this.#onChange?.(handle)
     this.#order.remove(handle, version)
@@ -137,10 +133,7 @@ export class Table {
     copyRange(this.#slab.bytesOf(handle), from, from + n, out.buffer, to)
   }
 
-  /**
-   * The value as a view that the next change of the table may overwrite; a large one is never
-   * overwritten.
-   */
+  /** Returns a view of the value, which the table's next change may overwrite. A large value is never overwritten. */
   valueOf(handle: number): Uint8Array {
     const large = this.#slab.largeOf(handle)
     if (large !== undefined) return large
@@ -148,7 +141,7 @@ export class Table {
     return this.#slab.bytesOf(handle).subarray(at, at + this.#slab.valueLengthOf(handle))
   }
 
-  /** The value, if it lies in a buffer of its own, which is never overwritten. */
+  /** Returns the value if it is large and has its own buffer, which is never overwritten. */
   largeOf(handle: number): Uint8Array | undefined {
     return this.#slab.largeOf(handle)
   }
@@ -158,12 +151,12 @@ export class Table {
     return this.#slab.bytesOf(handle).slice(at, at + this.#slab.keyLengthOf(handle))
   }
 
-  /** Page and place of a small value, for readers of fixed layouts. */
+  /** Returns the page that holds the record, for reading small values with a fixed layout in place. */
   pageOf(handle: number): Uint8Array {
     return this.#slab.bytesOf(handle)
   }
 
-  /** Where its key begins in `pageOf`; a value that lies there, too, follows at once. */
+  /** Returns the offset of the key in `pageOf(handle)`. A small value directly follows the key. */
   keyOffset(handle: number): number {
     return this.#slab.offsetOf(handle) + RECORD_HEADER
   }
@@ -183,32 +176,30 @@ export class Table {
   }
 
   /**
-   * Visits records in key order from the first key ≥ (or > when `after`) the given one; returns
-   * what hides missing ones.
+   * Visits records in order, starting at the first key ≥ the given key (> if `after`). Returns the version of the last
+   * delete that may have removed a key from the visited interval.
    */
   scan(key: Uint8Array, start: number, end: number, after: boolean, visit: (handle: number) => boolean): Index {
     return Math.max(this.#deletedFloor, this.#order.scan(key, start, end, after, visit))
   }
 
-  /** The same backwards, from the last key < the given one (empty: from the last of all). */
+  /** Like `scan`, but descending from the last key < the given key. An empty key means the end of the table. */
   scanBack(key: Uint8Array, start: number, end: number, visit: (handle: number) => boolean): Index {
     return Math.max(this.#deletedFloor, this.#order.scanBack(key, start, end, visit))
   }
 
-  /** Number of keys from `start` on, or behind it, and before `end` (empty: all). */
+  /** Counts the keys ≥ the lower bound (> if `after`) and < the upper bound. An empty upper bound means no limit. */
   countKeys(b: Uint8Array, start: number, startEnd: number, after: boolean, end: number, endEnd: number): number {
     return this.#order.count(b, start, startEnd, after, end, endEnd)
   }
 
-  /**
-   * Order of the record's key against bytes [start, end) of another: below zero, zero, above zero.
-   */
+  /** Compares the record's key with key[start, end), and returns a negative number, zero or a positive number. */
   compareKey(handle: number, key: Uint8Array, start = 0, end = key.length): number {
     const at = this.#slab.offsetOf(handle) + RECORD_HEADER
     return compareBytes(this.#slab.bytesOf(handle), at, at + this.#slab.keyLengthOf(handle), key, start, end)
   }
 
-  /** Whether the record's key begins with the given bytes. */
+  /** Returns whether the record's key begins with the given bytes. */
   hasPrefix(handle: number, prefix: Uint8Array, start: number, end: number): boolean {
     if (this.#slab.keyLengthOf(handle) < end - start) return false
     const bytes = this.#slab.bytesOf(handle)
@@ -217,13 +208,13 @@ export class Table {
     return true
   }
 
-  /** After a load: deletes before it are known by their last version only. */
+  /** Sets the version of the last delete before a loaded snapshot, which is all that is known of those deletes. */
   setDeletedFloor(version: Index): void {
     this.#deletedFloor = version
     this.lastDelete = version
   }
 
-  /** CRC over key and value. */
+  /** Returns a CRC of the key and the value. */
   crcOf(handle: number, bytes: BytesPort): number {
     const large = this.#slab.largeOf(handle)
     const at = this.#slab.offsetOf(handle) + RECORD_HEADER

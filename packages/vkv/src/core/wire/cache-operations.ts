@@ -1,12 +1,11 @@
-// The operations of the client cache as bytes, and their parser. A holder is one cache of one
-// client: it holds leases on keys.
+// The encoding and parsing of client cache operations. A holder is one cache of one client, and holds leases on keys.
 //
-//   open:   u8 40 · u32 ttlMs                                               answers u53 holder
-//   keep:   u8 41 · u53 holder                                              answers u8 status · u53 index
-//   lease:  u8 42 · u53 holder · u16 n · key                                answers u8 status · u53 index · u32 restMs · (get's answer)
-//   forget: u8 43 · u53 holder · u16 n · n × (u53 upTo · u16 n · key)       answers u8 1
-//   drop:   u8 44 · u53 holder · u53 upTo                                   answers u8 1
-//   close:  u8 45 · u53 holder                                              answers u8 1
+//   open:   u8 40 · u32 ttlMs                                               returns u53 holder
+//   keep:   u8 41 · u53 holder                                              returns u8 status · u53 index
+//   lease:  u8 42 · u53 holder · u16 n · key                                returns u8 status · u53 index · u32 restMs · (reply of a get)
+//   forget: u8 43 · u53 holder · u16 n · n × (u53 upTo · u16 n · key)       returns u8 1
+//   drop:   u8 44 · u53 holder · u53 upTo                                   returns u8 1
+//   close:  u8 45 · u53 holder                                              returns u8 1
 import { readU32, readU53, Reader, Writer, type Index } from '@coppice/protocol'
 import { keyEnd, readU16, writeKey, writeU16 } from './operation-parts.js'
 import { readFound, type Found } from './replies.js'
@@ -22,49 +21,46 @@ export function isCacheOperation(kind: number): boolean {
   return kind >= OP_CACHE_OPEN && kind <= OP_CACHE_CLOSE
 }
 
-/** Whether its client counts a time from it: that of the holder, or what is left of a leased key's. */
+/** Returns whether the client measures a duration from this operation: the holder's TTL or a leased key's. */
 export function cacheReadsTime(kind: number): boolean {
   return kind === OP_CACHE_OPEN || kind === OP_CACHE_KEEP || kind === OP_CACHE_LEASE
 }
 
-/** Of a holder, ms. */
+/** The limits of a holder's TTL, in ms. */
 export const MIN_HOLDER_TTL_MS = 100
 export const MAX_HOLDER_TTL_MS = 60_000
 /** The offset of the key in a `lease` operation. */
 export const LEASED_KEY_AT = 11
-/** Keys of one `forget`. */
+/** Maximum number of keys in one `forget`. */
 export const MAX_FORGET = 1_000
 
-/** Answer of `keep`: the holder is gone. */
+/** Status of `keep`: the holder no longer exists. */
 export const KEEP_UNKNOWN = 0
-/** Answer of `keep`: the holder goes on. */
+/** Status of `keep`: the holder was renewed. */
 export const KEEP_DONE = 1
-/** Leases were revoked that the holder has not given back: it must drop all it has, and say so. */
+/** Status of `keep`: the holder has not released some revoked leases, and must clear its cache and send `drop`. */
 export const KEEP_REVOKED = 2
 
-/** Answer of `lease`: the holder is gone. */
+/** Status of `lease`: the holder no longer exists. */
 export const LEASE_UNKNOWN = 0
-/** Answer of `lease`: the value may be answered from memory. */
+/** Status of `lease`: the value may be served from memory. */
 export const LEASE_GRANTED = 1
-/** The value may be used once: a writer waits, or the holder has enough leases. */
+/** Status of `lease`: the value may be used only once, because a writer is waiting or there are too many leases. */
 export const LEASE_REFUSED = 2
-/** It is too large to be answered here, or lives no longer than somebody's session. */
+/** Status of `lease`: the key cannot be cached, because its value is too large or it is bound to a session. */
 export const LEASE_NEVER = 3
 
-/** `restMs` of a key that does not end by time. */
+/** The `restMs` of a key without a TTL. */
 export const NO_END = 0xffff_ffff
 
-/** A lease that a holder gives back. */
+/** A lease that a holder releases. */
 export interface Forgotten {
   readonly key: Uint8Array
-  /** The lease was granted at this index, or was revoked at it: a later one stays. */
+  /** The index at which the lease was granted or revoked. A lease granted later is kept. */
   readonly upTo: Index
 }
 
-/**
- * The operation that makes a holder of leases; `ttlMs`: without a sign of life for so long it is
- * gone.
- */
+/** Encodes the operation that creates a holder, which expires after `ttlMs` without a keep-alive. */
 export function encodeCacheOpen(ttlMs: number): Uint8Array {
   const w = new Writer(5)
   w.u8(OP_CACHE_OPEN)
@@ -72,19 +68,19 @@ export function encodeCacheOpen(ttlMs: number): Uint8Array {
   return w.view()
 }
 
-/** The operation by which a holder says that it is there. */
+/** Encodes the keep-alive of a holder. */
 export function encodeCacheKeep(holder: Index): Uint8Array {
   return ofHolder(OP_CACHE_KEEP, holder, 9).view()
 }
 
-/** The operation that reads a key and leases its value to the holder. */
+/** Encodes the operation that reads a key and leases its value to the holder. */
 export function encodeCacheLease(holder: Index, key: Uint8Array): Uint8Array {
   const w = ofHolder(OP_CACHE_LEASE, holder, 11 + key.length)
   writeKey(w, key)
   return w.view()
 }
 
-/** The operation that gives leases back. */
+/** Encodes the operation that releases the given leases. */
 export function encodeCacheForget(holder: Index, keys: readonly Forgotten[]): Uint8Array {
   const w = ofHolder(OP_CACHE_FORGET, holder, 11 + 64 * keys.length)
   writeU16(w, keys.length)
@@ -95,14 +91,14 @@ export function encodeCacheForget(holder: Index, keys: readonly Forgotten[]): Ui
   return w.view()
 }
 
-/** Gives back every lease granted up to this index. */
+/** Encodes the operation that releases every lease granted at or before `upTo`. */
 export function encodeCacheDrop(holder: Index, upTo: Index): Uint8Array {
   const w = ofHolder(OP_CACHE_DROP, holder, 17)
   w.u53(upTo)
   return w.view()
 }
 
-/** The operation that ends a holder and its leases. */
+/** Encodes the operation that removes a holder and its leases. */
 export function encodeCacheClose(holder: Index): Uint8Array {
   return ofHolder(OP_CACHE_CLOSE, holder, 9).view()
 }
@@ -114,7 +110,7 @@ function ofHolder(kind: number, holder: Index, size: number): Writer {
   return w
 }
 
-/** Why the operation in [start, end) is none, or undefined. */
+/** Returns why the operation in [start, end) is invalid, or undefined if it is valid. */
 export function cacheOperationProblem(b: Uint8Array, start: number, end: number): string | undefined {
   const kind = b[start]!
   if (kind === OP_CACHE_OPEN) {
@@ -157,34 +153,34 @@ function indexProblem(b: Uint8Array, at: number, end: number, what: string): str
   return readU32(b, at + 4) > 0x1f_ffff ? `${what} is above 2^53` : undefined
 }
 
-/** The new holder's id. */
+/** Decodes the ID of a new holder. */
 export function decodeCacheOpened(bytes: Uint8Array): Index {
   return readU53(bytes, 0)
 }
 
-/** What `keep` came to. */
+/** The result of `keep`. */
 export interface KeepReply {
   readonly status: number
   readonly index: Index
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to `keep`. Throws DecodeError if it is malformed. */
 export function decodeKeepReply(bytes: Uint8Array): KeepReply {
   const r = new Reader(bytes)
   return { status: r.u8(), index: r.u53() }
 }
 
-/** What `lease` came to. */
+/** The result of `lease`. */
 export interface LeaseReply {
   readonly status: number
-  /** Of the entry that granted it. */
+  /** The index of the entry that granted the lease. */
   readonly index: Index
-  /** What is left of the key's ttl, ms; NO_END: it has none. */
+  /** The key's remaining TTL in ms, or NO_END if it has none. */
   readonly restMs: number
   readonly found: Found | undefined
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to `lease`. Throws DecodeError if it is malformed. */
 export function decodeLeaseReply(bytes: Uint8Array): LeaseReply {
   const r = new Reader(bytes)
   const status = r.u8()

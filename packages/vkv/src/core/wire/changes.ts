@@ -1,64 +1,62 @@
-// What vKV tells those who watch. The topic is the key (or the lock's name, or the session's id),
-// the version of a change is its index.
+// The changes that vKV sends to watchers. The topic is the key, the lock's name or the session's ID. The version of a
+// change is its index.
 //
-//   keys:      put: value · delete, expire: nothing
-//   sessions:  the topic is the id in eight bytes, big-endian; end: u8 why
-//   caches:    the topic is the holder's id, likewise; revoked: the key
-//   locks:     the topic is u16 n · name · owner, so that one owner or all of a lock can be watched; of who has it: u53 fence · u8 inherited ·
-//              value of the holder; of places: nothing
+//   keys:      put: value · delete, expire: no payload
+//   sessions:  the topic is the ID in eight bytes, big-endian; end: u8 reason
+//   caches:    the topic is the holder's ID, encoded the same way; revoked: the key
+//   locks:     the topic is u16 n · name · owner, so that a watch can cover one owner or a whole lock;
+//              holder changes: u53 fence · u8 inherited · holder's value; queue changes: no payload
 import { Reader, type Index, type Writer } from '@coppice/protocol'
 import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
 
-/** Stream of changes of keys. Topic: the key. */
+/** The stream of key changes. The topic is the key. */
 export const STREAM_KEYS = 0
-/** Stream of changes of locks. Topic: the lock's name. */
+/** The stream of lock changes. The topic begins with the lock's name. */
 export const STREAM_LOCKS = 1
-/** Stream of changes of sessions. Topic: the session's id. */
+/** The stream of session changes. The topic is the session's ID. */
 export const STREAM_SESSIONS = 2
-/** Topic: the holder's id, 8 bytes, highest first. */
+/** The stream of cache changes. The topic is the holder's ID in eight bytes, big-endian. */
 export const STREAM_CACHES = 3
 
-/** Kind of change of a key: it has a value, which is the payload. */
+/** Key change: the key was written, and the payload is its value. */
 export const CHANGE_PUT = 0
-/** Kind of change of a key: it was deleted. */
+/** Key change: the key was deleted. */
 export const CHANGE_DELETE = 1
-/** Its ttl or its session ended. */
+/** Key change: the key was deleted because its TTL ran out or its session ended. */
 export const CHANGE_EXPIRE = 2
 
-/**
- * Kind of change of a cache: its lease on the key in the payload is revoked, a writer waits for it.
- */
+/** Cache change: the lease on the key in the payload was revoked, because a writer is waiting for it. */
 export const LEASE_REVOKED = 0
 
-/** Kinds of changes of sessions. */
+/** Session change: the session ended. */
 export const CHANGE_SESSION_END = 0
 
-/** Why a session ended. */
+/** The reason why a session ended: its TTL ran out. */
 export const END_EXPIRED = 0
-/** By its client. */
+/** The session was closed by its client. */
 export const END_CLOSED = 1
-/** By an operator. */
+/** The session was revoked by an operator. */
 export const END_REVOKED = 2
 
-/** The topic that the holder of this id watches. */
+/** Returns the topic that the holder with this ID watches. */
 export function topicOfHolder(id: Index): Uint8Array {
   const topic = new Uint8Array(ID_BYTES)
   writeOrdered(topic, 0, id)
   return topic
 }
 
-/** Kinds of changes of locks. The owner holds it, or has said something new of itself. */
+/** Lock change: the owner now holds the lock, or has published a new value. */
 export const CHANGE_LOCK_HELD = 0
-/** The lock was given to this waiter, which holds it once it confirms. */
+/** Lock change: the lock was granted to this waiter, which holds it once it confirms. */
 export const CHANGE_LOCK_GRANTED = 1
-/** Nobody has it any more; the owner is the one who had it. */
+/** Lock change: the lock is free. The owner in the topic is the previous holder. */
 export const CHANGE_LOCK_FREE = 2
-/** The owner has a place in the queue, behind all who have one. */
+/** Lock change: the owner joined the end of the queue. */
 export const CHANGE_LOCK_QUEUED = 3
-/** The owner's place is gone, and it was not given the lock. */
+/** Lock change: the owner left the queue without being granted the lock. */
 export const CHANGE_LOCK_LEFT = 4
 
-/** The topic of one owner's changes of a lock. */
+/** Encodes the topic for the changes of a lock that concern one owner. */
 export function writeLockTopic(w: Writer, name: Uint8Array, owner: Uint8Array): void {
   w.u8(name.length)
   w.u8(name.length >>> 8)
@@ -66,12 +64,12 @@ export function writeLockTopic(w: Writer, name: Uint8Array, owner: Uint8Array): 
   w.raw(owner)
 }
 
-/** Of a change to who has the lock. */
+/** The payload of a change of a lock's holder. */
 export interface LockChange {
   readonly fence: Index
-  /** The last one who held it did not release it. */
+  /** True if the previous holder did not release the lock. */
   readonly inherited: boolean
-  /** A view. */
+  /** The holder's value, as a view into the payload. */
   readonly value: Uint8Array
 }
 

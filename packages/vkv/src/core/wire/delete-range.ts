@@ -1,8 +1,8 @@
-// The operation that deletes a range of keys as bytes (PROTOCOL 9). One entry deletes a bounded number
-// of them: its reply says how far it came, and the next operation goes on from there.
+// The encoding of a range deletion (PROTOCOL 9). One entry deletes a bounded number of keys. The reply names the last
+// key visited, and the next operation continues from there.
 //
-//   u8 kind · u8 n · n × guard · u53 before · u8 behind start · u16 n · start · u16 n · end
-//   reply:  u8 0 · u53 index · u32 deleted · u8 more · [last key …]      or that of a write that was refused
+//   u8 kind · u8 n · n × guard · u53 before · u8 start is exclusive · u16 n · start · u16 n · end
+//   reply:  u8 0 · u53 index · u32 deleted · u8 more · [last key …]      or the reply of a rejected write
 import { copyOf, DecodeError, Reader, Writer, type Index } from '@coppice/protocol'
 import { guardsEnd, readU16, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { boundsOf, boundsProblem, type KeySpan } from './queries.js'
@@ -11,7 +11,7 @@ import { wholeNumber } from './whole-number.js'
 
 export const OP_DELETE_RANGE = 80
 
-/** `before`: keys that this entry or a later one wrote stay; 0: all are deleted. */
+/** Encodes a range deletion. Keys written at or after the index `before` are kept; 0 deletes all keys. */
 export function encodeDeleteRange(span: KeySpan, before: Index, guards: readonly Guard[] = []): Uint8Array {
   const { start, behindStart, end } = boundsOf(span)
   const w = new Writer(32 + start.length + end.length)
@@ -25,17 +25,17 @@ export function encodeDeleteRange(span: KeySpan, before: Index, guards: readonly
   return w.view()
 }
 
-/** One operation taken apart: places in its buffer. */
+/** A parsed range deletion, as positions in its buffer. */
 export class ParsedDeleteRange {
   guards = 0
   guardsAt = 0
-  /** 0: all keys of the range are deleted, whoever wrote them. */
+  /** Keys written at or after this index are kept. With 0, all keys of the range are deleted. */
   before: Index = 0
   behindStart = false
-  /** Of the lengths of both bounds, start first. */
+  /** The offset of the two length-prefixed bounds, the lower one first. */
   boundsAt = 0
 
-  /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
+  /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (start + 2 > end) return 'deleteRange is truncated'
     this.guards = b[start + 1]!
@@ -59,13 +59,13 @@ export class ParsedDeleteRange {
   }
 }
 
-/** What one entry came to. */
+/** The result of one entry of a range deletion. */
 export type DeleteRangeReply =
   | {
       readonly kind: 'ok'
       readonly index: Index
       readonly deleted: number
-      /** It goes on behind this key; undefined: the range is done. */
+      /** The deletion continues after this key. Undefined if the range is finished. */
       readonly last: Uint8Array | undefined
     }
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
@@ -74,12 +74,12 @@ export type DeleteRangeReply =
 /** The offset of `more` in a successful reply. */
 const MORE_AT = 13
 
-/** Whether the reply says that the entry has deleted a part of the range, and that more remains. */
+/** Returns whether the reply reports that only a part of the range has been deleted. */
 export function isRangeUnfinished(reply: Uint8Array): boolean {
   return reply[0] === WRITE_OK && reply[MORE_AT] === 1
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to a range deletion. Throws DecodeError if it is malformed. */
 export function decodeDeleteRangeReply(bytes: Uint8Array): DeleteRangeReply {
   const r = new Reader(bytes)
   const status = r.u8()

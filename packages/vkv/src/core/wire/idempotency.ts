@@ -1,7 +1,6 @@
-// A write under an idempotency key as bytes: the caller's own name for the operation stands before
-// it.
+// The encoding of an operation with an idempotency key, which is the caller's own name for it and precedes it.
 //
-//   u8 kind · u8 flags · u53 keepMs · u8 n · idempotency key · operation        a write of one key, a transaction, a merge, or an increment
+//   u8 kind · u8 flags · u53 keepMs · u8 n · idempotency key · operation        a single-key write, transaction, merge or increment
 import { MAX_IDEMPOTENCY_KEY_BYTES, MAX_TTL_MS, Writer, type Millis } from '@coppice/protocol'
 import { OP_INCREMENT } from './increment.js'
 import { OP_MERGE } from './merge-operations.js'
@@ -10,12 +9,12 @@ import { wholeNumber } from './whole-number.js'
 
 export const OP_ONCE = 20
 
-/** An update: the same operation whatever value its caller computed. */
+/** Marks an update, which counts as the same operation whatever value its caller computed. */
 const FLAG_ANY_VALUE = 1
 const HEAD_BYTES = 11
-/** Writes of one key have the numbers up to this one. */
+/** Single-key writes have the operation kinds up to this one. */
 const LAST_WRITE = 3
-/** Others that take an idempotency key. */
+/** The other operations that accept an idempotency key. */
 const NAMED: ReadonlyMap<number, string> = new Map([
   [OP_TXN, 'a transaction'],
   [OP_TXN_TIMED, 'a transaction'],
@@ -23,17 +22,17 @@ const NAMED: ReadonlyMap<number, string> = new Map([
   [OP_INCREMENT, 'an increment'],
 ])
 
-/** The name under which a write is done once. */
+/** An idempotency key with its options. */
 export interface Once {
   /** 1–128 bytes. */
   readonly key: Uint8Array
-  /** For how long the answer is kept, ms. */
+  /** How long the reply is stored, in ms. */
   readonly keepMs: Millis
-  /** The operation is an update: what it writes does not name it. */
+  /** True for an update, whose value is not part of the operation's identity. */
   readonly anyValue?: boolean
 }
 
-/** What it says, for the parser of all operations. */
+/** The fields of `ParsedOperation` that `parseOnce` sets. */
 export interface OnceFields {
   onceStart: number
   onceEnd: number
@@ -43,7 +42,7 @@ export interface OnceFields {
   innerEnd: number
 }
 
-/** The operation that does another one once, however often it is asked for under this name. */
+/** Wraps an operation so that it runs only once, however often it is sent with this idempotency key. */
 export function encodeOnce(once: Once, operation: Uint8Array): Uint8Array {
   const w = new Writer(HEAD_BYTES + once.key.length + operation.length)
   w.u8(OP_ONCE)
@@ -55,7 +54,7 @@ export function encodeOnce(once: Once, operation: Uint8Array): Uint8Array {
   return w.view()
 }
 
-/** Takes apart what stands before the operation: answers where that begins, or what is wrong. */
+/** Parses the idempotency header. Returns the offset of the inner operation, or a message if it is invalid. */
 export function parseOnce(op: OnceFields, b: Uint8Array, start: number, end: number): number | string {
   if (start + HEAD_BYTES > end) return 'idempotency key is truncated'
   const flags = b[start + 1]!
@@ -78,6 +77,6 @@ export function parseOnce(op: OnceFields, b: Uint8Array, start: number, end: num
   const kind = b[op.onceEnd]!
   if (kind >= 1 && kind <= LAST_WRITE) return op.onceEnd
   if (!NAMED.has(kind)) return `operation ${kind} takes no idempotency key`
-  // It computes nothing that its bytes do not say: all of them name it.
+  // These operations contain no value computed by the caller, so all their bytes identify them.
   return op.anyValue ? `${NAMED.get(kind)} is no update` : op.onceEnd
 }

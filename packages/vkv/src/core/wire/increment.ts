@@ -1,8 +1,8 @@
-// The operation that adds to a decimal number as bytes (PROTOCOL 9).
+// The encoding of an increment of a decimal number (PROTOCOL 9).
 //
-//   u8 kind · u8 flags · u8 n · n × guard · u16 n · key · u53 how much · [u53 ttlMs]
-//   reply:  u8 0 · u53 version · u8 existed · u8 below zero · u53 number · u53 ttlMs (0: none)
-//           |  u8 8 (no number) | u8 9 (out of range)       or that of a write that was refused
+//   u8 kind · u8 flags · u8 n · n × guard · u16 n · key · u53 amount · [u53 ttlMs]
+//   reply:  u8 0 · u53 version · u8 existed · u8 negative · u53 number · u53 ttlMs (0: none)
+//           |  u8 8 (not a number) | u8 9 (out of range)       or the reply of a rejected write
 import { DecodeError, MAX_TTL_MS, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { decodeWriteReply, readTtl, WRITE_OK, type WriteReply } from './replies.js'
@@ -13,12 +13,12 @@ export const OP_INCREMENT = 90
 const FLAG_TTL = 1
 const FLAG_NEGATIVE = 2
 
-/** The key has a value that is no whole number in decimal digits. */
+/** The key's value is not a valid decimal integer. */
 export const INCREMENT_NO_NUMBER = 8
 /** The sum would not be a safe integer. */
 export const INCREMENT_OUT_OF_RANGE = 9
 
-/** `by`: a safe integer. `ttlMs`: of a key that the operation makes; a key that is there keeps its own. */
+/** Encodes an increment. `by` is a safe integer. `ttlMs` applies only to a new key; an existing key keeps its TTL. */
 export function encodeIncrement(
   key: Uint8Array,
   by: number,
@@ -36,7 +36,7 @@ export function encodeIncrement(
   return w.view()
 }
 
-/** What it says, for the parser of all operations. */
+/** The fields of `ParsedOperation` that `parseIncrement` sets. */
 export interface IncrementFields {
   guards: number
   guardsAt: number
@@ -46,7 +46,7 @@ export interface IncrementFields {
   ttlMs: Millis
 }
 
-/** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
+/** Parses [start, end). Returns a message if the operation is invalid. */
 export function parseIncrement(op: IncrementFields, b: Uint8Array, start: number, end: number): string | undefined {
   if (start + 3 > end) return 'increment is truncated'
   const flags = b[start + 1]!
@@ -70,19 +70,19 @@ export function parseIncrement(op: IncrementFields, b: Uint8Array, start: number
   return at + 16 === end ? undefined : `increment: ${end - at - 16} unexpected trailing bytes`
 }
 
-/** Whether it has a ttl, so that it depends on the log's time. */
+/** Returns whether the increment has a TTL, and so depends on the log time. */
 export function hasTtl(b: Uint8Array, start: number): boolean {
   return (b[start + 1]! & FLAG_TTL) !== 0
 }
 
-/** What it came to. */
+/** The result of an increment. */
 export type IncrementReply =
   | {
       readonly kind: 'counted'
       readonly version: Index
       readonly existed: boolean
       readonly value: number
-      /** The key ends in so many ms; undefined: it has no ttl. */
+      /** The key's remaining TTL in ms, or undefined if it has none. */
       readonly ttlMs: Millis | undefined
     }
   | { readonly kind: 'noNumber' | 'outOfRange' }
@@ -97,7 +97,7 @@ export function writeCounted(out: Writer, index: Index, existed: boolean, value:
   out.u53(ttlMs)
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to an increment. Throws DecodeError if it is malformed. */
 export function decodeIncrementReply(bytes: Uint8Array): IncrementReply {
   const r = new Reader(bytes)
   const status = r.u8()

@@ -1,12 +1,12 @@
-// The operations of locks as bytes; operations.ts has their layouts and takes them apart.
+// Encoders for lock operations. Their layouts and their parser are in operations.ts.
 import { Writer, type Index } from '@coppice/protocol'
 import { writeKey } from './operation-parts.js'
 import { OP_ACQUIRE, OP_RELEASE, OP_RENEW } from './operations.js'
 
 /**
- * The owner is 1–64 bytes that name this one holding, so that a retry is told from another's
- * attempt. `session`: with whose end its place lapses when the lock is busy; 0: do not queue.
- * `value`: what the holder says of itself.
+ * Encodes an acquire. `owner` is 1–64 bytes that identify this one hold, which distinguishes a retry from another
+ * caller's attempt. If the lock is busy, the owner queues until `session` ends; with session 0 it does not queue.
+ * `value` is published to observers of the lock.
  */
 export function encodeAcquire(
   lock: Uint8Array,
@@ -23,9 +23,8 @@ export function encodeAcquire(
 }
 
 /**
- * Confirms a grant, or prolongs a holding. `ttlMs` 0 ends it as if it had expired: the next holder
- * learns that it was not released. `value` replaces what the holder has said of itself; undefined:
- * that stays.
+ * Encodes a renewal, which confirms a grant or extends a hold. A `ttlMs` of 0 ends the hold as if it had expired, so
+ * the next holder learns that it was not released. `value`, if given, replaces the holder's published value.
  */
 export function encodeRenew(
   lock: Uint8Array,
@@ -42,9 +41,9 @@ export function encodeRenew(
 }
 
 /**
- * Gives the lock back, or this owner's place in the queue, which it has with `session` (0: it has
- * none). `fence` 0: by an owner that does not know whether it got the lock; one that was taken from
- * expired then stays expired, because nobody has looked at what its former holder left.
+ * Encodes a release of the lock, or of the queue place that this owner has with `session` (0 if it has none). An owner
+ * that does not know whether it got the lock passes `fence` 0. A lock inherited from an expired hold then stays marked
+ * as expired, because nobody has inspected what the previous holder left.
  */
 export function encodeRelease(lock: Uint8Array, owner: Uint8Array, fence: Index, session: Index = 0): Uint8Array {
   const w = lockOperation(OP_RELEASE, lock, owner)
@@ -53,10 +52,10 @@ export function encodeRelease(lock: Uint8Array, owner: Uint8Array, fence: Index,
   return w.view()
 }
 
-/** No holding has it. */
+/** A fencing token that no hold ever has. */
 const NO_FENCE = Number.MAX_SAFE_INTEGER
 
-/** The operation that gives up the place which this owner has with the session, and no holding. */
+/** Encodes the operation that gives up the owner's queue place, but never releases a hold. */
 export function encodeLeave(lock: Uint8Array, owner: Uint8Array, session: Index): Uint8Array {
   return encodeRelease(lock, owner, NO_FENCE, session)
 }

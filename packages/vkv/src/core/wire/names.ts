@@ -1,4 +1,4 @@
-// What operations and queries are called where somebody counts them.
+// The names of operations and queries in metrics.
 import type { OperationNames } from '@coppice/replica'
 import * as etcd from '../etcd/requests.js'
 import {
@@ -37,7 +37,7 @@ const operations: OperationNames = {
   [OP_TXN_TIMED]: 'txn',
   [OP_MERGE]: 'merge',
   [OP_INCREMENT]: 'increment',
-  // Any write under an idempotency key.
+  // Any write with an idempotency key.
   [OP_ONCE]: 'once',
   [OP_DELETE_RANGE]: 'deleteRange',
   [OP_ACQUIRE]: 'acquire',
@@ -84,5 +84,5 @@ const queries: OperationNames = {
   [etcd.QUERY_ETCD_LEASES]: 'etcdLease',
 }
 
-/** By the first byte of each. */
+/** The names, indexed by the first byte of the operation or query. */
 export const NAMES = { operations, queries } as const

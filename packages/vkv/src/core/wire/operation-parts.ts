@@ -1,12 +1,12 @@
-// What operations and queries are made of (PROTOCOL 9): two-byte lengths, keys, guards.
+// The building blocks of operations and queries (PROTOCOL 9): two-byte lengths, keys and guards.
 //
 //   guard:  u16 n · lock name · u53 fence
 import { MAX_KEY_BYTES, readU32, type Index, type Writer } from '@coppice/protocol'
 
-/** Guards of one write. */
+/** Maximum number of guards on one write. */
 export const MAX_GUARDS = 16
 
-/** A lock and the fence it must still have for the write to happen. */
+/** A lock and the fencing token that it must still have for the write to succeed. */
 export interface Guard {
   readonly lock: Uint8Array
   readonly fence: Index
@@ -22,7 +22,7 @@ export function writeGuard(w: Writer, guard: Guard): void {
   w.u53(guard.fence)
 }
 
-/** Two bytes, the lower one first. */
+/** Writes two bytes, little-endian. */
 export function writeU16(w: Writer, value: number): void {
   w.u8(value)
   w.u8(value >>> 8)
@@ -32,7 +32,7 @@ export function readU16(b: Uint8Array, at: number): number {
   return b[at]! | (b[at + 1]! << 8)
 }
 
-/** End of the key that begins with its length at `at`, or what is wrong with it. */
+/** Returns the end of the length-prefixed key at `at`, or a message if it is invalid. */
 export function keyEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
   if (at + 2 > end) return `${what} is truncated`
   const length = readU16(b, at)
@@ -42,7 +42,7 @@ export function keyEnd(b: Uint8Array, at: number, end: number, what: string): nu
   return at + 2 + length
 }
 
-/** End of so many guards that begin at `at`, or what is wrong with them. */
+/** Returns the end of the `guards` guards that begin at `at`, or a message if they are invalid. */
 export function guardsEnd(b: Uint8Array, at: number, end: number, guards: number, what: string): number | string {
   if (guards > MAX_GUARDS) return `${what} has ${guards} guards, above the limit of ${MAX_GUARDS}`
   for (let i = 0; i < guards; i++) {

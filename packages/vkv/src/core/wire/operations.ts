@@ -1,14 +1,14 @@
-// The operations of vKV as bytes (PROTOCOL 9), and the one parser that validation and apply share.
+// The encoding of vKV operations (PROTOCOL 9), and the parser that validation and apply share.
 //
 //   put, delete, condPut:  u8 kind · u8 flags · u8 n · n × guard · u16 n · key · [u53 ifVersion] · [u53 ttlMs] · [u53 session] ·
-//                          [u32 n · expected] · [next …]                one of the flags: the key ends when it would have ended
+//                          [u32 n · expected] · [next …]                with FLAG_KEEP the key keeps its expiry time
 //   acquire:               u8 kind · u16 n · name · u8 n · owner · u53 session · u32 ttlMs · u8 has · [value …]
 //   renew:                 u8 kind · u16 n · name · u8 n · owner · u53 fence · u32 ttlMs · u8 has · [value …]
 //   release:               u8 kind · u16 n · name · u8 n · owner · u53 fence · u53 session
 //
-// Guards: operation-parts.ts. Transactions, sessions and idempotency keys: txn.ts,
-// session-operations.ts, idempotency.ts. A value is what is left of the operation; an absent one
-// and an empty one differ by a flag.
+// See operation-parts.ts for guards, txn-operations.ts for transactions, session-operations.ts for sessions and
+// idempotency.ts for idempotency keys. A value extends to the end of the operation. A flag distinguishes an absent
+// value from an empty one.
 import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
 import { isEtcdOperation, OP_ETCD_ENABLE, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from '../etcd/requests.js'
 import { parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
@@ -41,31 +41,26 @@ const FLAG_KEEP = 32
 const KNOWN_FLAGS = FLAG_IF_VERSION | FLAG_EXPECTED | FLAG_NEXT | FLAG_TTL | FLAG_SESSION | FLAG_KEEP
 
 export const MAX_OWNER_BYTES = 64
-/** What the holder of a lock may say of itself. */
+/** Maximum size of the value that a lock's holder publishes. */
 export const MAX_LOCK_VALUE_BYTES = 1_024
 
-/** The conditions of a write. If one does not hold, the reply says which. */
+/** The conditions of a write. If one does not hold, the reply identifies it. */
 export interface WriteConditions {
-  /** The key's version must be this; 0: the key must be missing. */
+  /** The version that the key must have. With 0, the key must be missing. */
   readonly ifVersion?: Index | undefined
   readonly guards?: readonly Guard[] | undefined
 }
-/**
- * When a written key ends by itself. What a write does not name, the key does not have any more.
- */
+/** Determines when a written key expires. A write removes any TTL or session that it does not specify. */
 export interface Lifetime {
-  /** Milliseconds by the log's time, whole and above zero. */
+  /** The TTL in milliseconds of log time, a positive integer. */
   readonly ttlMs?: number | undefined
-  /**
-   * The key ends when it would have ended, by its ttl and, if none is named, with its session. No
-   * `ttlMs` then.
-   */
+  /** Keeps the key's expiry time, and also its session unless `session` is given. Excludes `ttlMs`. */
   readonly keep?: boolean | undefined
-  /** Id of the session that the key ends with. */
+  /** The ID of the session with which the key expires. */
   readonly session?: Index | undefined
 }
 
-/** The operation that writes a value. */
+/** Encodes the operation that writes a value. */
 export function encodePut(
   key: Uint8Array,
   value: Uint8Array,
@@ -75,7 +70,7 @@ export function encodePut(
   return encodeWrite(OP_PUT, key, conditions, undefined, value, lifetime)
 }
 
-/** What precedes the key of a put without conditions. */
+/** The number of bytes before the key in an unconditional put. */
 export const PUT_HEAD_BYTES = 5
 
 export function writePutHead(b: Uint8Array, at: number, keyBytes: number): void {
@@ -86,15 +81,12 @@ export function writePutHead(b: Uint8Array, at: number, keyBytes: number): void 
   b[at + 4] = keyBytes >>> 8
 }
 
-/** The operation that deletes a key. */
+/** Encodes the operation that deletes a key. */
 export function encodeDelete(key: Uint8Array, conditions: WriteConditions = {}): Uint8Array {
   return encodeWrite(OP_DELETE, key, conditions, undefined, undefined)
 }
 
-/**
- * If the value is `expected` (undefined: the key is missing), makes it `next` (undefined: deletes
- * the key).
- */
+/** Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it. */
 export function encodeCondPut(
   key: Uint8Array,
   expected: Uint8Array | undefined,
@@ -114,7 +106,7 @@ function encodeWrite(
   lifetime: Lifetime = {},
 ): Uint8Array {
   const guards = conditions.guards ?? []
-  // What is deleted has no end to come.
+  // A delete has no lifetime.
   const { ttlMs, session, keep }: Lifetime = next === undefined ? {} : lifetime
   let size = 3 + 2 + key.length + 24 + 4 + (expected?.length ?? 0) + (next?.length ?? 0)
   for (const guard of guards) size += 10 + guard.lock.length
@@ -140,8 +132,8 @@ function encodeWrite(
 }
 
 /**
- * One operation taken apart: places in its buffer, no copies. An instance is reused, so that
- * parsing allocates nothing. Fields that the kind does not have keep old contents.
+ * A parsed operation, as positions in its buffer. Instances are reused, so that parsing allocates nothing. Fields that
+ * do not belong to the operation's kind keep their previous values.
  */
 export class ParsedOperation {
   kind = 0
@@ -150,7 +142,7 @@ export class ParsedOperation {
   keyEnd = 0
   guards = 0
   guardsAt = 0
-  /** -1: no such condition. */
+  /** The expected version, or -1 if there is no such condition. */
   ifVersion: Index = -1
   hasExpected = false
   expectedStart = 0
@@ -161,42 +153,39 @@ export class ParsedOperation {
   ownerStart = 0
   ownerEnd = 0
   fence: Index = 0
-  /** Of a lock, a session, or a written key; of a key 0: it has none; KEPT_TTL: the one that it had. */
+  /** The TTL of a lock, a session or a written key. For a key, 0 means none and KEPT_TTL keeps the current one. */
   ttlMs = 0
-  /** What is added to a number. */
+  /** The amount of an increment. */
   by = 0
-  /** Number of the machine's version that brought it (since.ts). */
+  /** The state machine version that introduced the operation (since.ts). */
   since = SINCE_FIRST
-  /**
-   * Session that a written key, or a place in a queue, is bound to, 0: none; or the one that is
-   * ended.
-   */
+  /** The session to end, or the one that a written key or a queue place is bound to (0 for none). */
   session: Index = 0
-  /** Why a session is ended. */
+  /** The reason for ending a session. */
   why = 0
-  /** Sessions that are kept alive. */
+  /** The number and the offset of the session IDs in a keep-alive. */
   ids = 0
   idsAt = 0
-  /** The idempotency key; empty: there is none. */
+  /** The range of the idempotency key, which is empty if there is none. */
   onceStart = 0
   onceEnd = 0
-  /** For how long the answer is kept under it, ms. */
+  /** How long the reply is stored under the idempotency key, in ms. */
   keepMs = 0
-  /** It names an update, which is the same whatever value was computed. */
+  /** True if the idempotency key names an update, which is the same operation whatever value was computed. */
   anyValue = false
-  /** The operation without what stands around it. */
+  /** The range of the operation without its idempotency header. */
   innerStart = 0
   innerEnd = 0
-  /** What a transaction says. */
+  /** The fields of a transaction. */
   readonly txn = new ParsedTxn()
-  /** What a merge says. */
+  /** The fields of a merge. */
   readonly merge = new ParsedMerge()
-  /** What the deletion of a range says. */
+  /** The fields of a range deletion. */
   readonly deleteRange = new ParsedDeleteRange()
   /** The decoded request of an etcd operation. */
   etcd: EtcdRequest = { kind: OP_ETCD_ENABLE }
 
-  /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
+  /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (start >= end) return 'operation is empty'
     this.onceStart = 0
@@ -272,7 +261,7 @@ export class ParsedOperation {
     at = afterKey
     this.ifVersion = -1
     if ((flags & FLAG_IF_VERSION) !== 0) {
-      // A condPut compares the value; a second condition would need a second answer.
+      // A condPut compares the value. A second condition would need a second kind of reply.
       if (this.kind === OP_COND_PUT) return 'condPut: ifVersion is not known here'
       if (at + 8 > end) return `${name}: ifVersion is truncated`
       if (readU32(b, at + 4) > 0x1f_ffff) return `${name}: ifVersion is above 2^53`
@@ -308,9 +297,9 @@ export class ParsedOperation {
     return undefined
   }
 
-  /** Where it ends, or what is wrong with it. */
+  /** Parses a TTL and a session. Returns the offset after them, or a message if they are invalid. */
   #parseLifetime(b: Uint8Array, at: number, end: number, flags: number): number | string {
-    // What is deleted has no end to come.
+    // A delete has no lifetime.
     if ((flags & FLAG_NEXT) === 0) return 'a ttl or a session needs a value'
     if ((flags & FLAG_KEEP) !== 0) {
       if ((flags & FLAG_TTL) !== 0) return 'a ttl is given where the old one is kept'
@@ -362,7 +351,7 @@ export class ParsedOperation {
       return undefined
     }
     this.ttlMs = readU32(b, at + 8)
-    // A lock that is never held would be given to everybody in turn.
+    // With a TTL of zero, the lock would be granted to every caller in turn and never be held.
     if (this.kind === OP_ACQUIRE && this.ttlMs === 0) return 'acquire: ttl is zero'
     if (b[at + 12]! > 1) return `${name}: ${b[at + 12]} is neither a value nor none`
     this.hasNext = b[at + 12] === 1
@@ -376,7 +365,7 @@ export class ParsedOperation {
   }
 }
 
-/** Whether what the operation does depends on the log's time. Its bytes were found right. */
+/** Returns whether the effect of a validated operation depends on the log time. */
 export function readsTime(b: Uint8Array, start: number): boolean {
   const kind = b[start]!
   if (kind <= OP_COND_PUT) return (b[start + 1]! & FLAG_TTL) !== 0

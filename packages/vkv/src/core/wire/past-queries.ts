@@ -1,9 +1,9 @@
-// Queries for the past as bytes (PROTOCOL 9). "At" an entry is the store as it was right after it.
+// The encoding of historical queries (PROTOCOL 9). The store "at" an entry is its state right after that entry.
 //
 //   getAt:     u8 kind · u53 at · u16 n · key
-//   rangeAt:   u8 kind · u53 at · u8 flags · u32 limit · u16 n · start · u16 n · end        as the range of queries.ts
-//   changed:   the same: keys that are not now what they were then
-//   versions:  u8 kind · u53 before (0: the newest too) · u16 n · key
+//   rangeAt:   u8 kind · u53 at · u8 flags · u32 limit · u16 n · start · u16 n · end        like a range in queries.ts
+//   changed:   like rangeAt; returns the keys whose current state differs from their state at that entry
+//   versions:  u8 kind · u53 before (0: include the newest) · u16 n · key
 //   indexAgo:  u8 kind · u53 ms
 import { readU32, Writer, type Index, type Millis } from '@coppice/protocol'
 import { keyEnd, readU16, writeKey } from './operation-parts.js'
@@ -25,16 +25,16 @@ export const QUERY_CHANGED = 8
 export const QUERY_VERSIONS = 9
 export const QUERY_INDEX_AGO = 10
 
-/** Whether a query with this first byte asks for the past. */
+/** Returns whether a query with this first byte is a historical query. */
 export function isPastQuery(kind: number): boolean {
   return kind >= QUERY_GET_AT && kind <= QUERY_INDEX_AGO
 }
 
-/** One page of what was there right after entry `at`, or of what has changed since. */
+/** A query for one page of the store right after entry `at`, or of the keys that have changed since. */
 export interface PastRangeQuery extends KeySpan {
   readonly at: Index
   readonly limit: number
-  /** Of what has changed: without the values that are there now. */
+  /** Omits the values. A query for changed keys omits only the current values. */
   readonly keysOnly?: boolean | undefined
   readonly reverse?: boolean | undefined
 }
@@ -55,7 +55,7 @@ export function encodePastRange(kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANG
   return w.view()
 }
 
-/** `index`: at which entry, or before which version. */
+/** Encodes a historical query for one key. `index` is the entry to read at, or the version to list before. */
 export function encodePastOfKey(
   kind: typeof QUERY_GET_AT | typeof QUERY_VERSIONS,
   key: Uint8Array,
@@ -75,7 +75,7 @@ export function encodeIndexAgo(ms: Millis): Uint8Array {
   return w.view()
 }
 
-/** Why the query in [start, end) cannot be answered, or undefined. */
+/** Returns why the query in [start, end) is invalid, or undefined if it is valid. */
 export function pastProblem(b: Uint8Array, start: number, end: number): string | undefined {
   const kind = b[start]!
   const what = ['getAt', 'rangeAt', 'changed', 'versions', 'indexAgo'][kind - QUERY_GET_AT]!
@@ -95,14 +95,14 @@ export function pastProblem(b: Uint8Array, start: number, end: number): string |
   return boundsProblem(what, b, start + 14, end)
 }
 
-/** A valid query for a range taken apart, its bounds copied. */
+/** A parsed, valid historical range query, with copies of its bounds. */
 export class ParsedPastRange {
   readonly keysOnly: boolean
   readonly reverse: boolean
   readonly behindStart: boolean
   readonly limit: number
   readonly start: Uint8Array
-  /** Empty: there is none. */
+  /** The exclusive upper bound, or empty if there is none. */
   readonly end: Uint8Array
 
   constructor(b: Uint8Array, start: number) {

@@ -1,32 +1,32 @@
-// Answers about the past as bytes (PROTOCOL 9), and their readers for clients.
+// The encoding of replies to historical queries (PROTOCOL 9), and their decoders for clients.
 //
-//   u8 0 · …  |  u8 1 (it is looked for: ask again)  |  u8 2 · u53 oldest entry to read at  |  u8 3 · u53 newest
-//   getAt:              state · u53 the log's time
-//   rangeAt:            page of u16 n · key · state then
-//   changed:            page of u16 n · key · state then · state now
-//   versions:           page of u53 index · u53 time of it · state from then on                 newest first
+//   u8 0 · …  |  u8 1 (not ready: retry)  |  u8 2 · u53 oldest readable index  |  u8 3 · u53 newest index
+//   getAt:              state · u53 log time
+//   rangeAt:            page of u16 n · key · old state
+//   changed:            page of u16 n · key · old state · current state
+//   versions:           page of u53 index · u53 its time · state from then on                 newest first
 //   indexAgo:           u53 index
-//   page:               u53 the log's time · u32 n · n × … · u8 more · [key to go on behind …]
-//   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 it lives | u32 typeVersion · u16 n · type]]
+//   page:               u53 log time · u32 n · n × … · u8 more · [key to continue after …]
+//   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 alive | u32 typeVersion · u16 n · type]]
 import { copyOf, DecodeError, Reader, type Index, type Millis, type Writer } from '@coppice/protocol'
 import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, type KeyState } from '../past/key-state.js'
 import { writeKey } from './operation-parts.js'
 
 export const PAST_OK = 0
 export const PAST_LOOKING = 1
-/** That far back nothing is known any more. */
+/** The history no longer reaches back to the requested index. */
 export const PAST_GONE = 2
-/** The log has not come that far. */
+/** The log has not reached the requested index yet. */
 export const PAST_AHEAD = 3
 
-/** What a key was, or is; the bytes are views of the answer. */
+/** A past or current state of a key. The byte arrays are views into the reply. */
 export interface PastState {
   readonly version: Index
   readonly value: Uint8Array
-  /** The log's time at which its ttl ends; undefined: it has none. */
+  /** The log time at which the key's TTL runs out, or undefined if it has none. */
   readonly expiry?: Millis | undefined
   readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
-  /** Of a mergeable value. */
+  /** The type of a mergeable value. */
   readonly merged?: { readonly type: Uint8Array; readonly typeVersion: number } | undefined
 }
 
@@ -46,7 +46,7 @@ export function writeState(state: KeyState, sessionLives: boolean, withValue: bo
   }
 }
 
-/** Undefined: the key is missing. Throws DecodeError. */
+/** Decodes a key's state, or returns undefined if the key is missing. Throws DecodeError on malformed input. */
 export function readState(r: Reader): PastState | undefined {
   const kind = r.u8()
   if (kind === KEY_MISSING) return undefined
@@ -67,16 +67,16 @@ export function readKey(r: Reader): Uint8Array {
   return r.buffer.subarray(at, at + length)
 }
 
-/** Some entries of an answer. */
+/** One page of a historical query. */
 export interface PastPage<T> {
-  /** The log's time now, at the least. */
+  /** A lower bound of the current log time. */
   readonly now: Millis
   readonly entries: readonly T[]
-  /** It goes on behind this key; undefined: it is over. */
+  /** The next page starts after this key. Undefined on the last page. */
   readonly next: Uint8Array | undefined
 }
 
-/** `readEntry` is told the log's time. Throws DecodeError. */
+/** Decodes a page, passing the log time to `readEntry`. Throws DecodeError on malformed input. */
 export function readPage<T>(r: Reader, readEntry: (now: Millis) => T): PastPage<T> {
   const now = r.u53()
   const entries: T[] = []
@@ -84,13 +84,13 @@ export function readPage<T>(r: Reader, readEntry: (now: Millis) => T): PastPage<
   return { now, entries, next: r.u8() === 1 ? copyOf(r.rest()) : undefined }
 }
 
-/** What came of a question for the past; `ok`: the reader stands before the answer. */
+/** The status of a historical query. With `ok`, the reader is positioned at the start of the result. */
 export type PastStatus =
   | { readonly kind: 'ok'; readonly r: Reader }
   | { readonly kind: 'looking' }
   | { readonly kind: 'gone' | 'ahead'; readonly index: Index }
 
-/** Throws DecodeError. */
+/** Decodes the status of a historical query. Throws DecodeError if it is malformed. */
 export function decodePastStatus(bytes: Uint8Array): PastStatus {
   const r = new Reader(bytes)
   const status = r.u8()

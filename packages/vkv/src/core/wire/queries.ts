@@ -1,54 +1,54 @@
-// The queries of vKV as bytes: what `read` answers at any replica (PROTOCOL 4, 9).
+// The encoding of vKV queries, which `read` answers on any replica (PROTOCOL 4, 9).
 //
-//   get, mergeable:  u8 kind · u16 n · key
-//   entry:    u8 kind · u8 without its value · u16 n · key
+//   get, mergeable:    u8 kind · u16 n · key
+//   entry:             u8 kind · u8 omit value · u16 n · key
 //   getMany, entries:  u8 kind · u16 n · n × guard · u16 n · n × (u16 n · key)
-//   range:    u8 kind · u8 table · u8 flags · u32 limit · u16 n · start · u16 n · end          in the order of the keys' bytes
-//   count:    u8 kind · u8 table · u8 flags · u16 n · start · u16 n · end
+//   range:             u8 kind · u8 table · u8 flags · u32 limit · u16 n · start · u16 n · end        keys in byte order
+//   count:             u8 kind · u8 table · u8 flags · u16 n · start · u16 n · end
 import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, Writer } from '@coppice/protocol'
 import { compareBytes } from '../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from './operation-parts.js'
 import { wholeNumber } from './whole-number.js'
 
 export const QUERY_GET = 1
-/** First byte of the query for several keys. */
+/** The first byte of a query for several keys. */
 export const QUERY_GET_MANY = 2
 export const QUERY_RANGE = 3
 export const QUERY_COUNT = 4
-/** A get that also says of which mergeable type the value is. */
+/** A get that also returns the value's mergeable type. */
 export const QUERY_MERGEABLE = 5
 /** The changes of a mergeable value since a version (merges/read-changes.ts). */
 export const QUERY_MERGEABLE_SINCE = 40
 /** The bytes of that query before its key, including the length of the key. */
 export const SINCE_HEAD_BYTES = 16
-/** A get that also says when the key ends. Its number stands behind those of past-queries.ts. */
+/** A get that also returns the key's remaining TTL. Kinds 6 to 10 are in past-queries.ts. */
 export const QUERY_ENTRY = 11
-/** A getMany that does. */
+/** A getMany that also returns the remaining TTLs. */
 export const QUERY_ENTRIES = 12
 
-/** What a range goes over. */
+/** The table that a range scans: keys. */
 export const TABLE_KEYS = 0
-/** Of a range: locks. */
+/** The table that a range scans: locks. */
 export const TABLE_LOCKS = 1
-/** Of a range: sessions. */
+/** The table that a range scans: sessions. */
 export const TABLE_SESSIONS = 2
 
 export const RANGE_KEYS_ONLY = 1
-/** From the end on. */
+/** Scan in descending order. */
 export const RANGE_REVERSE = 2
-/** The start itself is left out. */
+/** The lower bound is exclusive. */
 export const RANGE_BEHIND_START = 4
-/** Each entry says when its key ends. Of keys alone, as they are now. */
+/** Include each key's remaining TTL. Valid only for the table of keys, and not for historical ranges. */
 export const RANGE_TTL = 8
-/** Of a range that is read as it was, too. */
+/** The flags that are valid for every range, including historical ones. */
 export const KNOWN_RANGE_FLAGS = RANGE_KEYS_ONLY | RANGE_REVERSE | RANGE_BEHIND_START
 
-/** Keys, and guards, of one getMany. */
+/** Maximum number of keys, and of guards, in one getMany. */
 export const MAX_MANY = 16_384
-/** Entries of one page of a range. */
+/** Maximum number of entries in one page of a range. */
 export const MAX_RANGE_LIMIT = 16_384
 
-/** What precedes the key of a get. */
+/** The number of bytes before the key in a get. */
 export const GET_HEAD_BYTES = 3
 
 export function writeGetHead(b: Uint8Array, at: number, keyBytes: number): void {
@@ -57,7 +57,7 @@ export function writeGetHead(b: Uint8Array, at: number, keyBytes: number): void 
   b[at + 2] = keyBytes >>> 8
 }
 
-/** The query for one key. */
+/** Encodes the query for one key. */
 export function encodeGet(key: Uint8Array): Uint8Array {
   const query = new Uint8Array(GET_HEAD_BYTES + key.length)
   writeGetHead(query, 0, key.length)
@@ -65,7 +65,7 @@ export function encodeGet(key: Uint8Array): Uint8Array {
   return query
 }
 
-/** The query for one key and when it ends. `keyOnly`: whether it is there, without its value. */
+/** Encodes the query for one key and its remaining TTL. With `keyOnly`, the value is omitted. */
 export function encodeEntry(key: Uint8Array, keyOnly = false): Uint8Array {
   const w = new Writer(4 + key.length)
   w.u8(QUERY_ENTRY)
@@ -74,7 +74,7 @@ export function encodeEntry(key: Uint8Array, keyOnly = false): Uint8Array {
   return w.view()
 }
 
-/** The query for one key and its mergeable type. */
+/** Encodes the query for one key and its mergeable type. */
 export function encodeGetMergeable(key: Uint8Array): Uint8Array {
   const query = encodeGet(key)
   query[0] = QUERY_MERGEABLE
@@ -82,8 +82,8 @@ export function encodeGetMergeable(key: Uint8Array): Uint8Array {
 }
 
 /**
- * Several keys at one index; with guards the answer also proves that at this index the locks were
- * held with these fences.
+ * Encodes a read of several keys at one index. With guards, the reply also proves that the locks were held with these
+ * fencing tokens at that index.
  */
 export function encodeGetMany(keys: readonly Uint8Array[], guards: readonly Guard[] = []): Uint8Array {
   const w = new Writer(64 * (1 + keys.length + guards.length))
@@ -95,7 +95,7 @@ export function encodeGetMany(keys: readonly Uint8Array[], guards: readonly Guar
   return w.view()
 }
 
-/** The query for several keys and when each of them ends. */
+/** Encodes the query for several keys and their remaining TTLs. */
 export function encodeEntries(keys: readonly Uint8Array[]): Uint8Array {
   const query = encodeGetMany(keys)
   query[0] = QUERY_ENTRIES
@@ -112,7 +112,7 @@ export interface KeySpan {
   readonly after?: Uint8Array | undefined
   /** Only keys before this one. */
   readonly end?: Uint8Array | undefined
-  /** Only keys up to this one, and this one. */
+  /** Only keys up to and including this one. */
   readonly through?: Uint8Array | undefined
 }
 /** One page of a scan. */
@@ -120,13 +120,13 @@ export interface RangeQuery extends KeySpan {
   readonly table: typeof TABLE_KEYS | typeof TABLE_LOCKS | typeof TABLE_SESSIONS
   readonly limit: number
   readonly keysOnly?: boolean | undefined
-  /** The last keys first. */
+  /** Return the keys in descending order. */
   readonly reverse?: boolean | undefined
-  /** Each entry says when its key ends. */
+  /** Include each key's remaining TTL. */
   readonly ttls?: boolean | undefined
 }
 
-/** The query for one page of a scan. */
+/** Encodes the query for one page of a scan. */
 export function encodeRange(query: RangeQuery): Uint8Array {
   const bounds = boundsOf(query)
   const w = new Writer(16 + bounds.start.length + bounds.end.length)
@@ -144,7 +144,7 @@ export function encodeRange(query: RangeQuery): Uint8Array {
   return w.view()
 }
 
-/** The query for the number of keys. */
+/** Encodes the query for the number of keys. */
 export function encodeCount(table: RangeQuery['table'], span: KeySpan): Uint8Array {
   const bounds = boundsOf(span)
   const w = new Writer(16 + bounds.start.length + bounds.end.length)
@@ -156,11 +156,11 @@ export function encodeCount(table: RangeQuery['table'], span: KeySpan): Uint8Arr
   return w.view()
 }
 
-/** The same as the range of a query says it. */
+/** A `KeySpan` reduced to the two bounds that a query encodes. */
 export interface Bounds {
   readonly start: Uint8Array
   readonly behindStart: boolean
-  /** Exclusive; empty: none. */
+  /** The exclusive upper bound, or empty if there is none. */
   readonly end: Uint8Array
 }
 
@@ -180,21 +180,21 @@ export function boundsOf({
   return { start: from, behindStart, end: least }
 }
 
-/** The first key above this one; empty: there is none. */
+/** Returns the smallest key above this one, or an empty array if there is none. */
 function keyBehind(key: Uint8Array): Uint8Array {
-  // No longer key begins with one of the greatest length.
+  // A key of the maximum length cannot be extended.
   if (key.length >= MAX_KEY_BYTES) return keyBehindPrefix(key)
   const behind = new Uint8Array(key.length + 1)
   behind.set(key)
   return behind
 }
 
-/** The first key above all that begin with `prefix`; empty: there is none. */
+/** Returns the smallest key above all keys with this prefix, or an empty array if there is none. */
 export function keyBehindPrefix(prefix: Uint8Array): Uint8Array {
   let n = prefix.length
   while (n > 0 && prefix[n - 1] === 255) n--
   if (n === 0) return EMPTY_BYTES
-  // A Buffer's own slice would change the prefix itself.
+  // Copy explicitly: `slice` on a Buffer returns a view, so the increment would modify the prefix.
   const behind = new Uint8Array(prefix.subarray(0, n))
   behind[n - 1]!++
   return behind
@@ -204,7 +204,7 @@ function order(a: Uint8Array, b: Uint8Array): number {
   return compareBytes(a, 0, a.length, b, 0, b.length)
 }
 
-/** Why the query in [start, end) cannot be answered, or undefined. */
+/** Returns why the query in [start, end) is invalid, or undefined if it is valid. */
 export function queryProblem(b: Uint8Array, start: number, end: number): string | undefined {
   if (start >= end) return 'query is empty'
   switch (b[start]) {
@@ -278,7 +278,7 @@ export function boundsProblem(query: string, b: Uint8Array, start: number, end: 
   return typeof at === 'string' ? at : trailing(query, at, end)
 }
 
-/** End of the bound that begins with its length at `at`, or what is wrong with it. It may be empty. */
+/** Returns the end of the length-prefixed bound at `at`, or a message if it is invalid. A bound may be empty. */
 export function boundEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
   if (at + 2 > end) return `${what} is truncated`
   const length = readU16(b, at)

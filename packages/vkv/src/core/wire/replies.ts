@@ -1,17 +1,17 @@
-// The replies of vKV as bytes, and their readers for clients.
+// The encoding of vKV replies, and their decoders for clients.
 //
 //   write:     u8 0 · u53 version · u8 existed  |  u8 1 · u8 guard · u53 fence  |  u8 2 · u8 found · [u53 version · value …]  |  u8 3 · u32 waitMs
-//              |  u8 4 (session ended) · u53 session  |  u8 5 (idempotency key of another operation)  |  u8 6 (full) · u8 of what  |  u8 7 (mergeable)
-//   update done before under its idempotency key:  the reply of a write, then u8 there is a value · [value …]
-//   open session:   u8 0 · u53 id  |  u8 6 · u8 of what
-//   keep alive:     u8 0 · n × u53 id of one that has ended
-//   end session:    u8 whether there was one
+//              |  u8 4 (session ended) · u53 session  |  u8 5 (idempotency key reused)  |  u8 6 (full) · u8 limit  |  u8 7 (mergeable)
+//   repeated update with an idempotency key:  the reply of a write, then u8 has value · [value …]
+//   open session:   u8 0 · u53 id  |  u8 6 · u8 limit
+//   keep alive:     u8 0 · n × u53 id of a session that has ended
+//   end session:    u8 existed
 //   acquire:   u8 0 · u53 fence · u8 taken  |  u8 1, 3, 4 · u53 fence  |  u8 2 · u53 fence · u53 place · u53 index
 //   renew, release:  u8 done
 //   get:       u8 found · [u53 version · value …]
 //   entry:     u8 found · [u53 version · u53 ttlMs (0: none) · value …]
 //   getMany:   u8 0 · u32 n · n × (u8 found · [u53 version · u32 n · value])  |  u8 1 · u16 guard · u53 fence
-//              entries: with a u53 ttlMs behind each version; so a range that asks for them
+//              `entries`, and a range with RANGE_TTL, add a u53 ttlMs after each version
 //   count:     u53
 //   range:     u8 more · u32 n · n × (u16 n · key · u53 version · u32 n · value)
 import { DecodeError, Reader, type Index, type Millis, type Writer } from '@coppice/protocol'
@@ -19,48 +19,48 @@ import { DecodeError, Reader, type Index, type Millis, type Writer } from '@copp
 export const WRITE_OK = 0
 export const WRITE_FENCED = 1
 export const WRITE_MISMATCH = 2
-/** Client caches hold leases on the key: nothing was written, come again. */
+/** Client caches hold leases on the key. Nothing was written, and the client should retry. */
 export const WRITE_BLOCKED = 3
-/** The session that the key was to be bound to is not there. */
+/** The session that the key was to be bound to does not exist. */
 export const WRITE_SESSION_ENDED = 4
 /** The idempotency key was used for another operation. */
 export const WRITE_REUSED = 5
-/** There are as many as there may be. */
+/** A limit has been reached. */
 export const WRITE_FULL = 6
 
 /** The key has a mergeable value, which only merges and deletes change. */
 export const WRITE_MERGEABLE = 7
 
-/** Of what there are as many as there may be. */
+/** The limits that WRITE_FULL can report. */
 export const FULL_SESSIONS = 0
 export const FULL_SESSION_KEYS = 1
 export const FULL_IDEMPOTENCY_KEYS = 2
-/** Of the reply to a write that was done. */
+/** The size of the reply to a successful write. */
 export const WRITE_OK_BYTES = 10
-/** What precedes the value in the reply of a get that found one. */
+/** The number of bytes before the value in the reply to a get that found the key. */
 export const FOUND_HEAD_BYTES = 9
 
 export const ACQUIRE_OK = 0
-/** Another has it, and no place was asked for. */
+/** Another owner holds the lock, and the caller did not ask to queue. */
 export const ACQUIRE_BUSY = 1
 export const ACQUIRE_QUEUED = 2
 /** There are too many waiters. */
 export const ACQUIRE_FULL = 3
-/** The session that a place was asked for has ended. */
+/** The session with which the caller asked to queue has ended. */
 export const ACQUIRE_NO_SESSION = 4
 
-/** How an acquired lock was found. */
+/** The state in which an acquired lock was found: it was free. */
 export const TAKEN_FREE = 0
-/** Its former holder did not release it: what it was doing may be half done. */
+/** The previous holder did not release the lock, so its work may be half done. */
 export const TAKEN_EXPIRED = 1
-/** This owner held it already; the fence is the one it has. */
+/** This owner already held the lock, and keeps its fencing token. */
 export const TAKEN_OWN = 2
 
-/** A value as the store has it; a view of the reply. */
+/** A stored value. The bytes are a view into the reply. */
 export interface Found {
   readonly version: Index
   readonly value: Uint8Array
-  /** The key ends by its ttl in so many ms; undefined: it has none, or nobody has asked. */
+  /** The key's remaining TTL in ms. Undefined if it has none or the query did not ask for it. */
   readonly ttlMs?: Millis | undefined
 }
 /** The reply to a write. */
@@ -69,55 +69,52 @@ export type WriteReply =
       readonly kind: 'ok'
       readonly version: Index
       readonly existed: boolean
-      /** Of an update that was done before: what it wrote, `undefined` in it: it deleted. */
+      /** For a repeated update, the value that the first attempt wrote. An undefined `value` means that it deleted. */
       readonly before?: { readonly value: Uint8Array | undefined }
     }
   | { readonly kind: 'sessionEnded'; readonly session: Index }
   | { readonly kind: 'reused' }
   | { readonly kind: 'mergeable' }
   | { readonly kind: 'full'; readonly of: number }
-  /** Guard number `guard` does not hold: the lock has this fence now (0: nobody holds it). */
+  /** The guard at position `guard` is broken. `fence` is the lock's current fencing token, or 0 if it is free. */
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
   | { readonly kind: 'mismatch'; readonly current: Found | undefined }
-  /** Caches hold leases on the key; the last of them ends after `waitMs` at the latest. */
+  /** Caches hold leases on the key. The last of them expires within `waitMs`. */
   | { readonly kind: 'blocked'; readonly waitMs: number }
-/** What an attempt at a lock came to. */
+/** The result of an attempt to acquire a lock. */
 export type AcquireReply =
   | { readonly kind: 'acquired'; readonly fence: Index; readonly taken: 'free' | 'expired' | 'own' }
-  /** Another has it with this fence (0: it is about to be given to an earlier waiter). */
+  /** Another owner holds the lock with this fencing token. With 0, it is about to be granted to an earlier waiter. */
   | { readonly kind: 'busy' | 'full' | 'noSession'; readonly fence: Index }
-  /**
-   * It stands in the queue: `place` is the index of the entry that queued it, `index` that of the
-   * one that says so.
-   */
+  /** The owner is queued. `place` is the index of the entry that queued it, and `index` that of this reply's entry. */
   | { readonly kind: 'queued'; readonly fence: Index; readonly place: Index; readonly index: Index }
-/** Values in the order of the keys; refused when a guard does not hold. */
+/** The values in the order of the keys, or a rejection if a guard is broken. */
 export type ManyReply =
   | { readonly kind: 'ok'; readonly entries: readonly (Found | undefined)[] }
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
-/** An entry of a page; a view of the reply. */
+/** An entry of a page. The bytes are views into the reply. */
 export interface RangeEntry extends Found {
   readonly key: Uint8Array
 }
-/** A page of a scan. `more`: there are entries behind it. */
+/** A page of a scan. `more` is true if there are entries after it. */
 export interface RangeReply {
   readonly more: boolean
   readonly entries: readonly RangeEntry[]
 }
 
-/** The session that a key was to be bound to is not there. */
+/** Encodes the rejection of a write whose session does not exist. */
 export function refuseEnded(out: Writer, session: Index): void {
   out.u8(WRITE_SESSION_ENDED)
   out.u53(session)
 }
 
-/** There are as many of these as there may be. */
+/** Encodes the rejection of a write because the limit `of` has been reached. */
 export function refuseFull(out: Writer, of: number): void {
   out.u8(WRITE_FULL)
   out.u8(of)
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to a write. Throws DecodeError if it is malformed. */
 export function decodeWriteReply(bytes: Uint8Array): WriteReply {
   const r = new Reader(bytes)
   const status = r.u8()
@@ -135,7 +132,7 @@ export function decodeWriteReply(bytes: Uint8Array): WriteReply {
   throw new DecodeError(`unknown write reply ${status}`)
 }
 
-/** Throws DecodeError. */
+/** Decodes the reply to an acquire. Throws DecodeError if it is malformed. */
 export function decodeAcquireReply(bytes: Uint8Array): AcquireReply {
   const r = new Reader(bytes)
   const status = r.u8()
@@ -158,18 +155,18 @@ export function decodeAcquireReply(bytes: Uint8Array): AcquireReply {
   }
 }
 
-/** Reply of renew and release: whether this owner held the lock with this fence. */
+/** Decodes the reply to a renew or release: whether this owner held the lock with this fencing token. */
 export function decodeDone(bytes: Uint8Array): boolean {
   return new Reader(bytes).u8() === 1
 }
 
-/** Id of the session that was opened; undefined: there are as many as there may be. */
+/** Returns the ID of the new session, or undefined if the limit of sessions has been reached. */
 export function decodeOpenReply(bytes: Uint8Array): Index | undefined {
   const r = new Reader(bytes)
   return r.u8() === WRITE_OK ? r.u53() : undefined
 }
 
-/** Of the sessions that were to be kept alive those that have ended. */
+/** Returns the sessions of a keep-alive that had already ended. */
 export function decodeKeepAliveReply(bytes: Uint8Array): Index[] {
   const r = new Reader(bytes, 1)
   const ended: Index[] = []
@@ -177,7 +174,7 @@ export function decodeKeepAliveReply(bytes: Uint8Array): Index[] {
   return ended
 }
 
-/** Undefined: the key is missing. Throws DecodeError. */
+/** Decodes the reply to a get, which is undefined for a missing key. Throws DecodeError if it is malformed. */
 export function decodeGetReply(bytes: Uint8Array): Found | undefined {
   return readFound(new Reader(bytes))
 }
@@ -186,27 +183,27 @@ export function readFound(r: Reader): Found | undefined {
   return r.u8() === 0 ? undefined : { version: r.u53(), value: r.rest() }
 }
 
-/** The reply to the query for an entry. Throws DecodeError. */
+/** Decodes the reply to an entry query. Throws DecodeError if it is malformed. */
 export function decodeEntryReply(bytes: Uint8Array): Found | undefined {
   const r = new Reader(bytes)
   return r.u8() === 0 ? undefined : { version: r.u53(), ttlMs: readTtl(r, true), value: r.rest() }
 }
 
-/** `ttls`: they were asked for. undefined: the key has none. */
+/** Reads a remaining TTL if the query asked for `ttls`. Returns undefined if it did not, or the key has none. */
 export function readTtl(r: Reader, ttls: boolean): Millis | undefined {
   const endsInMs = ttls ? r.u53() : 0
   return endsInMs === 0 ? undefined : ttlLeft(endsInMs)
 }
 
 /**
- * What is left of a ttl whose key ends in so many ms, more than 0: less by the one that `endOf` adds, so that nobody
- * is told of more than was asked for.
+ * Returns the remaining TTL, at least 1, of a key that expires in `endsInMs`. This subtracts the millisecond that
+ * `endOf` adds, so that a client never sees more than the TTL it asked for.
  */
 export function ttlLeft(endsInMs: Millis): Millis {
   return Math.max(1, endsInMs - 1)
 }
 
-/** `ttls`: they were asked for. Throws DecodeError. */
+/** Decodes the reply to a getMany. `ttls` must match the query. Throws DecodeError if it is malformed. */
 export function decodeManyReply(bytes: Uint8Array, ttls = false): ManyReply {
   const r = new Reader(bytes)
   if (r.u8() !== 0) {
@@ -219,7 +216,7 @@ export function decodeManyReply(bytes: Uint8Array, ttls = false): ManyReply {
   return { kind: 'ok', entries }
 }
 
-/** `ttls`: they were asked for. Throws DecodeError. */
+/** Decodes the reply to a range. `ttls` must match the query. Throws DecodeError if it is malformed. */
 export function decodeRangeReply(bytes: Uint8Array, ttls = false): RangeReply {
   const r = new Reader(bytes)
   const more = r.u8() === 1
@@ -233,7 +230,7 @@ export function decodeRangeReply(bytes: Uint8Array, ttls = false): RangeReply {
   return { more, entries }
 }
 
-/** The number of keys that a count found. */
+/** Decodes the number of keys that a count found. */
 export function decodeCountReply(bytes: Uint8Array): number {
   return new Reader(bytes).u53()
 }

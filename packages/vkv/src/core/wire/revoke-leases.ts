@@ -7,7 +7,7 @@ import { Writer } from '@coppice/protocol'
 import { keyEnd, readU16, writeKey, writeU16 } from './operation-parts.js'
 
 export const OP_REVOKE_LEASES = 46
-/** Keys of one operation. */
+/** Maximum number of keys in one operation. */
 export const MAX_REVOKED_KEYS = 1_000
 
 /** Receives a key as the range [start, end) of an operation's buffer. */

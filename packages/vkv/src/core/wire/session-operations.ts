@@ -1,7 +1,7 @@
-// The operations of sessions as bytes (`db.session`).
+// The encoding of session operations (`db.session`).
 //
 //   open:        u8 kind · u53 ttlMs · u8 n · name
-//   keep alive:  u8 kind · u32 n · n × u53 id          each for its ttl from now
+//   keep alive:  u8 kind · u32 n · n × u53 id          restarts the TTL of each
 //   end:         u8 kind · u53 id · u8 why
 import {
   MAX_KEPT_ALIVE,
@@ -19,7 +19,7 @@ export const OP_OPEN_SESSION = 16
 export const OP_KEEP_ALIVE = 17
 export const OP_END_SESSION = 18
 
-/** What they say, for the parser of all operations. */
+/** The fields of `ParsedOperation` that `parseSessionOperation` sets. */
 export interface SessionFields {
   ttlMs: Millis
   ownerStart: number
@@ -34,7 +34,7 @@ export function isSessionOperation(kind: number): boolean {
   return kind >= OP_OPEN_SESSION && kind <= OP_END_SESSION
 }
 
-/** The name, up to 128 bytes, tells those who list sessions whose it is. */
+/** Encodes the operation that opens a session. The name, up to 128 bytes, identifies its owner in listings. */
 export function encodeOpenSession(ttlMs: Millis, name: Uint8Array): Uint8Array {
   const w = new Writer(10 + name.length)
   w.u8(OP_OPEN_SESSION)
@@ -44,7 +44,7 @@ export function encodeOpenSession(ttlMs: Millis, name: Uint8Array): Uint8Array {
   return w.view()
 }
 
-/** The operation that says of sessions that their owners are there. */
+/** Encodes the keep-alive of several sessions. */
 export function encodeKeepAlive(ids: readonly Index[]): Uint8Array {
   const w = new Writer(5 + 8 * ids.length)
   w.u8(OP_KEEP_ALIVE)
@@ -53,7 +53,7 @@ export function encodeKeepAlive(ids: readonly Index[]): Uint8Array {
   return w.view()
 }
 
-/** `why`: END_CLOSED or END_REVOKED. */
+/** Encodes the operation that ends a session. `why` is END_CLOSED or END_REVOKED. */
 export function encodeEndSession(id: Index, why: number): Uint8Array {
   const w = new Writer(10)
   w.u8(OP_END_SESSION)
@@ -62,9 +62,7 @@ export function encodeEndSession(id: Index, why: number): Uint8Array {
   return w.view()
 }
 
-/**
- * Takes one apart whose kind is known; the answer says what is wrong with it, undefined: nothing.
- */
+/** Parses an operation that is known to be a session operation. Returns a message if it is invalid. */
 export function parseSessionOperation(
   op: SessionFields,
   b: Uint8Array,

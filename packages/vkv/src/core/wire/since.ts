@@ -1,10 +1,10 @@
-// The numbers of the machine's versions, as in vkv/6, for what each operation needs.
+// The state machine version that introduced each feature, as a number: 6 stands for vkv/6.
 
-/** All that the first release has. */
+/** Everything that 0.1.0 has. */
 export const SINCE_FIRST = 3
 export const SINCE_MERGES = 4
 export const SINCE_DELETED_RANGES = 5
-/** Increments, ttls that are kept, large transactions, and conditions on ranges. */
+/** Increments, writes that keep a TTL, large transactions, and conditions on ranges. */
 export const SINCE_INCREMENTS = 6
 /** The operations of the etcd API, and the tables that they use. */
 export const SINCE_ETCD = 7

@@ -1,5 +1,5 @@
-// The walk over the steps of one branch of a transaction whose bytes were found right: the one
-// place that knows how long a step is.
+// Iterates over the steps of one branch of a validated transaction. Code that applies or inspects steps uses this
+// cursor, and so need not know their lengths.
 import { readU32, readU53, type Index, type Millis } from '@coppice/protocol'
 import { readU16 } from './operation-parts.js'
 
@@ -9,41 +9,38 @@ export const STEP_GET = 3
 /** A put whose key has a ttl, a session, or both. */
 export const STEP_PUT_LASTING = 4
 
-/** A put whose key ends when it would have ended, or with another session. */
+/** A put that keeps the key's expiry time, and optionally binds it to another session. */
 export const STEP_PUT_KEEPING = 5
 
-/** In the place of a ttl: the key ends when it would have ended. */
+/** A TTL value meaning that the key keeps its expiry time. */
 export const KEPT_TTL: Millis = -1
 
-/** Bytes of the ttl and the session. */
+/** The encoded size of a TTL and a session. */
 export const LIFETIME_BYTES = 16
 
-/**
- * Stands at one step: places in its buffer, no copies. An instance is reused, so that walking
- * allocates nothing.
- */
+/** The current step, as positions in its buffer. Instances are reused, so that iterating allocates nothing. */
 export class StepCursor {
-  /** STEP_PUT, STEP_DELETE or STEP_GET: a put is a put whatever its key has. */
+  /** STEP_PUT, STEP_DELETE or STEP_GET. All variants of a put are reported as STEP_PUT. */
   kind = 0
   keyStart = 0
   keyEnd = 0
-  /** Of a put; else what they were. */
+  /** The range of a put's value. Other steps leave it unchanged. */
   valueStart = 0
   valueEnd = 0
-  /** Of a put; 0: none; KEPT_TTL: the one that it had. */
+  /** The TTL of a put: 0 for none, or KEPT_TTL to keep the current one. */
   ttlMs: Millis = 0
   session: Index = 0
   #at = 0
   #left = 0
 
-  /** Stands before the first of so many steps that begin at `at`. */
+  /** Positions the cursor before the first of `steps` steps that begin at `at`. */
   begin(at: number, steps: number): this {
     this.#at = at
     this.#left = steps
     return this
   }
 
-  /** Goes to the next step; false: there is none. */
+  /** Advances to the next step. Returns false if there is none. */
   next(b: Uint8Array): boolean {
     if (this.#left === 0) return false
     this.#left--

@@ -1,18 +1,16 @@
-// Transactions as bytes (PROTOCOL 6, 9): comparisons, what is done when all of them hold, and what
-// is done when one does not; and the one parser that validation and apply share.
+// The encoding of transactions (PROTOCOL 6, 9), and the parser that validation and apply share. A transaction has
+// comparisons, steps that run if all of them hold, and steps that run otherwise.
 //
 //   txn, timed txn:  u8 kind · u8 n · n × guard · u16 n · n × comparison · u16 n · n × step · u16 n · n × step
 //   comparison:      u8 relation · u16 n · key · [u53 version | u32 n · value]
-//                    u8 9 · u16 n · start · u16 n · end · u8 behind start · u53 since · u32 keys
-//   step:            u8 kind · u16 n · key · [u53 ttlMs · u53 session] · [u32 n · value]      0: none; a step that has the two has one at least
-//                    u8 5 · u16 n · key · u53 session · u32 n · value                         its ttl stays, and without a session that too
+//                    u8 9 · u16 n · start · u16 n · end · u8 start is exclusive · u53 since · u32 keys
+//   step:            u8 kind · u16 n · key · [u53 ttlMs · u53 session] · [u32 n · value]      0: none; not both may be 0
+//                    u8 5 · u16 n · key · u53 session · u32 n · value                         keeps the TTL; session 0 keeps the session
 //
-// A transaction with a ttl has a kind of its own: what depends on the log's time is known by its
-// first byte.
+// A transaction with a TTL has its own kind, so that the first byte shows whether it depends on the log time.
 //
-// Comparisons and gets see the state before the transaction, its writes come after them: so a
-// branch writes a key once at the most, and one (key, version) has one value for everybody, those
-// inside the transaction included.
+// Comparisons and gets see the state before the transaction, and the writes come after them. A branch writes each key
+// at most once, so every (key, version) pair has one value for all readers, including those inside the transaction.
 import { MAX_KEY_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES, readU32, Writer, type Index, type Millis } from '@coppice/protocol'
 import { compareBytes } from '../table/compare-bytes.js'
 import { hashKey } from '../table/hash-index.js'
@@ -40,17 +38,14 @@ import {
 import { wholeNumber } from './whole-number.js'
 
 export const OP_TXN = 60
-/** One that has a ttl in some step, so that it depends on the log's time. */
+/** A transaction with a TTL in some step, which therefore depends on the log time. */
 export const OP_TXN_TIMED = 61
 
-/**
- * Comparisons and steps of one transaction, both branches counted: some ten milliseconds, while
- * everything else waits.
- */
+/** Maximum number of comparisons and steps in both branches. This blocks the state machine for tens of milliseconds. */
 export const MAX_TXN_PARTS = 16_384
-/** The same before vkv/6. */
+/** The value of MAX_TXN_PARTS before vkv/6. */
 export const FIRST_TXN_PARTS = 1_024
-/** Bytes of one transaction: one largest value, and 1,024 largest keys. */
+/** Maximum size of a transaction: one value and 1,024 keys of the maximum size. */
 export const MAX_TXN_BYTES = MAX_VALUE_BYTES + (FIRST_TXN_PARTS + MAX_GUARDS) * (MAX_KEY_BYTES + 32)
 
 export const EXISTS = 1
@@ -62,14 +57,14 @@ export const VERSION_ABOVE = 6
 export const VALUE_EQUAL = 7
 export const VALUE_NOT_EQUAL = 8
 /**
- * Of a range: it has so many keys, as it had after entry `since`, and none of a later version. So
- * nothing was written there since that is there, and nothing has gone.
+ * A comparison on a range: it has the given number of keys, as it had after entry `since`, and none has a later
+ * version. This proves that no existing key was written and none was deleted since then.
  */
 export const RANGE_UNCHANGED = 9
-/** Keys of all ranges of one transaction: each of them may be looked at, while everything else waits. */
+/** Maximum number of keys in all ranges of one transaction. The state machine may have to visit each of them. */
 export const MAX_UNCHANGED_KEYS = 16_384
 
-/** What must be true of a key. A missing key has version 0 and no value: it equals none. */
+/** A condition on a key. A missing key has version 0 and no value, so it equals no value. */
 export type Comparison =
   | { readonly key: Uint8Array; readonly relation: typeof EXISTS | typeof MISSING }
   | {
@@ -83,17 +78,17 @@ export type Comparison =
       readonly value: Uint8Array
     }
   | {
-      /** Where the range begins; it may be empty. */
+      /** The lower bound of the range, which may be empty. */
       readonly key: Uint8Array
       readonly relation: typeof RANGE_UNCHANGED
       readonly behindStart: boolean
-      /** Exclusive; empty: none. */
+      /** The exclusive upper bound, or empty if there is none. */
       readonly end: Uint8Array
       readonly since: Index
       readonly keys: number
     }
 /**
- * What a transaction does with one key.
+ * One step of a transaction, which reads or writes one key.
  * @internal
  */
 export type Step =
@@ -102,16 +97,16 @@ export type Step =
       readonly kind: typeof STEP_PUT_LASTING
       readonly key: Uint8Array
       readonly value: Uint8Array
-      /** 0: none. */
+      /** The TTL in ms, or 0 for none. */
       readonly ttlMs: Millis
-      /** 0: none. */
+      /** The session, or 0 for none. */
       readonly session: Index
     }
   | {
       readonly kind: typeof STEP_PUT_KEEPING
       readonly key: Uint8Array
       readonly value: Uint8Array
-      /** 0: the one that the key has. */
+      /** The new session, or 0 to keep the key's current one. */
       readonly session: Index
     }
   | { readonly kind: typeof STEP_DELETE | typeof STEP_GET; readonly key: Uint8Array }
@@ -119,9 +114,9 @@ export type Step =
 export interface TxnOperation {
   readonly guards: readonly Guard[]
   readonly comparisons: readonly Comparison[]
-  /** Done when all comparisons hold. */
+  /** The steps that run if all comparisons hold. */
   readonly success: readonly Step[]
-  /** Done when one does not. */
+  /** The steps that run otherwise. */
   readonly failure: readonly Step[]
 }
 
@@ -161,13 +156,10 @@ function hasTtl(step: Step): boolean {
   return step.kind === STEP_PUT_LASTING && step.ttlMs !== 0
 }
 
-/** For the keys of a small transaction; larger ones get more, up to twice as many as there may be keys. */
+/** The initial size of the hash set of written keys. It grows to twice the number of steps in a branch. */
 const FEW_SLOTS = 64
 
-/**
- * One transaction taken apart: places in its buffer, no copies. An instance is reused, so that
- * parsing allocates nothing.
- */
+/** A parsed transaction, as positions in its buffer. Instances are reused, so that parsing allocates nothing. */
 export class ParsedTxn {
   guards = 0
   guardsAt = 0
@@ -179,18 +171,15 @@ export class ParsedTxn {
   failureAt = 0
   /** Whether some step binds its key to a session. */
   bindsKeys = false
-  /** Number of the machine's version that takes it. */
+  /** The oldest state machine version that can apply the transaction. */
   since = SINCE_FIRST
   readonly #steps = new StepCursor()
-  /**
-   * Where the keys written so far by a branch begin (1 + the place of their length), by hash; 0:
-   * free.
-   */
+  /** A hash set of the keys that the branch has written so far. A slot holds 1 + the key's offset, or 0 if free. */
   #written = new Int32Array(FEW_SLOTS)
-  /** Those of them that are in use: a power of two. */
+  /** The number of slots in use, a power of two. */
   #slots = FEW_SLOTS
 
-  /** Takes [start, end) apart; the answer says what is wrong with it, undefined: nothing. */
+  /** Parses [start, end). Returns a message if the transaction is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (end - start > MAX_TXN_BYTES) return `txn of ${end - start} bytes is above the limit of ${MAX_TXN_BYTES}`
     if (start + 2 > end) return 'txn is truncated'
@@ -236,7 +225,7 @@ export class ParsedTxn {
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
-  /** Before the first step of a branch. It is the same cursor every time: one walk at a time. */
+  /** Returns a cursor before the first step of a branch. The cursor is shared, so only one walk can run at a time. */
   stepsOf(branch: 'success' | 'failure'): StepCursor {
     return branch === 'success'
       ? this.#steps.begin(this.successAt, this.success)
@@ -278,7 +267,7 @@ export class ParsedTxn {
   #lifetimeProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {
     const ttlMs = wholeNumber(b, at, end)
     if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
-    // Its record would not be stamped with the time at which it arrived.
+    // The log record of an untimed transaction is not stamped with its arrival time.
     if (ttlMs > 0 && !timed) return 'txn: a ttl in a transaction that does not depend on the time'
     const session = wholeNumber(b, at + 8, end)
     if (session < 0) return 'txn: session is not a valid id'
@@ -287,7 +276,7 @@ export class ParsedTxn {
     return undefined
   }
 
-  /** No key was written yet by a branch of so many steps. */
+  /** Clears the set of written keys and sizes it for a branch with this many steps. */
   #forget(steps: number): void {
     this.#slots = FEW_SLOTS
     while (this.#slots < 2 * steps) this.#slots *= 2
@@ -295,7 +284,7 @@ export class ParsedTxn {
     else this.#written.fill(0, 0, this.#slots)
   }
 
-  /** Whether the branch has written the key before; from now on it has. */
+  /** Adds the key to the set of written keys, and returns whether it was already there. */
   #isWritten(b: Uint8Array, at: number, end: number): boolean {
     const written = this.#written
     const mask = this.#slots - 1
@@ -310,7 +299,7 @@ export class ParsedTxn {
   }
 }
 
-/** Bytes of what a valid comparison compares its key with, which stands at `at`. */
+/** Returns the size of the operand at `at` of a valid comparison. */
 export function operandBytes(relation: number, b: Uint8Array, at: number): number {
   if (relation === RANGE_UNCHANGED) return 15 + readU16(b, at)
   return relation <= MISSING ? 0 : relation >= VALUE_EQUAL ? 4 + readU32(b, at) : 8

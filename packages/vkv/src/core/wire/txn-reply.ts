@@ -1,4 +1,4 @@
-// The reply of a transaction as clients read it; its layout is in apply-txn.ts.
+// Decodes the reply to a transaction for clients. The layout is in apply-txn.ts.
 import { DecodeError, Reader, type Index } from '@coppice/protocol'
 import { WRITE_FULL, WRITE_MERGEABLE, WRITE_REUSED, WRITE_SESSION_ENDED, type Found } from './replies.js'
 import { STEP_DELETE, STEP_GET, STEP_PUT } from './step-cursor.js'
@@ -7,54 +7,45 @@ export const TXN_DONE = 0
 export const TXN_FENCED = 1
 export const TXN_REPLY_TOO_LARGE = 2
 export const TXN_BLOCKED = 3
-/** The refusals of what a write carries are those of any write. */
+/** These rejections have the same codes as for a single write. */
 export const TXN_SESSION_ENDED = WRITE_SESSION_ENDED
 export const TXN_REUSED = WRITE_REUSED
 export const TXN_FULL = WRITE_FULL
 export const TXN_MERGEABLE = WRITE_MERGEABLE
 
 /**
- * What one step came to.
+ * The result of one step.
  * @internal
  */
 export type StepResult =
   | { readonly kind: 'put' | 'delete'; readonly existed: boolean }
-  /** Undefined: the key is missing. */
+  /** `found` is undefined if the key is missing. */
   | { readonly kind: 'get'; readonly found: Found | undefined }
 export type TxnReply =
   | { readonly kind: 'success'; readonly version: Index; readonly results: readonly StepResult[] }
-  /** Comparison number `failed` is the first that did not hold. */
+  /** `failed` is the position of the first comparison that did not hold. */
   | {
       readonly kind: 'failure'
       readonly version: Index
       readonly failed: number
       readonly results: readonly StepResult[]
     }
-  /**
-   * Guard number `guard` does not hold: the lock has this fence now (0: nobody holds it). Nothing
-   * was written.
-   */
+  /** The guard at position `guard` is broken. `fence` is the lock's current token, or 0. Nothing was written. */
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
-  /** What the gets found is more than a reply that is kept may have. Nothing was written. */
+  /** The results of the gets exceed the limit for a stored reply. Nothing was written. */
   | { readonly kind: 'replyTooLarge' }
-  /**
-   * Caches hold leases on keys that it would write; the last of them ends after `waitMs` at the
-   * latest. Nothing was written.
-   */
+  /** Caches hold leases on keys to be written. The last of them expires within `waitMs`. Nothing was written. */
   | { readonly kind: 'blocked'; readonly waitMs: number }
-  /** A session that a key was to be bound to is not there. Nothing was written. */
+  /** A session that a key was to be bound to does not exist. Nothing was written. */
   | { readonly kind: 'sessionEnded'; readonly session: Index }
-  /** Its idempotency key was used for another operation. Nothing was written. */
+  /** The idempotency key was used for another operation. Nothing was written. */
   | { readonly kind: 'reused' }
-  /** It would put an ordinary value over a mergeable one. Nothing was written. */
+  /** A step would put an ordinary value over a mergeable one. Nothing was written. */
   | { readonly kind: 'mergeable' }
-  /**
-   * There are as many of these as there may be: FULL_SESSION_KEYS, FULL_IDEMPOTENCY_KEYS. Nothing
-   * was written.
-   */
+  /** The limit `of`, FULL_SESSION_KEYS or FULL_IDEMPOTENCY_KEYS, has been reached. Nothing was written. */
   | { readonly kind: 'full'; readonly of: number }
 
-/** Throws DecodeError. */
+/** Decodes the reply to a transaction. Throws DecodeError if it is malformed. */
 export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   const r = new Reader(bytes)
   const status = r.u8()
