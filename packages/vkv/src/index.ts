@@ -65,16 +65,14 @@ if ((Symbol as { asyncDispose?: symbol }).asyncDispose === undefined) {
   Object.defineProperty(Symbol, 'asyncDispose', { value: Symbol('Symbol.asyncDispose') })
 }
 
-/** What `connect` takes. */
+/** Options of `connect`. */
 export type DbOptions = ConnectOptions
 
 /** A held lock with the platform's signal; `await using` releases it. */
 export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
   /** Aborted when the lock is lost, before anybody else can hold it, and when it is released. */
   readonly signal: AbortSignal
-  /**
-   * The store. The server refuses every write through it, with FENCED, once the lock has been lost.
-   */
+  /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
   readonly kv: Kv
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -83,7 +81,7 @@ export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
 export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
   /** Aborted when the leadership is lost, before anybody else can lead, and when it ends. */
   readonly signal: AbortSignal
-  /** The store. The server refuses every write through it, with FENCED, once another leads. */
+  /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
   readonly kv: Kv
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -98,7 +96,9 @@ export interface Session extends Omit<PortableSession, 'signal'> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A connected client of the store. It keeps the process alive until `close()`, connected or not. */
+/**
+ * A connected client of the store. The client keeps the process alive until `close()`, even while it is disconnected.
+ */
 export class Db extends PortableDb {
   /**
    * Opens another client with the same address and options. A workspace uses it after a restore.
@@ -128,7 +128,7 @@ export class Db extends PortableDb {
     third?: (lock: Lock & HeldLock) => Promise<T> | T,
   ): Promise<T> {
     const work = typeof second === 'function' ? second : third
-    // What is no function is refused there.
+    // The base class rejects a value that is not a function.
     const run = typeof work === 'function' ? (lock: HeldLock) => work(asLock(lock)) : (work as never)
     return super.withLock(name, typeof second === 'function' ? {} : second, run)
   }
@@ -148,11 +148,10 @@ function asLock(lock: HeldLock): HeldLock & Lock {
 }
 
 /**
- * Connects to a cluster: `coppice://host:port,host:port[/group][?ca=sha256:…]`, naming some of its
- * config servers. Without `url` it is that of the environment: COPPICE_URL, with COPPICE_TOKEN.
- * Resolves once its configuration is known; fails like any call (UNAVAILABLE, TIMEOUT, UNAUTHORIZED,
- * WRONG_CLUSTER, PROTOCOL_VERSION, INVALID_ARGUMENT). `dial`: how servers are reached; by default
- * over TCP, or by TLS where the address names a CA.
+ * Connects to a cluster. The URL `coppice://host:port,host:port[/group][?ca=sha256:…]` names some of its config
+ * servers; without `url`, COPPICE_URL and COPPICE_TOKEN are read from the environment. Resolves once the cluster's
+ * configuration is known, and fails like any call (UNAVAILABLE, TIMEOUT, UNAUTHORIZED, WRONG_CLUSTER, PROTOCOL_VERSION,
+ * INVALID_ARGUMENT). `dial` opens the connections to servers; the default is TCP, or TLS if the URL names a CA.
  */
 export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Promise<Db> {
   const clerk: ClosableClerk = await connectClerk(url, options, dial)
@@ -160,8 +159,8 @@ export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: 
 }
 
 /**
- * The same without waiting: it connects by itself, and the first calls wait for that. For what is made
- * by a constructor. Takes what `connect` takes; throws INVALID_ARGUMENT at once.
+ * Like `connect`, but returns at once and connects in the background; early calls wait for the connection. Use it where
+ * you cannot await, such as in a constructor. It throws INVALID_ARGUMENT synchronously.
  */
 export function open(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Db {
   return Object.assign(new Db(openClerk(url, options, dial), NODE_PORTS), {
@@ -170,12 +169,12 @@ export function open(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Db
 }
 
 /**
- * What a library takes that keeps its data in the store: a `Db` that stays its caller's, or the address
- * of a cluster (by default that of the environment).
+ * The argument of a library that keeps its data in the store: a `Db` that the caller continues to own, or the URL of a
+ * cluster (by default from the environment).
  */
 export type DbSource = Db | ClusterUrl
 
-/** The `Db` of a source. `close` closes it only if it was opened here. */
+/** Returns the `Db` of a source. `close` closes it only if this function has opened it. */
 export function openOrUse(
   source?: DbSource,
   options?: DbOptions,

@@ -1,5 +1,5 @@
-// What this repository's own programs (the simulator, its stories, the tests) take from inside the
-// store. It may change at any time.
+// Internals of the store for this repository's own programs: the simulator, its scenarios and the tests. They may
+// change at any time.
 export { decodeSession } from './core/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/locks/lock-record.js'

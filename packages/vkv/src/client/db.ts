@@ -1,4 +1,4 @@
-// One connection to a key-value group with everything on it, over any clerk.
+// One connection to a key-value group, with all features of the store, over any clerk.
 import type { Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike, RequestName, Resolution, TimeRange } from '@coppice/clerk/core'
 import { Bank, type BankOptions } from './bank/bank.js'
@@ -26,7 +26,7 @@ export class Db {
    * The store with strings for keys and values; `kv.bytes` and `kv.json()` are other views of it.
    */
   readonly kv: Kv
-  /** The exactly-once clerk below. */
+  /** The underlying exactly-once clerk. */
   readonly clerk: ClosableClerk
   protected readonly ports: KvPorts
   readonly #sessions: Sessions
@@ -55,28 +55,25 @@ export class Db {
   }
 
   /**
-   * Takes a lock from whoever holds it, for operators. The store refuses the writes of the former
-   * holder at once (FENCED); its process learns of it by its next renewal, within a quarter of the ttl.
-   * The next holder sees `taken: 'expired'`. Answers whether somebody held it.
+   * Takes a lock away from its holder; meant for operators. The store rejects the former holder's writes at once
+   * (FENCED), and its process finds out at its next renewal, within a quarter of the ttl. The next holder sees `taken:
+   * 'expired'`. Returns whether the lock was held.
    */
   releaseLock(name: string | Uint8Array, options?: ReleaseOptions): Promise<boolean> {
     return releaseLock(this.clerk, this.ports, name, options)
   }
 
-  /** Campaigns under this name, and resolves once this process leads. */
+  /** Joins the leader election with this name, and resolves when this process is the leader. */
   elect(name: string | Uint8Array, options?: ElectOptions): Promise<Leadership> {
     return elect(this.clerk, this.ports, name, options)
   }
 
-  /** The present leader and its value, or undefined if nobody leads. */
+  /** Returns the present leader and its value, or undefined if there is no leader. */
   leader(name: string | Uint8Array, options?: Options): Promise<Leader | undefined> {
     return leaderOf(this.clerk, this.ports, name, options)
   }
 
-  /**
-   * Who leads, now and whenever that changes. `timeout`: until the first answer; from then on it
-   * goes on for as long as it is followed.
-   */
+  /** Yields the present leader, and then each change of leader. `timeout` applies only to the first result. */
   observe(name: string | Uint8Array, options?: Options): AsyncGenerator<Leader | undefined, void, undefined> {
     return observeLeader(this.clerk, this.ports, name, options)
   }
@@ -99,7 +96,7 @@ export class Db {
     return this.#sessions.list(options)
   }
 
-  /** Ends any client's session and deletes its keys. Answers whether there was such a session. */
+  /** Ends any client's session and deletes its keys. Returns whether the session existed. */
   async revokeSession(id: Index, options?: Options): Promise<boolean> {
     return this.#sessions.revoke(id, options)
   }
@@ -111,8 +108,8 @@ export class Db {
   }
 
   /**
-   * The calls of a machine of your own (@coppice/machine), where the connection's group hosts one in
-   * place of the store.
+   * Returns the client of a user-defined state machine (@coppice/machine), if the connection's group hosts one instead
+   * of the KV store.
    */
   machine<Calls>(machine: { calls(clerk: ClerkLike): Calls }): Calls {
     return machine.calls(this.clerk)
@@ -123,10 +120,7 @@ export class Db {
     return new Bank(this.clerk, this.ports, options)
   }
 
-  /**
-   * Finds out what became of a request with the outcome `unknown`. Takes the error or its
-   * requestId.
-   */
+  /** Finds out whether a request with the outcome `unknown` was applied. Takes the error or its requestId. */
   async resolve(request: number | RequestName, options?: Options): Promise<Resolution> {
     checkOptions(options, KNOWN.call, 'resolve')
     const call: CallOptions = new Budget(this.clerk, this.ports, options).next('resolve')
@@ -134,9 +128,9 @@ export class Db {
   }
 
   /**
-   * True time, between `earliest` and `latest` (ms since 1970), by the clocks of the store's
-   * servers. `earliest` never goes back, whoever asks; `latest` is Infinity while no server was
-   * told how wrong its clock can be.
+   * Returns an interval that contains the true time, from `earliest` to `latest` (ms since 1970), by the clocks of the
+   * store's servers. `earliest` never decreases, across all clients. `latest` is Infinity unless a server was
+   * configured with its clock error.
    */
   async time(options?: Options): Promise<TimeRange> {
     checkOptions(options, KNOWN.call, 'time')
@@ -145,17 +139,17 @@ export class Db {
   }
 
   /**
-   * Gives everything back: the signals of its locks, leaderships and sessions are aborted at once,
-   * then the store is told, so that others need not wait for a ttl. That takes a second at most;
-   * then nothing is left open, and calls fail with CLOSED, those that wait for a lock too.
-   * `timeout` and `signal` cut the farewell short, they do not fail it.
+   * Releases all resources and closes the connection. The signals of its locks, leaderships and sessions are aborted at
+   * once, and the store is then notified, so that other clients need not wait for a ttl. This takes at most a second.
+   * Afterwards all calls fail with CLOSED, including those that wait for a lock. `timeout` and `signal` shorten the
+   * graceful close, but do not make it fail.
    */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.clerk, this.ports, options)
     let cancel: () => void = () => undefined
     const late = new Promise<void>((resolve) => (cancel = this.clerk.clock.after(FAREWELL_MS, resolve)))
     const farewell = Promise.race([belongingsOf(this.clerk).giveAllBack(), late])
-    // What could not be told ends by the store's time.
+    // Resources that could not be released expire in the store.
     await budget.within(farewell, 'close').catch(() => undefined)
     cancel()
     await this.clerk.close()

@@ -1,4 +1,4 @@
-// What the clients of vKV need besides a clerk. Production gives Node's own, the simulator its own.
+// The platform services that the clients of vKV need besides a clerk. Node and the simulator each supply their own.
 import type { AbortSignalLike, TextPort } from '@coppice/protocol'
 
 /** A signal and its trigger. */
@@ -7,17 +7,16 @@ export interface AbortHandle {
   abort(reason: unknown): void
 }
 
-/** What the store's clients need from their surroundings. The simulator passes its own. */
+/** The platform services that the store's clients need. The simulator passes its own. */
 export interface KvPorts {
   readonly text: TextPort
   /**
-   * Makes the signal of a lock or a session; by default a plain one (client/abort.ts). `look`
-   * aborts it if its time is over: to be called before the signal says anything. Node gives the
-   * platform's signal, which does so.
+   * Creates the signal of a lock or a session; the default is a plain one (client/calls/abort.ts). The signal must call
+   * `look`, which aborts it if it has expired, before it reports its state. Node supplies a native signal that does so.
    */
   readonly newAbort?: ((look: () => void) => AbortHandle) | undefined
-  /** What sessions of this process are called if nobody names them. */
+  /** The default name of this process's sessions. */
   readonly processName?: string | undefined
-  /** Keeps the process alive while a call waits without any open request; the answer ends it. */
+  /** Keeps the process alive while a call waits without an open request. Returns a function that ends this. */
   readonly hold?: (() => () => void) | undefined
 }

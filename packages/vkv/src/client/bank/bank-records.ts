@@ -1,18 +1,15 @@
-// What the bank keeps in the store, and the errors and outcomes of a transfer.
+// The bank's records in the store, and the errors and results of a transfer.
 //
 //   bank/account/<name>   decimal balance
-//   bank/intent/<source>  JSON Intent, while a transfer from this account is between its steps
-//   lock bank/<name>      held by whoever moves money from or to the account
+//   bank/intent/<source>  JSON Intent, while a transfer from this account is in progress
+//   lock bank/<name>      held by a client that moves money from or to the account
 import { CoppiceError, type Index } from '@coppice/protocol'
 
 export const ACCOUNT_PREFIX = 'bank/account/'
 export const INTENT_PREFIX = 'bank/intent/'
 export const LOCK_PREFIX = 'bank/'
 
-/**
- * A transfer that has begun: what was there before it, so that anyone can tell how far it came and
- * undo it.
- */
+/** A transfer in progress, with the state before it, so that any client can determine its progress and undo it. */
 export interface Intent {
   readonly source: string
   readonly target: string
@@ -22,7 +19,7 @@ export interface Intent {
   readonly targetVersion: Index
 }
 
-/** The result of a transfer. A refused one changed nothing. */
+/** The result of a transfer. A rejected transfer has changed nothing. */
 export type TransferResult =
   | { readonly ok: true; readonly sourceBalance: number; readonly targetBalance: number }
   /** The source has less than the amount; nothing changed. */
@@ -36,7 +33,7 @@ export interface Audit {
   readonly recovered: number
 }
 
-/** Places in a transfer between two steps, in their order; tests crash a client at each of them. */
+/** The points between the steps of a transfer, in order. Tests crash a client at each of them. */
 export const CRASH_POINTS = [
   'after first lock',
   'after second lock',

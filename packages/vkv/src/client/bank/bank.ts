@@ -24,9 +24,7 @@ import type { KvPorts } from '../ports.js'
 
 /** Options of a bank. */
 export interface BankOptions {
-  /**
-   * ttl of the locks: how long the accounts of a dead client's transfer stay blocked. Default 5 s.
-   */
+  /** The ttl of the locks, which is how long a crashed client's transfer blocks its accounts. Default 5 s. */
   readonly lockTtl?: Duration | undefined
   /** Called between the steps of a transfer; a test kills its client here. */
   readonly crashPoint?: ((point: CrashPoint) => void | Promise<void>) | undefined
@@ -39,8 +37,8 @@ interface Locked {
 }
 
 /**
- * Accounts in the store. If the client of a transfer dies, whoever next takes one of its locks
- * finishes or undoes the transfer.
+ * Accounts in the store. If a client crashes during a transfer, the next client that takes one of its locks finishes or
+ * undoes the transfer.
  */
 export class Bank {
   readonly #clerk: ClerkLike
@@ -55,7 +53,7 @@ export class Bank {
     this.#options = options
   }
 
-  /** Opens an account. Answers false, and leaves the balance, if the account exists already. */
+  /** Opens an account. Returns false, and leaves the balance unchanged, if the account already exists. */
   async open(account: string, balance: number, options?: Options): Promise<boolean> {
     if (account === '') throw bankError('an account needs a name', 'INVALID_ARGUMENT')
     if (!Number.isSafeInteger(balance) || balance < 0) {
@@ -83,9 +81,8 @@ export class Bank {
   }
 
   /**
-   * Moves money. Errors: INVALID_ARGUMENT, NOT_FOUND (unknown account), and those of any call; with
-   * outcome `unknown` the transfer was interrupted and is finished or undone by whoever next takes
-   * one of its locks.
+   * Moves money. Errors: INVALID_ARGUMENT, NOT_FOUND (unknown account), and those of any call. The outcome `unknown`
+   * means that the transfer was interrupted; the next client that takes one of its locks finishes or undoes it.
    */
   async transfer(source: string, target: string, amount: number, options?: Options): Promise<TransferResult> {
     if (source === target) throw bankError('source and target are the same account', 'INVALID_ARGUMENT')
@@ -96,8 +93,8 @@ export class Bank {
     const { locks } = await this.#lockAll([source, target], budget, (n) =>
       this.#reach(n === 0 ? 'after first lock' : 'after second lock'),
     )
-    // From the first write on the locks are abandoned on any failure, never released: the next
-    // holder must look for the intent.
+    // After the first write, a failure abandons the locks instead of releasing them, so that the next holder looks for
+    // the intent.
     let begun = false
     try {
       const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
@@ -120,8 +117,8 @@ export class Bank {
         targetVersion: to.version,
       }
       begun = true
-      // Each of the four writes carries both fences in its entry: a client that was paused past its
-      // locks cannot do the next step.
+      // Each of the four writes carries both fencing tokens, so a client that was paused until its locks expired cannot
+      // take the next step.
       await this.#write(kv, INTENT_PREFIX + source, JSON.stringify(intent), 0, budget)
       await this.#reach('after intent')
       await this.#write(kv, ACCOUNT_PREFIX + source, String(fromBalance - amount), from.version, budget)
@@ -137,15 +134,15 @@ export class Bank {
       await this.#release([locks[0]!], budget).catch(() => undefined)
       return { ok: true, sourceBalance: fromBalance - amount, targetBalance: toBalance + amount }
     } catch (error) {
-      // In the background: the caller learns at once, and a lock that cannot be given back expires.
+      // This runs in the background, so that the caller gets the error at once. A lock that cannot be returned expires.
       for (const lock of locks) void (begun ? lock.abandon() : lock.release()).catch(() => undefined)
       throw begun ? interrupted(error) : error
     }
   }
 
   /**
-   * Finishes or undoes every transfer whose client is gone, waits for the others, and answers how
-   * many there were.
+   * Finishes or undoes every transfer whose client has crashed, waits for the other transfers, and returns the number
+   * that it recovered.
    */
   async recover(options?: Options): Promise<number> {
     const budget = new Budget(this.#clerk, this.#ports, options)
@@ -171,7 +168,7 @@ export class Bank {
         const keys = accounts.map((account) => utf8Of(ACCOUNT_PREFIX + account, 'account', this.#ports.text))
         const guards = locked.locks.map((lock) => lock.guard)
         const reply = decodeManyReply(await this.#clerk.read(encodeGetMany(keys, guards), budget.next('audit')))
-        // A lock was lost meanwhile: what was read is no total.
+        // A lock was lost meanwhile, so the balances do not form a consistent total.
         if (reply.kind === 'fenced') continue
         if (reply.entries.length < keys.length) throw bankError('too many accounts for one audit', 'CONFLICT')
         let total = 0
@@ -186,9 +183,9 @@ export class Bank {
   }
 
   /**
-   * Takes the accounts' locks in byte order. An expired one may hide an interrupted transfer: then
-   * everything taken so far is given up, because that transfer's locks must be taken in byte order
-   * too, it is recovered, and we begin again.
+   * Takes the accounts' locks in byte order. An expired lock can indicate an interrupted transfer. All locks taken so
+   * far are then released, because that transfer's locks must be taken in byte order too; the transfer is recovered,
+   * and the loop starts again.
    */
   async #lockAll(
     accounts: readonly string[],
@@ -225,8 +222,8 @@ export class Bank {
   }
 
   /**
-   * Ends the interrupted transfer between two accounts, if there is one; false when somebody else
-   * did.
+   * Recovers the interrupted transfer between two accounts. Returns false if there is none, or if another client has
+   * recovered it.
    */
   async #recoverPair(pair: readonly [string, string], budget: Budget): Promise<boolean> {
     const locks: HeldLock[] = []
@@ -236,8 +233,8 @@ export class Bank {
       const found = (await this.#intents(budget)).filter(({ intent }) => pair.some((name) => names(intent, name)))
       const ours = found.find(({ intent }) => pair.every((name) => names(intent, name)))
       if (ours !== undefined) await this.#finish(ours.intent, ours.version, locks, budget)
-      // An intent with a third account means one more client died meanwhile; the lock stays
-      // suspect, and its next taker sees to it.
+      // An intent with a third account means that another client has crashed meanwhile. The lock stays suspect, and its
+      // next holder recovers that transfer.
       clean = found.length === (ours === undefined ? 0 : 1)
       return ours !== undefined
     } finally {
@@ -246,9 +243,8 @@ export class Bank {
   }
 
   /**
-   * With both locks in hand, versions tell how far the transfer came. Done again after a crash in
-   * here it does the same: the undo writes the balance that the intent names, and the intent goes
-   * last.
+   * With both locks held, the versions show how far the transfer got. This is idempotent after a crash: the undo writes
+   * the balance that the intent records, and the intent is deleted last.
    */
   async #finish(intent: Intent, version: Index, locks: readonly HeldLock[], budget: Budget): Promise<void> {
     const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
@@ -283,7 +279,7 @@ export class Bank {
 
   async #write(kv: Kv, key: string, value: string, ifVersion: Index, budget: Budget): Promise<void> {
     const written = await kv.put(key, value, { ...budget.rest('bank'), ifVersion })
-    // Nobody else writes under these locks, unless by hand and past the bank.
+    // No other client writes under these locks, unless it bypasses the bank.
     if (!written.ok) throw bankError(`${JSON.stringify(key)} was changed without its lock`, 'CONFLICT')
   }
 
@@ -292,10 +288,7 @@ export class Bank {
     return acquireLock(this.#clerk, this.#ports, LOCK_PREFIX + account, { ...budget.rest('bank'), ttl })
   }
 
-  /**
-   * Gives all of them back, whatever is left of the call's time; only the waiting for it ends with
-   * that.
-   */
+  /** Releases all locks regardless of the call's deadline, which limits only the wait for the replies. */
   async #release(locks: readonly HeldLock[], budget: Budget): Promise<void> {
     await budget.within(Promise.all([...locks].reverse().map((lock) => lock.release())), 'bank')
   }

@@ -1,7 +1,6 @@
-// The holder of a client cache's leases (PROTOCOL 9): opened when it is first needed, kept while it
-// is used, told by a watch which of its leases a writer waits for. Its time counts by this
-// process's own clock from the sending of each operation, so it ends here before it ends by the
-// log's.
+// The holder of a client cache's leases (PROTOCOL 9). It is opened on first use and kept alive while it is used, and a
+// watch notifies it of the leases that a writer waits for. Its time is measured on this process's clock from the
+// sending of each operation, so it expires here before it expires in the log's time.
 import { isPermanent, latestOf, Tenure, trustedUntil, type Change, type Index, type Millis } from '@coppice/protocol'
 import type { CallOptions, ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import {
@@ -22,25 +21,20 @@ import { belongingsOf, FAREWELL_MS } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 
-/** Operations that keep the holder, in one ttl. */
+/** The number of keep-alives per ttl. */
 const KEEPS = 3
-/** Unused for so many of its ttls, and no less than so long, a holder is given up, ms. */
+/** A holder is closed after it has been unused for IDLE_TTLS of its ttls, and at least for MIN_IDLE_MS. */
 const IDLE_TTLS = 10
 const MIN_IDLE_MS = 10_000
-/**
- * Leases of entries that were dropped for want of room are given back so many together, or with the
- * next keep.
- */
+/** The leases of evicted entries are returned in batches of this size, or with the next keep-alive. */
 const LAZY_FORGETS = 100
 
 /** A write of this connection may be waiting for these very leases, so their upkeep must not wait for it. */
 const UNORDERED = { ordered: false } as const
 
-/** What the holder tells its cache. */
+/** The events that the holder reports to its cache. */
 export interface LeaseEvents {
-  /**
-   * The lease on this key is revoked by entry `index`: what was granted before it is worth nothing.
-   */
+  /** Entry `index` has revoked the lease on this key. Any lease that was granted before it is void. */
   revoked(key: Uint8Array, index: Index): void
   /** The same for all keys. */
   allRevoked(index: Index): void
@@ -68,23 +62,21 @@ export class CacheHolder {
     this.#events = events
   }
 
-  /** 0: there is none now. */
+  /** The holder's id, or 0 if none is open. */
   get id(): Index {
     return this.#id
   }
 
-  /**
-   * Whether leases of this holder are certainly in force; `latest`: the latest that it can be now.
-   */
+  /** Whether this holder's leases are certainly in force. `latest` is an upper bound on the present time. */
   valid(latest: Millis): boolean {
     return this.#tenure.holds(latest)
   }
 
-  /** The holder, opened if there is none; 0: the store has too many. */
+  /** Returns the holder's id, and opens a holder if needed. Returns 0 if the store has too many. */
   async ensure(budget: Budget): Promise<Index> {
     this.#usedAt = latestOf(this.#clerk.clock)
     if (this.#id !== 0 || this.#unwanted) return this.#id
-    // It is everybody's: it goes on when the one who asked first gives up.
+    // All callers share this attempt, so it continues when the first caller gives up.
     this.#opening ??= belongingsOf(this.#clerk)
       .track(this.#open())
       .finally(() => (this.#opening = undefined))
@@ -106,7 +98,7 @@ export class CacheHolder {
     this.#id = id
     belongingsOf(this.#clerk).add(this.#giveBack)
     this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
-    // After a sleep the next keep would come too late.
+    // After the host has slept, the next keep-alive would come too late.
     this.#cancelJumps = this.#clerk.clock.onJump?.(() => this.#keepLater(id, 0))
     const filter = { stream: STREAM_CACHES, topic: topicOfHolder(id), exact: true, from: id + 1 }
     try {
@@ -122,24 +114,25 @@ export class CacheHolder {
     return id
   }
 
-  /** A read was answered under its leases. */
+  /** Records that a read was answered under the holder's leases. */
   used(latest: Millis): void {
     this.#usedAt = latest
   }
 
-  /** Part of a time by the log's clock that has surely not passed when it has passed here. */
+  /** Shortens a duration on the log's clock so that it certainly elapses here first. */
   #safeMs(ms: number): number {
     return safeTtlMs(ms, paramsOf(this.#clerk))
   }
 
   /**
-   * When a key that lives `restMs` more by the log may end, for an answer to what was sent then.
+   * The earliest time at which a key can expire, given that it had `restMs` left in the reply to a request sent at
+   * `sentAt`.
    */
   endOf(sentAt: Millis, restMs: number): Millis {
     return trustedUntil(sentAt, this.#safeMs(restMs))
   }
 
-  /** Gives the lease on a key back. `lazily`: nobody waits for it. */
+  /** Returns the lease on a key. `lazily` means that no writer is waiting for it. */
   forget(key: Uint8Array, upTo: Index, lazily: boolean): void {
     if (this.#id === 0) return
     this.#forgets.push({ key, upTo })
@@ -149,19 +142,21 @@ export class CacheHolder {
     this.#clerk.clock.endOfTurn(() => this.flush())
   }
 
-  /** Returns the leases that were forgotten. `ordered`: they must arrive before the next write of this connection. */
+  /**
+   * Returns the forgotten leases to the store. With `ordered`, they arrive before the next write of this connection.
+   */
   flush(ordered = false): void {
     this.#flushing = false
     const id = this.#id
     while (id !== 0 && this.#forgets.length > 0) {
       const some = this.#forgets.splice(0, MAX_FORGET)
-      // A lease that cannot be given back holds a writer up: then all end together.
+      // A lease that cannot be returned would block a writer, so the whole holder is closed instead.
       this.#clerk.submit(encodeCacheForget(id, some), ordered ? undefined : UNORDERED).catch(() => this.lose(id))
     }
     this.#forgets = []
   }
 
-  /** Ends it; the leases go back. */
+  /** Closes the holder and returns its leases. */
   close(budget: Budget): Promise<void> {
     return this.#close(budget.next('cache'))
   }
@@ -202,7 +197,7 @@ export class CacheHolder {
       if (id !== this.#id) return
       if (status === KEEP_UNKNOWN) return this.lose(id)
       if (status === KEEP_REVOKED) {
-        // What the watch should have told was lost or is late: the writers must not wait for it.
+        // A revocation from the watch was lost or is late. Writers must not wait for it.
         this.#events.allRevoked(index)
         this.#clerk.submit(encodeCacheDrop(id, index), UNORDERED).catch(() => this.lose(id))
       }
@@ -216,7 +211,7 @@ export class CacheHolder {
     }
   }
 
-  /** Gives the holder of this id up; the next read opens another. */
+  /** Discards the holder with this id. The next read opens another. */
   lose(id: Index): void {
     if (id !== this.#id) return
     this.#end()
@@ -227,7 +222,7 @@ export class CacheHolder {
     belongingsOf(this.#clerk)
       .track(this.#clerk.submit(encodeCacheClose(id), UNORDERED))
       .catch(() => {
-        // It ends by the log's time.
+        // The holder expires in the log's time anyway.
       })
   }
 

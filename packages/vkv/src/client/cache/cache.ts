@@ -1,6 +1,5 @@
-// The client cache that stays linearizable (PROTOCOL 9; Grove §6.2). A key is answered from memory
-// while it is leased. The store refuses a write to a leased key, whoever makes it, until the leases
-// are given back or have ended.
+// The linearizable client cache (PROTOCOL 9; Grove §6.2). A key is served from memory while it is leased. The store
+// blocks every write to a leased key until the leases are returned or have expired.
 import { latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import {
@@ -24,14 +23,14 @@ import type { KvPorts } from '../ports.js'
 /** Options of `db.cached`. */
 export interface CacheOptions<V = string> {
   /**
-   * For how long a client that has died or is cut off may hold up a write to what it has cached;
-   * one that lives answers within a round trip. It is renewed while the cache is used. Default 1 s,
-   * 100 ms to 60 s.
+   * The longest time for which a crashed or partitioned client can delay a write to a key that it has cached. A live
+   * client returns its lease within a round trip. The lease is renewed while the cache is used. Default 1 s; from 100
+   * ms to 60 s.
    */
   readonly lease?: Duration | undefined
   /** Entries kept in memory. Default 10,000. */
   readonly max?: number | undefined
-  /** The store that it caches. Default: `db.kv`. */
+  /** The view of the store to cache. Default: `db.kv`. */
   readonly of?: Kv<string, V> | undefined
 }
 
@@ -40,20 +39,20 @@ const DEFAULT_MAX = 10_000
 const HIGHEST_INDEX = Number.MAX_SAFE_INTEGER
 
 interface Cached {
-  /** Of the entry that granted the lease. */
+  /** The index of the entry that granted the lease. */
   readonly index: Index
-  /** The value's bytes; undefined: there is none, which is cached too. */
+  /** The value's bytes, or undefined for a missing key, which is cached too. */
   readonly bytes: Uint8Array | undefined
-  /** The value, if nobody can change it; else it is decoded anew for each answer. */
+  /** The decoded value if it is a string, which is immutable. Other values are decoded for each read. */
   readonly text: string | undefined
-  /** When the key may end by its ttl, in the time of `latestOf`. */
+  /** The earliest time at which the key's ttl can expire, on the clock of `latestOf`. */
   readonly until: Millis
 }
 
-/** A lease that was asked for. */
+/** A lease request in flight. */
 interface Flight {
   readonly done: Promise<void>
-  /** Revoked by this entry while it was under way. */
+  /** The index of the entry that revoked the lease while the request was in flight. */
   revokedAt: Index
 }
 
@@ -71,10 +70,7 @@ export class Cache<V = string> {
   readonly #kv: Kv<string, V>
   readonly #max: number
   readonly #holder: CacheHolder
-  /**
-   * By the key as it is in the store, in the order of last use, so that the first is the one to
-   * drop.
-   */
+  /** The entries by their stored key, least recently used first. */
   readonly #entries = new Map<string, Cached>()
   readonly #flights = new Map<string, Flight>()
 
@@ -114,19 +110,19 @@ export class Cache<V = string> {
     return Promise.resolve(this.#valueOf(name, cached))
   }
 
-  /** Writes the key, after other clients have given up their cached values of it. */
+  /** Writes the key, after other clients have dropped their cached values of it. */
   async put(key: string, value: V, options?: Options & OrderOptions): Promise<void> {
     this.#giveBack(key)
     await this.#kv.put(key, value, options)
   }
 
-  /** Deletes the key, after other clients have given up their cached values of it. */
+  /** Deletes the key, after other clients have dropped their cached values of it. */
   async delete(key: string, options?: Options & OrderOptions): Promise<void> {
     this.#giveBack(key)
     await this.#kv.delete(key, options)
   }
 
-  /** Empties the cache and gives its leases back. Later reads go to the store. */
+  /** Empties the cache and returns its leases. Later reads go to the store. */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.#clerk, this.#ports, options)
     await this.#holder.close(budget)
@@ -139,8 +135,7 @@ export class Cache<V = string> {
     const other = this.#flights.get(name)
     if (other !== undefined) {
       await budget.within(other.done, 'cached read')
-      // The lease it came with is in force now, so the value is the present one. Without it that is
-      // not known.
+      // If the other request's lease is in force now, its value is current. Without the lease that is unknown.
       const cached = this.#lookUp(name)
       if (cached !== undefined) return this.#valueOf(name, cached)
     }
@@ -156,7 +151,7 @@ export class Cache<V = string> {
         await this.#clerk.submit(encodeCacheLease(holder, keyBytes), { ...budget.next('cached read'), ordered: false }),
       )
       if (reply.status === LEASE_UNKNOWN) this.#holder.lose(holder)
-      // The answer leaves out a value that is too large to be leased, also to a holder that has ended.
+      // The reply omits a value that is too large to be leased, also if the holder has expired.
       const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
       if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
       const bytes = reply.found?.value
@@ -176,8 +171,7 @@ export class Cache<V = string> {
   #lookUp(name: string): Cached | undefined {
     const cached = this.#entries.get(name)
     if (cached === undefined) return undefined
-    // The time is read after the entry: a pause between the two can only make the answer "no
-    // longer".
+    // The clock is read after the entry, so a pause between the two can only make the entry count as expired.
     const latest = latestOf(this.#clerk.clock)
     if (!this.#holder.valid(latest)) return undefined
     this.#entries.delete(name)
@@ -202,7 +196,7 @@ export class Cache<V = string> {
     this.#holder.forget(this.#ports.text.encode(oldest[0]), oldest[1].index, true)
   }
 
-  /** A write of one's own need not wait for one's own lease. */
+  /** Returns this cache's lease first, so that its own write does not wait for it. */
   #giveBack(key: string): void {
     const name = this.#kv.view.prefix + key
     const flight = this.#flights.get(name)
@@ -210,7 +204,7 @@ export class Cache<V = string> {
     const cached = this.#entries.get(name)
     if (cached === undefined) return
     this.#entries.delete(name)
-    // Only the lease that is known: one that is asked for later may be granted before this arrives.
+    // Return only the known lease, because a later one can be granted before this request arrives.
     this.#holder.forget(this.#ports.text.encode(name), cached.index, true)
     this.#holder.flush(true)
   }

@@ -33,7 +33,7 @@ class PlainSignal implements AbortSignalLike {
   }
 }
 
-/** `look` may abort it, and is called whenever somebody asks whether it is aborted. */
+/** `look` is called whenever `aborted` is read, and can abort the signal. */
 export function plainAbort(look?: () => void): AbortHandle {
   const signal = new PlainSignal(look)
   return { signal, abort: (reason) => signal.abort(reason) }

@@ -1,5 +1,4 @@
-// One deadline over several calls to the clerk and the pauses between them: `timeout` covers the
-// whole call.
+// One deadline for several calls to the clerk and the pauses between them, so that `timeout` covers the whole call.
 import {
   CoppiceError,
   whenAborted,
@@ -16,15 +15,15 @@ import type { KvPorts } from '../ports.js'
 /** Options of every call. */
 export interface Options {
   readonly signal?: AbortSignalLike | undefined
-  /** Covers the whole call, connecting and retrying included; default: the connection's (10 s). */
+  /** The timeout of the whole call, including connecting and retries. Default: the connection's timeout (10 s). */
   readonly timeout?: Duration | undefined
 }
 
-/** What errors say of the call that they end. */
+/** The details of a call that its errors report. */
 export interface Tried {
-  /** Requests that it has begun. */
+  /** The number of requests that the call has started. */
   readonly attempts: number
-  /** Newest that is known; undefined: none. */
+  /** The newest known epoch, if any. */
   readonly epoch: Epoch | undefined
 }
 
@@ -35,7 +34,7 @@ export class Budget {
   readonly ordered: boolean | undefined
   readonly #clerk: ClerkLike
   readonly #hold: KvPorts['hold']
-  /** Calls of the clerk that this one has begun. */
+  /** The number of clerk calls that this call has started. */
   #calls = 0
 
   constructor(clerk: ClerkLike, ports: KvPorts, options: Options & { readonly ordered?: unknown } = {}, extraMs = 0) {
@@ -55,13 +54,14 @@ export class Budget {
     return this.#calls
   }
 
-  /** What an error says of this call. */
+  /** The details that an error of this call reports. */
   get tried(): Tried {
     return { attempts: this.#calls, epoch: this.#clerk.configuration?.epoch }
   }
 
   /**
-   * Options of the next call. Throws TIMEOUT when the time is up; `what` says what was being done.
+   * Returns the options of the next clerk call. Throws TIMEOUT after the deadline; `what` names the operation in the
+   * error.
    */
   next(what: string): SubmitOptions {
     const timeoutMs = this.deadline - this.#clerk.clock.now()
@@ -77,11 +77,11 @@ export class Budget {
   }
 
   /**
-   * What others wait for too: rejects with ABORTED or TIMEOUT when this call is over, while the
-   * work goes on.
+   * Waits for work that other calls share. Rejects with ABORTED or TIMEOUT when this call ends, while the work
+   * continues.
    */
   within<T>(work: Promise<T>, what: string): Promise<T> {
-    // Whoever gives up leaves nobody to hear how the work fails.
+    // If this caller gives up, a later failure of the work must not be an unhandled rejection.
     work.catch(() => undefined)
     return new Promise((resolve, reject) => {
       if (this.signal?.aborted === true) return reject(aborted(this.#clerk, this.signal, what, this.#calls))
@@ -110,14 +110,14 @@ export class Budget {
     })
   }
 
-  /** How the call ends when its time is up before anything of it may have been applied. */
+  /** The error of a call that times out before any of it can have been applied. */
   timedOut(what: string): CoppiceError {
     const details = { code: 'TIMEOUT', outcome: 'not-applied', retryable: true, ...this.tried } as const
     return new CoppiceError(`${what}: the timeout has expired`, details)
   }
 }
 
-/** How a call ends whose signal was aborted. `attempts`: made so far. */
+/** The error of a call whose signal was aborted. `attempts` is the number made so far. */
 export function aborted(
   clerk: ClerkLike,
   signal: AbortSignalLike | undefined,
@@ -129,10 +129,7 @@ export function aborted(
   return new CoppiceError(`${what}: aborted`, details)
 }
 
-/**
- * Waits for `ms`, or less when the signal is aborted: then it rejects with an AbortError.
- * `attempts`: made so far, for the error.
- */
+/** Waits for `ms`, or rejects with an AbortError when the signal is aborted. The error reports `attempts`. */
 export function pause(
   clerk: ClerkLike,
   hold: KvPorts['hold'],

@@ -1,7 +1,7 @@
-// Durations in the options of the store's calls. A mistake names the option.
+// Parses the durations in the options of calls. An error names the option.
 import { CoppiceError, parseDuration, type Duration } from '@coppice/protocol'
 
-/** Milliseconds of a duration. `what` names the option in the error. */
+/** Converts a duration to milliseconds. `what` names the option in the error. */
 export function durationMs(duration: Duration, what: string): number {
   const ms = parseDuration(duration)
   if (ms !== undefined) return ms

@@ -1,17 +1,17 @@
-// What a connection has in the store and gives back when it is closed: locks, places in queues,
-// sessions, leases of caches. Whoever believes in one of them is told before the store is.
+// The resources that a connection holds in the store and releases when it is closed: locks, places in queues, sessions
+// and cache leases. Their local users are notified before the store is.
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 
-/** So long a farewell takes at most; what the store was not told of by then ends by its time. */
+/** The longest time that a graceful close takes. Resources that were not released by then expire by their ttl. */
 export const FAREWELL_MS: Millis = 1_000
 
-/** Ends one belonging here, at once, and then tells the store. */
+/** Ends one resource locally at once, and then notifies the store. */
 type GiveBack = () => Promise<unknown>
 
 const byClerk = new WeakMap<ClerkLike, HeldResources>()
 
-/** Those of one connection. */
+/** Returns the resources of one connection. */
 export function belongingsOf(clerk: ClerkLike): HeldResources {
   let belongings = byClerk.get(clerk)
   if (belongings === undefined) byClerk.set(clerk, (belongings = new HeldResources()))
@@ -22,7 +22,7 @@ export class HeldResources {
   readonly #all = new Set<GiveBack>()
   #farewell: Promise<void> | undefined
 
-  /** The connection is being closed: nothing may be taken any more. */
+  /** Whether the connection is being closed. No resource may be acquired then. */
   get closing(): boolean {
     return this.#farewell !== undefined
   }
@@ -36,8 +36,8 @@ export class HeldResources {
   }
 
   /**
-   * Work that may leave something in the store: the farewell waits until it has settled, and gives
-   * back what came of it.
+   * Tracks work that can leave a resource in the store. A graceful close waits until it has settled, and then releases
+   * that resource.
    */
   async track<T>(work: Promise<T>): Promise<T> {
     const settled = (): Promise<unknown> => work
@@ -50,21 +50,21 @@ export class HeldResources {
   }
 
   /**
-   * Tracks a request that gives something back. One that is made once the farewell has begun fails
-   * no more than that does: what it names was given back, or ends by its time.
+   * Tracks a request that releases a resource. Once a graceful close has begun, such a request cannot fail, because its
+   * resource was released or will expire.
    */
   async returning(request: Promise<unknown>): Promise<void> {
     await this.track(this.closing ? request.catch(() => undefined) : request)
   }
 
   /**
-   * Everything ends here before this returns its promise, which resolves when the store was told of
-   * all, as far as it could be.
+   * Ends all resources locally before it returns. The promise resolves when the store has been notified of all that it
+   * could be.
    */
   giveAllBack(): Promise<void> {
     if (this.#farewell !== undefined) return this.#farewell
-    // Whoever closes it again, perhaps because something of it has just ended, waits for the same
-    // farewell and cuts nothing short.
+    // A second close, perhaps from the listener of a signal that was just aborted, waits for the same graceful close
+    // and does not cut it short.
     let follow!: (farewell: Promise<void>) => void
     this.#farewell = new Promise((resolve) => (follow = resolve))
     follow(this.#giveAllBack())
@@ -72,7 +72,7 @@ export class HeldResources {
   }
 
   async #giveAllBack(): Promise<void> {
-    // What is settled meanwhile may have left something more.
+    // Work that settles meanwhile can leave further resources.
     while (this.#all.size > 0) {
       const some = [...this.#all]
       this.#all.clear()
@@ -82,8 +82,8 @@ export class HeldResources {
 }
 
 /**
- * How a call ends that waited for something when its connection was closed. `what` names it;
- * `cause`: how its last request ended.
+ * The error of a call that was waiting when its connection was closed. `what` names the call, and `cause` is the error
+ * of its last request.
  */
 export function closedError(what: string, cause?: CoppiceError): CoppiceError {
   const details = {

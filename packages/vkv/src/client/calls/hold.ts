@@ -1,24 +1,21 @@
-// What the store keeps for this process as long as it is asked to, a lock or a session: whoever
-// looks at its signal looks at the clock, and whoever listens is told by a timer, also after the
-// machine has slept.
+// A lock or a session, which the store keeps while this process renews it. Reading its signal checks the clock, and a
+// timer notifies its listeners, also after the host has slept.
 import { latestOf, Tenure, type AbortSignalLike, type Clock, type CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { plainAbort } from './abort.js'
 
-/** Its owner. */
+/** The owner of a hold. */
 export interface HoldOwner {
-  /** Its time is over as far as is known here: must end it. */
+  /** The hold has expired by the local clock, and the owner must end it. */
   late(): void
   /** The connection has met a permanent error: the owner must end the hold with that error. */
   failed(error: CoppiceError): void
-  /**
-   * The machine's clocks have jumped, and less may be left than was thought: time to ask the store.
-   */
+  /** The host's clocks have jumped, so less time can remain than expected. The owner should renew now. */
   hurry?(): void
 }
 
-/** Something held, with a signal that is aborted before it can be another's. */
+/** A held resource, with a signal that is aborted before another client can acquire it. */
 export class Hold {
   readonly #clock: Clock
   readonly #owner: HoldOwner
@@ -29,9 +26,7 @@ export class Hold {
   readonly #cancelJumps: () => void
   readonly #cancelFailure: (() => void) | undefined
 
-  /**
-   * `sentAt`: the latest that it could be when the store was asked for it, for `forMs` from then.
-   */
+  /** `sentAt` is an upper bound on the time at which the request was sent. The hold lasts `forMs` from then. */
   constructor(clerk: ClerkLike, ports: KvPorts, owner: HoldOwner, sentAt: Millis, forMs: Millis) {
     const { clock } = clerk
     this.#clock = clock
@@ -47,28 +42,28 @@ export class Hold {
     return this.#abort.signal
   }
 
-  /** Whether it is certainly held now. Looking is what ends it. */
+  /** Whether the resource is certainly held now. Reading this ends a hold that has expired. */
   get valid(): boolean {
     if (!this.#over && !this.#tenure.holds(latestOf(this.#clock))) this.#owner.late()
     return !this.#over
   }
 
-  /** For how long it is certainly still held unless it is prolonged; 0: not any more. */
+  /** The time for which the resource is certainly held without a renewal, or 0 if it is not held. */
   get leftMs(): Millis {
     return this.valid ? Math.max(0, this.#tenure.until - latestOf(this.#clock)) : 0
   }
 
-  /** When it ends as far as is known, in the time of `latestOf`. */
+  /** The known end of the hold, on the clock of `latestOf`. */
   get until(): Millis {
     return this.#tenure.until
   }
 
-  /** It was prolonged by what was sent at `sentAt`. */
+  /** Records a renewal that was sent at `sentAt`. */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#tenure.prolong(sentAt, forMs)
   }
 
-  /** Nobody may believe in it any more. */
+  /** Ends the hold and aborts its signal. */
   end(reason: unknown): void {
     if (this.#over) return
     this.#over = true
@@ -78,10 +73,7 @@ export class Hold {
     this.#abort.abort(reason)
   }
 
-  /**
-   * One timer for the end as it was known when it was set: what was prolonged meanwhile gets
-   * another one then.
-   */
+  /** Sets one timer for the known end. If the hold was renewed meanwhile, the timer is set again when it fires. */
   #arm(): void {
     const leftMs = Math.max(0, this.#tenure.until - latestOf(this.#clock))
     this.#cancelTimer = this.#clock.after(leftMs, () => {

@@ -1,5 +1,4 @@
-// Refuses options that do not exist. If a misspelt `ttl` were ignored, a key that was to end would
-// stay.
+// Rejects unknown options. If a misspelt `ttl` were ignored, a key that should expire would stay forever.
 import { invalid, kindOf } from '../values/codecs.js'
 
 const CALL = ['signal', 'timeout']
@@ -38,8 +37,7 @@ export const KNOWN = {
 } as const
 
 /**
- * Throws INVALID_ARGUMENT naming the option that is not known, or what was given instead of
- * options.
+ * Throws INVALID_ARGUMENT for an unknown option, or for options that are not an object. The error names the mistake.
  */
 export function checkOptions(options: object | undefined, known: ReadonlySet<string>, what: string): void {
   if (options === undefined) return

@@ -1,4 +1,4 @@
-// Asks for the past, as often as it takes: a replica looks through its history part by part.
+// Sends a point-in-time read, and repeats it while the replica searches its history in steps.
 import { CompactedError, CoppiceError, type Index, type Reader } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { decodePastStatus } from '../../core/wire/past-replies.js'
@@ -7,15 +7,15 @@ import { invalid } from '../values/codecs.js'
 import { readOptions, type ReadOptions } from './kv-types.js'
 
 export interface PastAnswer {
-  /** Stands at the answer. */
+  /** A reader that is positioned at the result. */
   readonly r: Reader
-  /** Index below which everything that the answer depends on lies. */
+  /** The result depends only on entries below this index. */
   readonly index: Index
 }
 
 /**
- * `wanted`: which moment it is about, for errors, such as 'at index 5'. Errors: those of any read;
- * CompactedError, INVALID_ARGUMENT.
+ * `wanted` describes the point in time for errors, such as 'at index 5'. Errors: those of any read, CompactedError and
+ * INVALID_ARGUMENT.
  */
 export async function askPast(
   clerk: ClerkLike,
@@ -42,7 +42,7 @@ export async function askPast(
       case 'ahead':
         if (consistency !== 'stale')
           throw invalid(`the store ${wanted} is wanted, but the newest entry of its log is ${status.index}`)
-        // That replica may only be behind.
+        // That replica may just be lagging.
         consistency = 'linearizable'
     }
   }

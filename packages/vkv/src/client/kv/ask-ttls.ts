@@ -1,22 +1,22 @@
-// Reads that also say when keys end. Replicas of an older release do not know them and are asked in
-// the older way, which says nothing of that.
+// Reads that also return the ttls of keys. Replicas of an older release do not support them, and are sent the older
+// query, which returns no ttls.
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike, ReadAnswer, ReadOptions } from '@coppice/clerk/core'
 import { encodeEntry, encodeGet } from '../../core/wire/queries.js'
 import { decodeEntryReply, decodeGetReply, type Found } from '../../core/wire/replies.js'
 
-/** For so long after a refusal nobody is asked in the newer way. */
+/** After a replica has rejected the newer query, it is not tried again for this long. */
 const OLDER_MS = 60_000
 
 const olderUntil = new WeakMap<ClerkLike, Millis>()
 
-/** An answer, and whether it says when keys end. */
+/** A reply, and whether it includes ttls. */
 export interface TtlAnswer {
   readonly answer: ReadAnswer
   readonly ttls: boolean
 }
 
-/** `query` makes the one or the other; `next`: options of the next read. */
+/** `query` builds the query with or without ttls, and `next` returns the options of the next read. */
 export async function askTtls(
   clerk: ClerkLike,
   query: (ttls: boolean) => Uint8Array,
@@ -33,7 +33,7 @@ export async function askTtls(
   return { answer: await clerk.readAnswer(query(false), next()), ttls: false }
 }
 
-/** One key. `keyOnly`: whether it is there. */
+/** Reads one key. With `keyOnly`, only its existence is read. */
 export async function askEntry(
   clerk: ClerkLike,
   key: Uint8Array,

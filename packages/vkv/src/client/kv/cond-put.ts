@@ -1,5 +1,5 @@
-// condPut: the store compares bytes. When they differ, the client looks whether they mean the same
-// to its codec, and if so it exchanges the value under the version at which it found it.
+// Compare-and-swap by value. The store compares bytes. If they differ, the client checks whether its codec considers
+// them equal, and if so swaps the value on the condition of the version that it found.
 import { CoppiceError, copyOf, type Index } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
@@ -9,18 +9,15 @@ import type { PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
 import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
 
-/**
- * What it came to, and the value as it was written: the caller may have written over its own bytes
- * since.
- */
+/** The reply, and the value as it was written, because the caller can have changed its own bytes since. */
 export interface Exchanged {
   readonly reply: Written
   readonly written: Uint8Array | undefined
 }
 
 /**
- * `from`: undefined: the key is to be missing. `to`: undefined: it is to be deleted. `exact`: the
- * bytes were given, and nothing else equals them.
+ * An undefined `from` requires a missing key, and an undefined `to` deletes the key. `exact` means that bytes were
+ * given, which equal only identical bytes.
  */
 export interface Exchange {
   readonly key: Uint8Array
@@ -41,11 +38,11 @@ export async function exchange<K, V>(
   const lifetime = lifetimeOf(options)
   const first = encodeCondPut(key, wanted.from, wanted.to, writing.guards, lifetime)
   const to = wanted.to && writtenOf(first, wanted.to)
-  // What a codec has made may be written over when it is used again.
+  // A codec can reuse its output buffer at its next call.
   const from = view.isWeighed && wanted.from !== undefined ? copyOf(wanted.from) : wanted.from
   const submit = (operation: Uint8Array): Promise<Written> => submitWrite(writing, operation, budget, 'condPut')
-  // Under an idempotency key this is an update: its repetition finds another version, and is the
-  // same all the same.
+  // A retry may carry a different `ifVersion`. Mark the write as an update, so that the server deduplicates it by key
+  // instead of reporting IDEMPOTENCY_CONFLICT.
   const swap = (ifVersion: Index): Promise<Written> => {
     const conditions = { ifVersion, guards: writing.guards }
     const operation = to === undefined ? encodeDelete(key, conditions) : encodePut(key, to, conditions, lifetime)

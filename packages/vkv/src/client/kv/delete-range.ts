@@ -1,5 +1,5 @@
-// Deletes all keys of a range: one entry of the log after the other, each of a bounded number of keys,
-// until all that were there at the first one are gone.
+// Deletes all keys of a range in consecutive log entries, each with a bounded number of keys, until every key that
+// existed at the first entry is gone.
 import type { Index } from '@coppice/protocol'
 import { decodeDeleteRangeReply, encodeDeleteRange, isRangeUnfinished } from '../../core/wire/delete-range.js'
 import type { KeySpan } from '../../core/wire/queries.js'
@@ -10,17 +10,17 @@ import type { Writing } from './submit-write.js'
 
 const WHAT = 'deleteRange'
 
-/** What the deletion of a range came to. */
+/** The result of deleting a range. */
 export interface DeletedRange {
-  /** Number of keys. */
+  /** The number of deleted keys. */
   readonly deleted: number
-  /** Index of the first entry that deleted some: the range was whole right before it. */
+  /** The index of the first entry of the deletion. The range was intact just before it. */
   readonly first: Index
-  /** Index of the last one. */
+  /** The index of the last entry of the deletion. */
   readonly version: Index
 }
 
-/** Errors: those of any write. What was deleted before one stays deleted. */
+/** Errors: those of any write. Keys that were deleted before an error stay deleted. */
 export async function deleteRange(
   { clerk, text, guards }: Writing,
   span: KeySpan,

@@ -1,6 +1,6 @@
-// Plain gets and puts, which are most of what stores do. They are written where they are sent from
-// and answered where the reply arrived, so that a call costs little more than its promise. Calls
-// with conditions, guards or large values take the longer way in kv.ts.
+// Plain gets and puts, which are most of a store's traffic. They are encoded directly into the send buffer and decoded
+// from the receive buffer, so that a call costs little more than its promise. Calls with conditions, guards or large
+// values take the general path in kv.ts.
 import {
   CoppiceError,
   copyOf,
@@ -29,14 +29,14 @@ import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
 
 /**
- * Larger bytes go the longer way: what the answer holds of them is copied when it is there, not for
- * as long as the call lasts.
+ * Larger byte values take the general path, which copies the value for the result when the reply arrives instead of
+ * holding a copy during the call.
  */
 const HOT_VALUE_BYTES = 8 * 1024
-/** Up to here writing characters by hand beats a call into native code. */
+/** Up to this length, encoding characters in JavaScript is faster than a call into native code. */
 const SHORT_TEXT = 160
 
-/** What a put answers, while its version is still to come. */
+/** The result of a put. Its version is filled in when the reply arrives. */
 interface Written<K, V> {
   readonly key: K
   readonly value: V
@@ -44,7 +44,7 @@ interface Written<K, V> {
   next: Index
 }
 
-/** `made`: what a codec has made of the value; undefined: the value is text or bytes. */
+/** `made` is the codec's encoding of the value, or undefined if the value is a string or bytes. */
 type WriteAgain<K, V> = (
   written: Written<K, V>,
   budget: Budget | undefined,
@@ -65,7 +65,7 @@ export class HotPath<K, V> {
   readonly #prefix: string
   readonly #keys: PlaceCodec<K>
   readonly #values: PlaceCodec<V>
-  /** Keys are text: one that is ASCII is what its bytes would be decoded to. */
+  /** Whether keys are strings. An ASCII key then equals the decoding of its bytes. */
   readonly #textKeys: boolean
   readonly #plainKeys: boolean
   readonly #byteValues: boolean
@@ -73,7 +73,7 @@ export class HotPath<K, V> {
   readonly #again: WriteAgain<K, V>
   readonly #decodePut: DecodePut<K, V>
 
-  /** `again` repeats a put that cache leases have blocked. It must take the put's place in the order at once. */
+  /** `again` repeats a put that cache leases have blocked, and must take the put's place in the write order at once. */
   constructor(clerk: ClerkLike, view: View<K, V>, again: WriteAgain<K, V>) {
     const { text, keys, values, prefix } = view
     this.#again = again
@@ -86,8 +86,8 @@ export class HotPath<K, V> {
     this.#keys = placeCodec(keys)
     this.#values = placeCodec(values)
     this.#textKeys = this.#keys.toText !== undefined
-    // What a user's own codec says to the key is said when the answer is there. Of bytes a prefix
-    // must be cut off again.
+    // A user's key codec must decode the key when the reply arrives, and a byte key needs its prefix removed, so
+    // neither is plain.
     this.#plainKeys = this.#textKeys || (keys === (bytesCodec as unknown) && prefix === '')
     this.#byteValues = values === (bytesCodec as unknown)
     const codec = this.#values
@@ -122,13 +122,13 @@ export class HotPath<K, V> {
     return this.#direct.read(at + GET_HEAD_BYTES + bytes.length, this.#decodeGet, bytes, options)
   }
 
-  /** Undefined: it takes the longer way. */
+  /** Returns undefined if the put must take the general path. */
   put(key: K | KeyLike, value: V | Uint8Array, budget: Budget | undefined): Promise<Written<K, V>> | undefined {
     if (!this.#plainKeys) return undefined
     if (value instanceof Uint8Array && (!this.#byteValues || value.length > HOT_VALUE_BYTES)) return undefined
     const space = this.#direct.operations
     const isText = typeof key === 'string' && this.#textKeys
-    // Bytes for a key of text have the prefix before them, which is not theirs.
+    // Bytes that are given for a string key would get the prefix, which the result's key must not have.
     if (!isText && this.#prefix !== '') return undefined
     const whole = typeof key === 'string' && this.#prefix !== '' ? this.#prefix + key : key
     let keyPart = typeof whole === 'string' && key !== '' && whole.length <= MAX_KEY_BYTES ? whole : this.#view.key(key)
@@ -150,15 +150,15 @@ export class HotPath<K, V> {
       version: 0,
       next: 0,
     }
-    // A codec is asked once: an object may have changed when the write is made again, and nobody's
-    // async context is there any more.
+    // The codec is called only once, because on a retry the object can have changed and the caller's async context is
+    // gone.
     const made = (typeof value === 'string' && !this.#view.isForeign) || this.#byteValues ? undefined : valuePart
     if (budget === undefined && made === undefined) return this.#direct.submit(end, this.#decodePut, written)
     return this.#direct.submit(end, this.#decoderOfPut(budget, made), written, budget?.next('put'))
   }
 
   #decoderOfPut(budget: Budget | undefined, made: string | Uint8Array | undefined): DecodePut<K, V> {
-    // A promise that is given for an answer settles the call as it settles itself.
+    // If the decoder returns a promise, the call settles as that promise does.
     return (buffer, start, end, written) => {
       if (buffer[start] === WRITE_BLOCKED)
         return this.#again(written, budget, made === undefined ? undefined : bytesOf(made, this.#text))
@@ -169,7 +169,7 @@ export class HotPath<K, V> {
 
   #valuePart(key: K | KeyLike, value: V): string | Uint8Array {
     try {
-      // A copy: it may make the next value in the same bytes.
+      // Copy the bytes, because the codec can reuse its buffer for the next value.
       if (this.#values.toText === undefined) return copyOf(asBytes(this.#values.encode(value)))
       const text = this.#values.toText(value)
       return text.length > SHORT_TEXT ? valueBytes(text, this.#text) : text
@@ -200,7 +200,7 @@ function unexpected(reply: Uint8Array): Error {
   return new CoppiceError(message, { code: 'INTERNAL', outcome: 'unknown' })
 }
 
-/** Writes the operation into the space and answers where it begins; -1: some of it is not ASCII. */
+/** Writes the operation into the space and returns its start, or -1 if a part is not ASCII. */
 function writePut(space: Space, key: string | Uint8Array, value: string | Uint8Array): number {
   const at = space.begin(PUT_HEAD_BYTES + key.length + value.length)
   const { buffer } = space
@@ -216,7 +216,7 @@ function writePart(buffer: Uint8Array, at: number, part: string | Uint8Array): n
   return at + part.length
 }
 
-/** Where the written text ends; -1: it is not ASCII. */
+/** Returns the end of the written string, or -1 if it is not ASCII. */
 function writeAscii(buffer: Uint8Array, at: number, text: string): number {
   const n = text.length
   for (let i = 0; i < n; i++) {

@@ -1,4 +1,4 @@
-// Adds to a number in the store: one operation, whatever others write meanwhile.
+// Adds to a number in the store, in one atomic operation.
 import { CoppiceError, type Index, type Millis } from '@coppice/protocol'
 import { decodeIncrementReply, encodeIncrement } from '../../core/wire/increment.js'
 import type { Budget } from '../calls/budget.js'
@@ -11,17 +11,17 @@ import { refusal, ttlMsOf, underKey } from './write-options.js'
 
 const WHAT = 'increment'
 
-/** What a number came to. */
+/** The result of an increment. */
 export interface Counted {
   readonly value: number
   readonly version: Index
-  /** `kv.watch(prefix, { from: next })` tells every change behind this one. */
+  /** `kv.watch(prefix, { from: next })` reports every change after this one. */
   readonly next: Index
-  /** The key ends in so many ms; left out: it has no ttl. */
+  /** The remaining ttl of the key, in ms. It is omitted if the key has no ttl. */
   readonly ttlMs?: Millis
 }
 
-/** Errors: those of any write; CONFLICT when the key has no number, or the sum would be none. */
+/** Errors: those of any write, and CONFLICT if the value or the sum is not a safe integer. */
 export async function increment(
   { clerk, text, guards }: Writing,
   key: Uint8Array,

@@ -1,10 +1,10 @@
-// The types that users of the store give and get.
+// The options and results of the store's calls.
 import type { Index, Duration } from '@coppice/protocol'
 import type { ReadOptions as ClerkReadOptions } from '@coppice/clerk/core'
 import type { Budget, Options } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
 
-/** Keys that every view of the store takes. */
+/** The key types that every view of the store accepts. */
 export type KeyLike = string | Uint8Array
 
 /** A key with its value and the value's version. */
@@ -14,40 +14,40 @@ export interface KvEntry<K, V> {
   /** Index of the operation that wrote it. */
   readonly version: Index
   /**
-   * The key ends by its ttl in so many ms, unless it is written; left out: it has none. `getEntry`,
-   * `getEntries` and `range` say it. 0, in a read of the past: its time is over.
+   * The remaining ttl of the key in ms, omitted if it has none. `getEntry`, `getEntries` and `range` return it. In a
+   * point-in-time read it is 0 if the ttl has expired since.
    */
   readonly ttlMs?: number
-  /** Of stale reads: how long ago the replica last knew itself current, ms. */
+  /** For a stale read, the time since the replica last knew that it was current, in ms. */
   readonly ageMs?: number
 }
-/** What was written, and from where on a watch tells what comes behind it. */
+/** A written entry, and the index from which a watch reports later changes. */
 export interface WrittenEntry<K, V> extends KvEntry<K, V> {
-  /** `kv.watch(prefix, { from: next })` tells every change behind this write. */
+  /** `kv.watch(prefix, { from: next })` reports every change after this write. */
   readonly next: Index
 }
-/** Of one read. */
+/** Options of a read. */
 export interface ReadOptions extends Options {
   readonly consistency?: 'linearizable' | 'stale' | undefined
   readonly from?: 'any' | 'primary' | undefined
 }
-/** Of a read that may be of the past. */
+/** Options of a read that can be a point-in-time read. */
 export interface GetOptions extends ReadOptions {
   /**
-   * As the store was right after this entry of the log: a version, for instance. COMPACTED if that is
-   * kept no more.
+   * Reads the store as it was just after this log entry, such as a version. Fails with COMPACTED if that history is no
+   * longer kept.
    */
   readonly at?: Index | undefined
 }
-/** When a written key ends by itself. A write that names neither makes a key that stays. */
+/** Options that make a written key expire. Without either, the key is permanent. */
 export interface LifetimeOptions {
   /**
-   * The key is gone so long after the call at the earliest, and one tick (10 ms) later at the
-   * latest while its group has a primary. null: no ttl, as when it is left out. 'keep': a key that is there ends when
-   * it would have ended, by its ttl and with its session, unless another session is named.
+   * The key expires no earlier than this long after the call, and at most one tick (10 ms) later while its group has a
+   * primary. null means no ttl, as does omitting it. With 'keep', an existing key keeps its expiry and its session,
+   * unless another session is given.
    */
   readonly ttl?: Duration | 'keep' | null | undefined
-  /** The key is gone when this session ends. SESSION_ENDED if it has. */
+  /** The key is deleted when this session ends. The write fails with SESSION_ENDED if it has already ended. */
   readonly session?: { readonly id: Index } | Index | undefined
 }
 /** Whether a write takes part in the order of its connection's writes. */
@@ -58,23 +58,22 @@ export interface OrderOptions {
    */
   readonly ordered?: boolean | undefined
 }
-/** Makes a write happen once, whoever asks for it how often, also from another process. */
+/** Options that make a write happen once, however often it is repeated and by whichever process. */
 export interface OnceOptions extends OrderOptions {
   /**
-   * The caller's own name for this write, up to 128 bytes: who repeats the write with it gets the
-   * first one's answer, and nothing is written twice. IDEMPOTENCY_CONFLICT if it was used for
-   * another write; one under another lock or session is another. What was not written (a failed
-   * comparison, an error) is not remembered.
+   * The caller's name for this write, up to 128 bytes. A repetition with the same key gets the first result and writes
+   * nothing. The call fails with IDEMPOTENCY_CONFLICT if the key was used for a different write; a write under another
+   * lock or session counts as different. A call that wrote nothing (a failed comparison, an error) is not remembered.
    */
   readonly idempotencyKey?: string | Uint8Array | undefined
-  /** For how long it is remembered. Default 24 h. */
+  /** How long the idempotency key is remembered. Default 24 h. */
   readonly idempotencyTtl?: Duration | undefined
 }
-/** Of writes whose key gets a value. */
+/** Options of a write that gives a key a value. */
 export interface PutOptions extends Options, LifetimeOptions, OnceOptions {}
-/** Of adding to a number. */
+/** Options of an increment. */
 export interface IncrementOptions extends Options, OnceOptions {
-  /** Of a key that is made by this call; one that is there keeps its own. */
+  /** The ttl of a key that this call creates. An existing key keeps its own. */
   readonly ttl?: Duration | null | undefined
 }
 /** One of several keys that are written together. */
@@ -82,84 +81,87 @@ export interface PutEntry<K, V> extends LifetimeOptions {
   readonly key: K | KeyLike
   readonly value: V | Uint8Array
 }
-/** Of one delete. */
+/** Options of a delete. */
 export interface DeleteOptions extends Options, OnceOptions {
-  /** Only if the key has this version. Then the answer says whether it had. */
+  /** Deletes only if the key has this version. The result then reports whether it did. */
   readonly ifVersion?: Index | undefined
 }
-/** Of one write. */
+/** Options of a put. */
 export interface WriteOptions extends PutOptions {
   /**
-   * Only if the key has this version; 0: only if it is missing. Then the answer says whether it
-   * had.
+   * Writes only if the key has this version, or with 0 only if it is missing. The result then reports whether the
+   * condition held.
    */
   readonly ifVersion?: Index | undefined
   /** Only if the key is missing: the same as `ifVersion: 0`. */
   readonly ifAbsent?: boolean | undefined
 }
-/** Options with a condition: the answer says whether it held. */
+/** Options with a condition. The result reports whether it held. */
 export type IfOptions<O> = O & ({ readonly ifVersion: Index } | { readonly ifAbsent: true })
-/** The same options without one, though a variable that stands for it may be there. */
+/** The same options without a condition. Its properties can be present if they are undefined. */
 export type PlainOptions<O> = O & { readonly ifVersion?: undefined; readonly ifAbsent?: false | undefined }
-/** Which keys: all bounds that are given hold together. */
+/** Selects keys. A key must satisfy all bounds that are given. */
 export interface SpanOptions<K> {
   readonly prefix?: KeyLike | undefined
-  /** From this key on. */
+  /** The inclusive lower bound. */
   readonly start?: K | KeyLike | undefined
-  /** Behind this key. */
+  /** The exclusive lower bound. */
   readonly after?: K | KeyLike | undefined
-  /** Before this key. */
+  /** The exclusive upper bound. */
   readonly end?: K | KeyLike | undefined
-  /** Up to this key, which is one of them. */
+  /** The inclusive upper bound. */
   readonly through?: K | KeyLike | undefined
 }
-/** Of a scan in the order of the keys' bytes. */
+/** Options of a scan in the byte order of keys. */
 export interface RangeOptions<K> extends SpanOptions<K>, ReadOptions {
-  /** End after so many entries. */
+  /** The most entries to return. */
   readonly limit?: number | undefined
-  /** The last keys first. */
+  /** Scans in descending order. */
   readonly reverse?: boolean | undefined
   /**
-   * Entries asked for at once, at most 16,384; default 1,000. Each page is read at one index, the
-   * whole range only with `at`.
+   * The number of entries per request, at most 16,384. Default 1,000. Each page is read at one index, but the whole
+   * range only with `at`.
    */
   readonly pageSize?: number | undefined
   /**
-   * All pages show the store as it was right after this entry of the log; 'now': as the first page
-   * finds it. COMPACTED if that is kept no more.
+   * All pages show the store as it was just after this log entry, or with 'now' as the first page finds it. Fails with
+   * COMPACTED if that history is no longer kept.
    */
   readonly at?: Index | 'now' | undefined
 }
-/** Of a question for what has changed. */
+/** Options of `changed`. */
 export interface ChangedOptions<K> extends SpanOptions<K>, ReadOptions {
   /** The store right after this entry is compared with the present one. */
   readonly since: Index
 }
-/** Outcome of a conditional write; `current` is what was there instead (undefined: nothing). */
+/**
+ * The result of a conditional write. If the condition failed, `current` is the key's entry, or undefined if it is
+ * missing.
+ */
 export type Conditional<K, V> =
   | {
       readonly ok: true
       readonly key: K
       readonly value: V | undefined
       readonly version: Index
-      /** `kv.watch(prefix, { from: next })` tells every change behind this write. */
+      /** `kv.watch(prefix, { from: next })` reports every change after this write. */
       readonly next: Index
     }
   | { readonly ok: false; readonly current: KvEntry<K, V> | undefined }
 
-/** What a delete came to. */
+/** The result of a delete. */
 export interface Deleted {
   /** Whether there was anything to delete. */
   readonly existed: boolean
   readonly version: Index
-  /** `kv.watch(prefix, { from: next })` tells every change behind this delete. */
+  /** `kv.watch(prefix, { from: next })` reports every change after this delete. */
   readonly next: Index
 }
-/** What a conditional delete came to; `current` is what was found instead. */
+/** The result of a conditional delete. If the condition failed, `current` is the key's entry. */
 export type ConditionalDelete<K, V> =
   ({ readonly ok: true } & Deleted) | { readonly ok: false; readonly current: KvEntry<K, V> | undefined }
 
-/** What a clerk must know of a read; throws TIMEOUT when the time is up, and INVALID_ARGUMENT. */
+/** Returns the clerk's options for a read. Throws TIMEOUT after the deadline, and INVALID_ARGUMENT for a bad option. */
 export function readOptions(budget: Budget, options: ReadOptions | undefined): ClerkReadOptions {
   const { consistency, from } = options ?? {}
   if (consistency !== undefined && consistency !== 'stale' && consistency !== 'linearizable')

@@ -1,5 +1,5 @@
-// The key-value store as its users see it, over any clerk. Plain writes are exactly-once through
-// every retry and failover; expected outcomes are values, failures are CoppiceErrors.
+// The public interface of the key-value store, over any clerk. Writes are applied exactly once through every retry and
+// failover. Expected outcomes are values, and failures are CoppiceErrors.
 import { CoppiceError, type Duration, type Index } from '@coppice/protocol'
 import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions, StoredValue } from '@coppice/mergeable/core'
 import type { ClerkLike, ReadOptions as ClerkReadOptions } from '@coppice/clerk/core'
@@ -107,9 +107,9 @@ export class Kv<K = string, V = string> {
     return this.#viewed(this.#view.keys, this.#view.values, prefix)
   }
   /**
-   * The same store with JSON values that `schema` vouches for when they are written and when they
-   * are read; it may be zod's, or anything with `parse`. `prefix` stands before every key and is
-   * not seen. Calls fail with an InvalidValueError that names the key and the place.
+   * The same store with JSON values that `schema` validates on every write and read. The schema can be zod's, or any
+   * object with `parse`. `prefix` is added to every key and hidden from results. An invalid value fails with an
+   * InvalidValueError that names the key and the path.
    */
   typed<T>(schema: Schema<T>, options: { readonly prefix?: string | undefined } = {}): Kv<K, T> {
     return this.#viewed(this.#view.keys, schemaCodec(schema, this.#ports.text), options.prefix)
@@ -124,7 +124,7 @@ export class Kv<K = string, V = string> {
     return new Kv(this.#clerk, this.#ports, view, this.#guards)
   }
 
-  // Not an async function, nor is `put`: these would cost as much again as the call.
+  // `get` and `put` are not async functions, which would double the cost of a call.
   /**
    * The value of the key, or undefined if it is missing. Linearizable at any replica, unless
    * `consistency` is `stale`. Errors: those of any read.
@@ -146,7 +146,7 @@ export class Kv<K = string, V = string> {
     return found === undefined ? undefined : this.#view.decode(bytes, found.value)
   }
 
-  /** Whether there is such a key; its value does not travel. */
+  /** Returns whether the key exists, without transferring its value. */
   async has(key: K | KeyLike, options?: ReadOptions): Promise<boolean> {
     checkOptions(options, KNOWN.read, 'has')
     const budget = this.#budget(options)
@@ -155,8 +155,8 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Value and version of the key, and when it ends if it has a ttl. After a stale read also how old
-   * the answer may be, in ms.
+   * Returns the key's value, its version and its remaining ttl. A stale read also returns the maximum age of the
+   * result, in ms.
    */
   async getEntry(key: K | KeyLike, options?: GetOptions): Promise<KvEntry<K, V> | undefined> {
     checkOptions(options, KNOWN.get, 'getEntry')
@@ -180,7 +180,7 @@ export class Kv<K = string, V = string> {
     return values
   }
 
-  /** What `getEntry` says of each of the keys, in their order. */
+  /** Returns the result of `getEntry` for each key, in the same order. */
   async getEntries(keys: readonly (K | KeyLike)[], options?: ReadOptions): Promise<(KvEntry<K, V> | undefined)[]> {
     const entries: (KvEntry<K, V> | undefined)[] = []
     await this.#readMany(keys, options, true, (key, found, ageMs) =>
@@ -205,46 +205,41 @@ export class Kv<K = string, V = string> {
     return rangeOf(this.#clerk, this.#ports, this.#view, options, false, (entry) => this.#view.entry(entry.key, entry))
   }
 
-  /** Keys only; values do not travel. */
+  /** Like `range`, but transfers only the keys. */
   keys(options: RangeOptions<K> = {}): Range<K> {
     return rangeOf(this.#clerk, this.#ports, this.#view, options, true, (entry) => this.#view.userKey(entry.key))
   }
 
-  /**
-   * The number of keys at one index. It waits until everything in its replica's log is committed.
-   */
+  /** Returns the number of keys at one index. The call waits until the replica's whole log is committed. */
   count(options: SpanOptions<K> & ReadOptions = {}): Promise<number> {
     return countOf(this.#clerk, this.#ports, this.#view, options)
   }
 
-  /**
-   * What the key was, newest version first, as far back as the cluster remembers it (`--history` of
-   * its replicas).
-   */
+  /** Yields the versions of a key, newest first, as far back as the replicas keep history (`--history`). */
   history(key: K | KeyLike, options: ReadOptions = {}): AsyncGenerator<KeyVersion<V>, void, undefined> {
     checkOptions(options, KNOWN.read, 'history')
     return versionsOf(this.#clerk, this.#view, this.#view.key(key), () => this.#budget(options), options)
   }
 
   /**
-   * The keys whose value, ttl or session is not what it was after entry `since`, in the order of
-   * their bytes, with what they were and are.
+   * Yields, in byte order, the keys whose value, ttl or session has changed since entry `since`, with their old and
+   * present state.
    */
   changed(options: ChangedOptions<K>): Range<KeyChange<K, V>> {
     return changedIn(this.#clerk, this.#ports, this.#view, options)
   }
 
-  /** Index of the newest entry that the log had so long ago, for `at` and `since`. */
+  /** Returns the index of the log's newest entry as of `ago` before now, for use as `at` or `since`. */
   async indexAgo(ago: Duration, options: ReadOptions = {}): Promise<Index> {
     checkOptions(options, KNOWN.read, 'indexAgo')
     return indexAgo(this.#clerk, Math.ceil(durationMs(ago, 'ago')), this.#budget(options), options)
   }
 
   /**
-   * Tells of every committed change of the keys that begin with `prefix` (none: all keys; `exact`:
-   * this very key), once and in order. It has begun when this returns, and what comes behind its
-   * first `sync` event is complete. A page of a range has the `index` from which a watch goes on
-   * without a gap. Up to 1 MiB of changes wait to be taken.
+   * Reports every committed change of the keys that begin with `prefix`, once and in order. Without a prefix it watches
+   * all keys, and with `exact` only this key. The watch has started when this returns, and its events after the first
+   * `sync` event are complete. To continue from a range without a gap, watch from the `index` of its page. Up to 1 MiB
+   * of events are buffered.
    */
   watch(prefix?: K | KeyLike, options: WatchOptions = {}): Watch<K, V> {
     checkOptions(options, KNOWN.watch, 'watch')
@@ -265,10 +260,10 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Writes the value, exactly once; resolves when it is on the disks of all members. Errors:
-   * TOO_LARGE, INVALID_ARGUMENT, FENCED, SESSION_ENDED, IDEMPOTENCY_CONFLICT and those of any
-   * write, whose `outcome` says whether it was applied. With `ifVersion` or `ifAbsent` the answer
-   * says what is there instead.
+   * Writes the value exactly once, and resolves when it is on the disks of all members. With `ifVersion` or `ifAbsent`
+   * it is a compare-and-swap, whose result has the current entry if the condition fails. Errors: TOO_LARGE,
+   * INVALID_ARGUMENT, FENCED, SESSION_ENDED, IDEMPOTENCY_CONFLICT and those of any write, whose `outcome` reports
+   * whether it was applied.
    */
   put(key: K | KeyLike, value: V | Uint8Array, options: IfOptions<WriteOptions>): Promise<Conditional<K, V>>
   put(key: K | KeyLike, value: V | Uint8Array, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, V>>
@@ -297,14 +292,14 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Writes several keys at one index, or none. Up to 16 MiB in all; more is TOO_LARGE, and goes in
-   * several calls. Of a key that is named twice the last value counts. Errors: those of `put`.
+   * Writes several keys atomically, at one index. The total can be up to 16 MiB; more is TOO_LARGE and needs several
+   * calls. If a key occurs twice, its last value is written. Errors: those of `put`.
    */
   async putMany(entries: Iterable<PutEntry<K, V>>, options: Options & OnceOptions = {}): Promise<WrittenMany> {
     return putMany(this.txn(), entries, options)
   }
 
-  /** Deletes the key, exactly once. A missing key is no error. Errors: those of `put`. */
+  /** Deletes the key exactly once. A missing key is not an error. Errors: those of `put`. */
   delete(key: K | KeyLike, options: IfOptions<DeleteOptions>): Promise<ConditionalDelete<K, V>>
   delete(key: K | KeyLike, options?: PlainOptions<Options & OnceOptions>): Promise<Deleted>
   delete(key: K | KeyLike, options?: DeleteOptions): Promise<Deleted | ConditionalDelete<K, V>>
@@ -313,16 +308,16 @@ export class Kv<K = string, V = string> {
     return deleteOne(this.#writing, this.#view, key, options, this.#budget(options))
   }
 
-  /** Deletes several keys at one index, or none, and says how many of them were there. */
+  /** Deletes several keys atomically, at one index, and returns how many of them existed. */
   async deleteMany(keys: Iterable<K | KeyLike>, options: Options & OnceOptions = {}): Promise<DeletedMany> {
     return deleteMany(this.txn(), this.#view, keys, options)
   }
 
   /**
-   * Deletes all keys between the bounds that were there when it began; keys that are written
-   * meanwhile stay. Up to 1,000 keys go at one index, more one portion after the other, and watchers
-   * are told of each. At least one bound is needed: `{ prefix: '' }` is every key. Errors: those of
-   * any write; what was deleted before one stays deleted, and the call can be repeated.
+   * Deletes all keys within the bounds that existed when the call began; keys that are written meanwhile stay. Up to
+   * 1,000 keys are deleted at one index, and more in consecutive batches. Watches report each key. At least one bound
+   * is required, and `{ prefix: '' }` selects every key. Errors: those of any write. Keys that were deleted before an
+   * error stay deleted, and the call can be repeated.
    */
   async deleteRange(span: SpanOptions<K> & Options & OrderOptions): Promise<DeletedRange> {
     checkOptions(span, KNOWN.deleteRange, 'deleteRange')
@@ -334,9 +329,9 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * If the key's value is `expected` (undefined: missing), make it `next` (undefined: delete it).
-   * Values are equal when they mean the same to this store: of JSON neither spaces nor the order of
-   * fields count. Bytes equal only themselves.
+   * Compare-and-swap: if the key's value is `expected` (undefined for a missing key), sets it to `next` (undefined
+   * deletes it). Values are compared as this view decodes them, so white space and the order of fields in JSON do not
+   * matter. Bytes equal only identical bytes.
    */
   async condPut(
     key: K | KeyLike,
@@ -357,10 +352,10 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Adds `by` to the whole number that the key has as decimal text (missing: 0), in one operation;
-   * JSON numbers are such text. The `ttl` is that of a key which this call makes: a counter ends so
-   * long after its first increment. CONFLICT, and nothing changes, when the key has no such number or
-   * the sum would not be a safe integer. Other errors: those of `put`.
+   * Atomically adds `by` to the integer that the key holds as decimal text, which includes JSON numbers. A missing key
+   * counts as 0. `ttl` applies only if this call creates the key, so a counter expires that long after its first
+   * increment. Fails with CONFLICT, and changes nothing, if the value or the sum is not a safe integer. Other errors:
+   * those of `put`.
    */
   async increment(key: K | KeyLike, by = 1, options: IncrementOptions = {}): Promise<Counted> {
     checkOptions(options, KNOWN.increment, 'increment')
@@ -368,9 +363,9 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Makes the value f(present value), whatever others write meanwhile; undefined from f deletes the
-   * key, or leaves it missing. A key with a ttl stays for good unless `ttl` is 'keep'. f may be called several times. Updates of one key by one client take
-   * turns, so that any number of them may be begun at once.
+   * Atomically replaces the value with f(present value). If f returns undefined, the key is deleted or stays missing. A
+   * key with a ttl becomes permanent unless `ttl` is 'keep'. f can be called several times. One client's updates of one
+   * key are queued, so any number of them can be started at once.
    */
   async update(
     key: K | KeyLike,
@@ -383,11 +378,10 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Merges values that were edited elsewhere into the store: all edits at one index, or none. The
-   * answers say in the edits' order what became of each; a conflict is an answer. Values are texts,
-   * as `storedText(type, value)` of `@coppice/mergeable` makes them. While a group has members
-   * with older programs it waits. Errors: those of any write, and CONFLICT from plain writes to a
-   * mergeable key.
+   * Merges values that were edited elsewhere into the store: all edits at one index, or none. Returns one answer per
+   * edit, in order; a conflict is an answer, not an error. Values are the strings that `storedText(type, value)` of
+   * `@coppice/mergeable` returns. The call waits while members of the group run a release that does not support it.
+   * Errors: those of any write. A plain write to a mergeable key fails with CONFLICT.
    */
   async merge(
     edits: readonly MergeEdit<K | KeyLike>[],
@@ -400,8 +394,8 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * A mergeable value as text, with its type and version; undefined: the key is missing. CONFLICT if
-   * it has an ordinary value.
+   * Returns the stored text of a mergeable value with its type and version, or undefined if the key is missing. Fails
+   * with CONFLICT if the key has an ordinary value.
    */
   getMergeable(key: K | KeyLike, options?: ReadOptions & { readonly since?: never }): Promise<StoredValue | undefined>
   /**

@@ -1,5 +1,4 @@
-// The store as it was: one key at an index, a range at an index, what has changed since, and the
-// versions of one key.
+// Point-in-time reads: one key or a range at an index, the changes since an index, and the versions of one key.
 import type { Index, Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import {
@@ -20,31 +19,31 @@ import type { View } from '../values/view.js'
 import { askPast } from './ask-past.js'
 import type { KvEntry, ReadOptions } from './kv-types.js'
 
-/** What a key was, with all that a write would need to bring it back. */
+/** The state of a key at some index, with everything that a write needs to restore it. */
 export interface PastEntry<V> {
   readonly value: V
   readonly version: Index
-  /** Its ttl ends so long after this answer, ms; 0: it is over. */
+  /** The remaining ttl at the time of the reply, in ms, or 0 if it has expired. */
   readonly endsInMs?: Millis | undefined
-  /** The session that it is bound to. */
+  /** The session that the key is bound to. */
   readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
-  /** Its value is a mergeable one of this type. */
+  /** The type of the value, if it is mergeable. */
   readonly mergeable?: { readonly type: string; readonly typeVersion: number } | undefined
 }
-/** A key that is not what it was. */
+/** A key that has changed. */
 export interface KeyChange<K, V> {
   readonly key: K
-  /** Undefined: it was missing. */
+  /** Undefined if the key was missing. */
   readonly before: PastEntry<V> | undefined
-  /** Undefined: it is missing. */
+  /** Undefined if the key is missing now. */
   readonly now: PastEntry<V> | undefined
 }
-/** What a key became at one index. */
+/** One version of a key. */
 export interface KeyVersion<V> {
   readonly version: Index
-  /** Undefined: it was deleted, or ended. */
+  /** Undefined if the key was deleted or expired at this version. */
   readonly value: V | undefined
-  /** How long ago, ms; undefined: nobody knows any more. */
+  /** The age of this version in ms, or undefined if it is no longer known. */
   readonly agoMs: Millis | undefined
 }
 
@@ -62,7 +61,7 @@ export async function getAt<K, V>(
   return state === undefined ? undefined : view.entry(key, { ...state, ttlMs: leftMs(state, r.u53()) })
 }
 
-/** An entry of a page as it came. */
+/** An entry of a page, before decoding. */
 export interface PastRangeEntry extends PastState {
   readonly key: Uint8Array
   readonly ttlMs: Millis | undefined
@@ -122,7 +121,7 @@ export async function* versionsOf<K, V>(
   }
 }
 
-/** Index of the newest entry that was there so long ago. */
+/** Returns the index of the newest entry as of `ms` ago. */
 export async function indexAgo(clerk: ClerkLike, ms: Millis, budget: Budget, options: ReadOptions): Promise<Index> {
   return (await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)).r.u53()
 }
@@ -137,7 +136,7 @@ export function checkIndex(at: unknown, what: string): asserts at is Index {
     throw invalid(`${what}: ${JSON.stringify(at)} is not a valid index`)
 }
 
-/** For how long after `now` its ttl lasts; 0: it is over; undefined: it has none. */
+/** Returns the ttl that remains at `now`: 0 if it has expired, and undefined if the key has none. */
 function leftMs({ expiry }: PastState, now: Millis): Millis | undefined {
   if (expiry === undefined) return undefined
   return expiry <= now ? 0 : ttlLeft(expiry - now)

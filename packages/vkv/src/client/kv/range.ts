@@ -17,14 +17,14 @@ const DEFAULT_PAGE = 1_000
 /** As many keys as a replica compares for one page. */
 const CHANGED_PAGE = 4_096
 
-/** Some entries that were there together. */
+/** Entries that were read at one index. */
 export interface Page<T> {
   readonly entries: readonly T[]
-  /** What the page shows is the range as all entries of the log below this index have left it. */
+  /** The page shows the range after all log entries below this index. */
   readonly index: Index
-  /** Whether the range goes on behind this page, `limit` aside. */
+  /** Whether the range continues after this page, regardless of `limit`. */
   readonly more: boolean
-  /** Of stale reads: how long ago the replica last knew itself current, ms. */
+  /** For a stale read, the time since the replica last knew that it was current, in ms. */
   readonly ageMs?: number
 }
 
@@ -48,7 +48,7 @@ export class Range<T> implements AsyncIterable<T> {
   }
 }
 
-/** `make`: what the user gets of an entry. */
+/** `make` converts an entry to the form that the user gets. */
 export function rangeOf<K, T>(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -80,8 +80,7 @@ export function rangeOf<K, T>(
         continue
       }
       const query = { ...rest, table: TABLE_KEYS, limit: Math.min(left, pageSize), keysOnly, reverse } as const
-      // Each page is a call of its own: what the loop's body does in between is not the range's
-      // time.
+      // Each page has its own timeout, so that the time spent in the loop's body does not count.
       const budget = new Budget(clerk, ports, options)
       const { answer, ttls } = await askTtls(
         clerk,
@@ -95,13 +94,13 @@ export function rangeOf<K, T>(
       if (!more || last === undefined) return
       left -= entries.length
       rest = reverse ? { ...rest, end: last } : { ...rest, after: last }
-      // The next pages show what this one has shown.
+      // Read the following pages at the same index as this one.
       if (options.at === 'now') at = answer.minIndex - 1
     }
   })
 }
 
-/** The keys of a range that are not what they were after entry `since`. */
+/** The keys of a range that have changed since entry `since`. */
 export function changedIn<K, V>(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -143,7 +142,7 @@ export function spanOf<K>(view: View<K, unknown>, { prefix, start, after, end, t
     prefix: view.prefixOf(prefix),
     start: view.bound(start),
     after: view.bound(after),
-    // No key is before the empty one: it says that there is no end.
+    // No key sorts before the empty one, so an empty `end` means no upper bound.
     end: isEmpty(end) ? undefined : view.bound(end),
     through: through === undefined ? undefined : view.bound(through),
   }

@@ -1,4 +1,4 @@
-// Several keys are read: as many at one index as an answer holds.
+// Reads several keys. As many as fit into one reply are read at one index.
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike, ReadOptions } from '@coppice/clerk/core'
 import { encodeEntries, encodeGetMany, MAX_MANY } from '../../core/wire/queries.js'
@@ -7,10 +7,10 @@ import type { View } from '../values/view.js'
 import { askTtls } from './ask-ttls.js'
 import type { KvEntry, ReadOptions as KvReadOptions } from './kv-types.js'
 
-/** Told of one key, and of how old the answer may be. */
+/** Receives one key's entry and the maximum age of the reply. */
 export type Take = (key: Uint8Array, found: Found | undefined, ageMs: Millis) => void
 
-/** What the user gets of a key that is there: of a stale answer also its age. */
+/** Builds the user's entry for an existing key. A stale read adds its age. */
 export function entryOf<K, V>(
   view: View<K, V>,
   key: Uint8Array,
@@ -22,7 +22,7 @@ export function entryOf<K, V>(
   return options?.consistency === 'stale' ? { ...entry, ageMs } : entry
 }
 
-/** Tells `take` of each key in its order. `next`: options of the next read. `ttls`: and when it ends. */
+/** Calls `take` for each key, in order. `next` returns the options of the next read, and `ttls` asks for ttls too. */
 export async function readMany(
   clerk: ClerkLike,
   keys: readonly Uint8Array[],

@@ -1,5 +1,5 @@
-// One write of the store, from its bytes to what it came to (PROTOCOL 6, 9): it waits for the
-// leases of caches on the key to end.
+// Submits one encoded write and decodes its result (PROTOCOL 6, 9). The write waits until cache leases on its key have
+// ended.
 import { CoppiceError, type TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { Guard } from '../../core/wire/operation-parts.js'
@@ -9,10 +9,10 @@ import { fencedError } from './fenced.js'
 import { WriteCall } from './write-call.js'
 import { refusal } from './write-options.js'
 
-/** What was done, or why not. */
+/** The reply to a write that was applied, or whose condition failed. */
 export type Written = Extract<WriteReply, { kind: 'ok' | 'mismatch' }>
 
-/** Who writes, and under which locks. */
+/** The clerk that writes, and the locks that guard its writes. */
 export interface Writing {
   readonly clerk: ClerkLike
   readonly text: TextPort
@@ -59,7 +59,7 @@ function unlessForgotten(error: unknown): undefined {
  * own bytes since.
  */
 export function writtenOf(operation: Uint8Array, value: Uint8Array): Uint8Array {
-  // Of a Buffer it is a Buffer.
+  // If the value is a Buffer, the result is one too.
   const { [Symbol.species]: Like } = value.constructor as unknown as Record<symbol, Uint8ArrayConstructor>
   return new Like!(operation.buffer, operation.byteOffset + operation.length - value.length, value.length)
 }

@@ -1,4 +1,4 @@
-// The steps of one branch of a transaction, and what is made of their results.
+// The steps of one branch of a transaction, and the decoding of their results.
 import { copyOf, type Index } from '@coppice/protocol'
 import { STEP_DELETE, STEP_GET, STEP_PUT, STEP_PUT_KEEPING, STEP_PUT_LASTING } from '../../core/wire/step-cursor.js'
 import type { Lifetime } from '../../core/wire/operations.js'
@@ -10,18 +10,18 @@ import type { KeyLike, KvEntry, LifetimeOptions } from './kv-types.js'
 import type { View } from '../values/view.js'
 import { lifetimeOf } from './write-options.js'
 
-/** What a put or a delete of a transaction answers. */
+/** The result of a put or a delete in a transaction. */
 export interface Written<K> {
   readonly key: K
-  /** Whether it was there before. */
+  /** Whether the key existed before. */
   readonly existed: boolean
   readonly version: Index
 }
 
-/** What one step comes to: of a write, or of a get, undefined: the key is missing. */
+/** The result of one step: a write's result, or a get's entry, which is undefined for a missing key. */
 export type TxnStep<K, V> = Written<K> | KvEntry<K, V> | undefined
 
-/** The results with that of one more step: a list stays a list, and a tuple gets longer. */
+/** Appends the result of one more step. An array stays an array, and a tuple gets longer. */
 export type Appended<Results extends readonly unknown[], Result> = number extends Results['length']
   ? (Results[number] | Result)[]
   : [...Results, Result]
@@ -29,14 +29,14 @@ export type Appended<Results extends readonly unknown[], Result> = number extend
 type Maker = (result: StepResult, version: Index) => unknown
 
 /**
- * A key is written once by a transaction: what a later step says of it replaces what an earlier one
- * has said, and both have the result of the one that is sent.
+ * A transaction writes each key once. A later write of a key replaces an earlier one, and both get the result of the
+ * write that is sent.
  */
 export class StepList {
   readonly steps: Step[] = []
-  /** Of each step that was asked for: which of those that are sent it is, and what the user gets. */
+  /** For each step that the user added, its position in `steps` and the function that builds its result. */
   readonly #asked: { readonly at: number; readonly make: Maker }[] = []
-  /** Places in `steps` by the key that is written, one character a byte. */
+  /** The positions in `steps` by the `byteName` of the written key. */
   readonly #written = new Map<string, number>()
 
   get writes(): boolean {
@@ -46,7 +46,7 @@ export class StepList {
   put<K, V>(view: View<K, V>, key: K | KeyLike, value: V | Uint8Array, options: LifetimeOptions = {}): void {
     checkOptions(options, KNOWN.step, 'put')
     const bytes = view.key(key)
-    // A copy: the caller may write over its bytes before the commit.
+    // Copy the value, because the caller can change its bytes before the commit.
     const put = { key: bytes, value: copyOf(view.value(bytes, value, 'value')) }
     const step = stepOf(put, lifetimeOf(options))
     this.#write(step, writtenOf(view, bytes))
@@ -70,7 +70,7 @@ export class StepList {
     return this.#asked.map(({ at, make }) => make(results[at]!, version))
   }
 
-  // Two values under one version would be two answers to one question.
+  // Replaces an earlier write of the key, because one version cannot have two values.
   #write(step: Step, make: Maker): void {
     const name = byteName(step.key)
     const at = this.#written.get(name) ?? this.steps.length
@@ -102,7 +102,7 @@ export class Branch<K, V, Results extends readonly unknown[] = []> {
     this.#list = list
   }
 
-  /** Writes the key. A ttl or session that it had before no longer applies, unless `ttl` is 'keep'. */
+  /** Writes the key. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
   put(key: K | KeyLike, value: V | Uint8Array, options?: LifetimeOptions): Branch<K, V, Appended<Results, Written<K>>> {
     this.#list.put(this.#view, key, value, options)
     return this as unknown as Branch<K, V, Appended<Results, Written<K>>>

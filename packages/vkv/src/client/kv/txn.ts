@@ -1,5 +1,5 @@
-// Transactions as users write them: conditions, what is done when all hold, and what is done
-// otherwise, in one operation of the log.
+// Builds transactions: conditions, the steps to apply if all hold, and the steps to apply otherwise, in one operation
+// of the log.
 import { CoppiceError, copyOf, MAX_STORED_REPLY_BYTES, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { MAX_GUARDS, type Guard } from '../../core/wire/operation-parts.js'
@@ -34,31 +34,27 @@ import type { View } from '../values/view.js'
 import { judge, type Means } from './weighing.js'
 import { refusal, underKey } from './write-options.js'
 
-/**
- * What must be true of a key; with several fields all of them. A missing key has version 0, and its
- * value equals none.
- */
+/** A condition on a key. All of its fields must hold. A missing key has version 0, and its value equals no value. */
 export interface Condition<V> {
   readonly exists?: boolean | undefined
   readonly version?: Index | undefined
   readonly versionNot?: Index | undefined
   readonly versionBelow?: Index | undefined
   readonly versionAbove?: Index | undefined
-  /** Of JSON neither spaces nor the order of fields count; bytes equal only themselves. */
+  /** White space and the order of fields in JSON do not matter. Bytes equal only identical bytes. */
   readonly value?: V | Uint8Array | undefined
   readonly valueNot?: V | Uint8Array | undefined
 }
 
 /**
- * `results`: of the steps, in their order. `version`: of everything that was written. `next`: from
- * where a watch tells what comes behind it.
+ * The result of a transaction. `results` has one item per step, in order. `version` is the version of all written keys,
+ * and a watch from `next` reports all later changes.
  */
 export type TxnResult<Then extends readonly unknown[], Else extends readonly unknown[]> =
   | { readonly ok: true; readonly version: Index; readonly next: Index; readonly results: Then }
   /**
-   * `failed`: the key, as it stands in the store, of the first condition that did not hold; of a
-   * range that had changed its first bound.
-   * `results`: of the steps given to `else`.
+   * `failed` is the stored key of the first condition that did not hold, or the lower bound of a range that had
+   * changed. `results` belongs to the steps of `else`.
    */
   | {
       readonly ok: false
@@ -84,10 +80,9 @@ const VERSION_RELATIONS = {
 const VALUE_RELATIONS = { value: VALUE_EQUAL, valueNot: VALUE_NOT_EQUAL } as const
 
 /**
- * A transaction that is being written down. Conditions and gets see the store before it, puts and
- * deletes come after them, all at one index. Of a key that is written twice the last step counts.
- * `await` never commits it: there is no `then`, the steps themselves are what is done when all
- * conditions hold.
+ * A transaction that is being built. Conditions and gets see the store before the transaction, and puts and deletes
+ * apply after them, all at one index. If a key is written twice, the last step counts. The steps themselves are the
+ * success branch: there is no `then` method, so `await` never commits a transaction.
  */
 export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = []> {
   readonly #clerk: ClerkLike
@@ -95,9 +90,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   #view: View<K, V>
   readonly #guards: Guard[]
   readonly #comparisons: Comparison[] = []
-  /** Ranges that must be unchanged; what was there is found out when it is committed. */
+  /** The ranges that must be unchanged. Their keys are counted at the commit. */
   readonly #ranges: UnchangedRange[] = []
-  /** Of each comparison of a value that its codec weighs. */
+  /** For each comparison, the codec's semantic comparison of values, if it has one. */
   readonly #means: (Means | undefined)[] = []
   readonly #success: StepList
   readonly #failure: StepList
@@ -125,8 +120,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * The same transaction, whose results are typed as a list: for steps that are added in a loop.
-   * Chains of steps need it not, each result has its own type there.
+   * Returns the same transaction with its results typed as an array, for steps that are added in a loop. A chain of
+   * steps does not need it, because each result has its own type there.
    */
   dynamic(): Txn<K, V, (Then[number] | TxnStep<K, V>)[], (Else[number] | TxnStep<K, V>)[]> {
     return this as never
@@ -155,11 +150,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Only if nothing between the bounds was written, and nothing has gone, since entry `since`: a
-   * version, or what is one below the `index` of a page. Up to 16,384 keys in all ranges of a
-   * transaction. The store must remember that moment (`--history` of its replicas), else COMPACTED; under an
-   * idempotency key with the outcome 'unknown', since it may have been done before. `keys`: how many there were
-   * then, from whoever has read all of them: then it need not remember.
+   * Requires that no key within the bounds was written or deleted since entry `since`, which is a version, or the
+   * `index` of a page minus one. All ranges of a transaction together can have up to 16,384 keys. The replicas must
+   * still have the history of that entry (`--history`), or the commit fails with COMPACTED; under an idempotency key
+   * its outcome is then 'unknown', because it can have been applied before. A caller that has read the whole range can
+   * pass its number of `keys`, and the history is then not needed.
    */
   unchanged(span: SpanOptions<K>, since: Index, keys?: number): this {
     checkOptions(span, KNOWN.span, 'unchanged')
@@ -169,10 +164,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     return this
   }
 
-  /**
-   * Writes the key if all conditions hold. A ttl or session that it had before no longer applies,
-   * unless `ttl` is 'keep'.
-   */
+  /** Writes the key if all conditions hold. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
   put(key: K | KeyLike, value: V | Uint8Array, options?: LifetimeOptions): Txn<K, V, Appended<Then, Written<K>>, Else> {
     this.#success.put(this.#view, key, value, options)
     return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else>
@@ -202,11 +194,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Applies it exactly once. With an `idempotencyKey` it is done once whoever commits the same
-   * steps under it: the answer, what its gets found included, is kept when the branch that was
-   * taken writes, and is up to 64 KiB as any answer of a transaction; what only read is read again.
-   * Errors: those of any write; FENCED; SESSION_ENDED; IDEMPOTENCY_CONFLICT; LIMIT_REACHED;
-   * TOO_LARGE, also when the gets find more than an answer may have.
+   * Applies the transaction exactly once. With an `idempotencyKey`, it is applied once even if several clients commit
+   * the same steps. If the branch that was taken writes, the result is kept, including the values that its gets found;
+   * like any result of a transaction it can be up to 64 KiB. A branch that only reads is executed again. Errors: those
+   * of any write, FENCED, SESSION_ENDED, IDEMPOTENCY_CONFLICT, LIMIT_REACHED, and TOO_LARGE, which includes gets that
+   * find more than a result can hold.
    */
   async commit(options: Options & OnceOptions = {}): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
@@ -233,7 +225,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       const reply = await submit([...asJudged, ...ranges], this.#success.steps, [])
       if (reply.kind !== 'failure') return this.#answer(reply, all, budget)
       if (reply.failed < asJudged.length) continue
-      // A range has changed; the other branch is done if that is still so.
+      // A range has changed. Apply the failure branch if that is still true.
       const last = await submit(ranges, [], other)
       if (last.kind === 'success') continue
       const isFailure = last.kind === 'failure'
@@ -242,9 +234,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Whether what the store would do on its own judgement could be wrong: it takes values that mean
-   * the same for different ones. Under an idempotency key the steps name the operation, so they go
-   * as they are.
+   * Whether the store's byte comparison could take the wrong branch, because it treats equivalent encodings as
+   * different values. Under an idempotency key the steps identify the operation, so they are sent unchanged.
    */
   #mustJudge({ idempotencyKey }: OnceOptions): boolean {
     if (idempotencyKey !== undefined) return false
@@ -253,7 +244,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     )
   }
 
-  /** `all`: the comparisons whose number the reply names. */
+  /** `all` has the comparisons that the reply refers to by position. */
   #answer(
     reply: Exclude<TxnReply, { kind: 'blocked' }>,
     all: readonly Comparison[],
@@ -317,7 +308,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         return { key, relation: VERSION_RELATIONS[name], version: checkedVersion(name, given) }
       case 'value':
       case 'valueNot':
-        // A copy: the caller may write over its bytes before the commit.
+        // Copy the value, because the caller can change its bytes before the commit.
         return {
           key,
           relation: VALUE_RELATIONS[name],
@@ -336,7 +327,7 @@ function placeOf({ version }: { readonly version: Index }): { readonly version: 
   return { version, next: version + 1 }
 }
 
-/** undefined: the comparison is the store's alone. */
+/** Returns undefined if the store's byte comparison is sufficient. */
 function meansOf<K, V>(view: View<K, V>, comparison: Comparison, given: unknown): Means | undefined {
   if (!('value' in comparison) || !view.isWeighed || given instanceof Uint8Array) return undefined
   return (stored) => view.means(stored, comparison.value)

@@ -1,6 +1,6 @@
-// The condition that nothing in a range has changed since an index. The store knows the versions of the
-// keys that are there, not what has gone: so the client finds out how many keys there were then, and the
-// store compares their number, too (PROTOCOL 9).
+// The condition that nothing in a range has changed since an index. The store knows the versions of existing keys but
+// not of deleted ones, so the client finds out how many keys the range had then, and the store compares that number too
+// (PROTOCOL 9).
 import { CompactedError, CoppiceError, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { boundsOf, type KeySpan } from '../../core/wire/queries.js'
@@ -8,20 +8,21 @@ import { MAX_UNCHANGED_KEYS, RANGE_UNCHANGED, type Comparison } from '../../core
 import type { Budget } from '../calls/budget.js'
 import { pageAt } from './past.js'
 
-/** Keys asked for at once. */
+/** The number of keys per request. */
 const PAGE = 4_096
 
-/** What must be as it was after entry `since`. */
+/** A range that must be as it was after entry `since`. */
 export interface UnchangedRange {
   readonly span: KeySpan
   readonly since: Index
-  /** How many keys there were then; undefined: the past is asked. */
+  /** The number of keys at that entry. If it is undefined, it is read from the history. */
   readonly keys?: number | undefined
 }
 
 /**
- * The conditions for all ranges of one transaction: at once if all numbers of keys are known, else as a
- * promise. `isNamed`: it has an idempotency key. Errors: those of any read; COMPACTED; TOO_LARGE for too many keys.
+ * Returns the conditions for all ranges of one transaction: directly if all key counts are known, and otherwise as a
+ * promise. `isNamed` means that it has an idempotency key. Errors: those of any read, COMPACTED, and TOO_LARGE for too
+ * many keys.
  */
 export function unchanged(
   clerk: ClerkLike,
@@ -82,8 +83,8 @@ function tooMany(budget: Budget): CoppiceError {
 }
 
 /**
- * An earlier commit under the same key may have been applied. The store would know, but it knows the
- * operation by its bytes, and the number of keys is among them.
+ * An earlier commit under the same key can have been applied. The store cannot be asked, because it identifies the
+ * operation by its bytes, which include the number of keys.
  */
 function maybeDone(error: CompactedError, budget: Budget): CoppiceError {
   const message = `txn: it may have been done before under its idempotency key; read what it writes to see. ${error.message}`

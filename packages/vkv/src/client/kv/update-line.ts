@@ -1,29 +1,28 @@
-// The updates of one key by one client stand in a line, so that they do not refuse each other. One
-// after the other computes on the value that the one before it has made, and all are sent together:
-// each write compares what it was computed on, so that it holds only if that was there. Then the
-// line waits for the answers, which leaves room for other clients, and those that were refused
-// compute again before all who came later.
+// Queues one client's updates of one key, so that they do not make each other fail. Each update computes on the value
+// that the previous one has produced, and all are sent together, each as a compare-and-swap on the value that it used.
+// The queue then waits for the replies, which gives other clients a chance. Rejected updates compute again before any
+// that arrived later.
 import type { Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../values/byte-name.js'
 
 /**
- * Values that are compared whole travel twice: so many bytes of them are sent before the answers
- * are waited for.
+ * A compare-and-swap by value sends both values. At most this many bytes are sent before the queue waits for the
+ * replies.
  */
 const ROUND_BYTES = 256 * 1024
 
-/** What the key has, as far as is known. */
+/** The last known state of the key. */
 export interface Base {
-  /** undefined: it is missing. */
+  /** Undefined if the key is missing. */
   readonly value: Uint8Array | undefined
-  /** 0: it is missing. undefined: the value is that of an update that is under way. */
+  /** 0 if the key is missing, and undefined if the value belongs to an update in flight. */
   readonly version: Index | undefined
-  /** Moment of the line at which it was asked for: it was true at some time after that. */
+  /** The queue's logical time at which the state was requested. It was current at some time after that. */
   readonly since: number
 }
 
-/** One update in the line. */
+/** One update in the queue. */
 export interface Place {
   readonly enteredAt: number
   begin: () => void
@@ -32,7 +31,7 @@ export interface Place {
 
 const byClerk = new WeakMap<ClerkLike, Map<string, UpdateLine>>()
 
-/** The line of this client for the key. */
+/** Returns this client's queue for the key. */
 export function lineOf(clerk: ClerkLike, key: Uint8Array): UpdateLine {
   let lines = byClerk.get(clerk)
   if (lines === undefined) byClerk.set(clerk, (lines = new Map()))
@@ -47,31 +46,31 @@ export function lineOf(clerk: ClerkLike, key: Uint8Array): UpdateLine {
 
 export class UpdateLine {
   readonly #onEmpty: () => void
-  /** In the order in which they came. */
+  /** The waiting updates, in order of arrival. */
   readonly #waiting: Place[] = []
-  /** By idempotency key: the end of the first update that has it. */
+  /** For each idempotency key, a promise for the end of the first update that has it. */
   #firsts: Map<string, Promise<void>> | undefined
-  /** Whose turn it is to compute. */
+  /** The update whose turn it is to compute. */
   #turn: Place | undefined
   #moment = 0
   #members = 0
   #base: Base | undefined
-  /** Writes without an answer. */
+  /** The number of writes in flight. */
   #underWay = 0
   #roundBytes = 0
-  /** Whether more may join the writes that are under way. */
+  /** Whether more writes can join those in flight. */
   #open = false
 
   constructor(onEmpty: () => void) {
     this.#onEmpty = onEmpty
   }
 
-  /** What the one whose turn it is computes on; undefined: it must read. */
+  /** The state on which the present update computes. If it is undefined, the update must read the key. */
   get base(): Base | undefined {
     return this.#base
   }
 
-  /** A moment before which everything lies that was answered so far. */
+  /** Returns a logical time that is later than every reply so far. */
   now(): number {
     return ++this.#moment
   }
@@ -82,8 +81,9 @@ export class UpdateLine {
   }
 
   /**
-   * Resolves when an earlier update under this idempotency key is over; undefined: there is none. A repetition writes
-   * nothing, so all that is computed behind it is refused: sent beside their firsts, each would cost a round of all.
+   * Returns a promise for the end of an earlier update with this idempotency key, or undefined if there is none. A
+   * repetition writes nothing, so every update that is computed after it is rejected. If repetitions were sent together
+   * with their originals, each would cost a full round.
    */
   firstUnder(idempotencyKey: string | Uint8Array | undefined, place: Place): Promise<void> | undefined {
     if (idempotencyKey === undefined) return undefined
@@ -100,17 +100,17 @@ export class UpdateLine {
     return undefined
   }
 
-  /** The update is over. */
+  /** Removes an update that has ended. */
   exit(place: Place): void {
     place.onExit?.()
     this.leave(place)
     if (--this.#members === 0) this.#onEmpty()
   }
 
-  /** Resolves when it is its turn; undefined: it is now. */
+  /** Returns a promise for the update's turn, or undefined if it is its turn now. */
   turn(place: Place): Promise<void> | undefined {
     let at = this.#waiting.length
-    // Who computes again goes before all who came later.
+    // An update that computes again goes before all that arrived later.
     while (at > 0 && this.#waiting[at - 1]!.enteredAt > place.enteredAt) at--
     this.#waiting.splice(at, 0, place)
     place.begin = () => undefined
@@ -118,12 +118,14 @@ export class UpdateLine {
     return this.#turn === place ? undefined : new Promise((resolve) => (place.begin = resolve))
   }
 
-  /** One of the line has read: the next computes on that, unless something newer is known or under way. */
+  /**
+   * Records a read of the key. The next update computes on it, unless a newer state is known or a write is in flight.
+   */
   read(base: Base): void {
     if (this.#underWay === 0 && base.since > (this.#base?.since ?? 0)) this.#base = base
   }
 
-  /** The one whose turn it is has sent a write of `value`; the next one computes on that. */
+  /** Records that the present update has sent a write of `value`, on which the next one computes. */
   sent(place: Place, value: Uint8Array | undefined): void {
     this.#roundBytes += (this.#base?.value?.length ?? 0) + (value?.length ?? 0)
     this.#underWay++
@@ -131,14 +133,14 @@ export class UpdateLine {
     this.leave(place)
   }
 
-  /** A write was answered; `base`: what the key had then, if the answer says so. */
+  /** Records the reply to a write. `base` is the key's state at that time, if the reply reveals it. */
   answered(base: Base | undefined): void {
     if (--this.#underWay > 0) return
     this.#base = base
     this.#next()
   }
 
-  /** It waits no more, or its turn is over. */
+  /** Ends an update's wait or its turn. */
   leave(place: Place): void {
     if (this.#turn === place) this.#turn = undefined
     else {
@@ -152,7 +154,7 @@ export class UpdateLine {
     if (this.#turn !== undefined) return
     const next = this.#waiting[0]
     if (next === undefined) {
-      // Who comes now waits for the answers: others may want to write, too.
+      // An update that arrives now waits for the replies, so that other clients can write too.
       this.#open = false
       return
     }

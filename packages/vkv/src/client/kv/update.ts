@@ -1,5 +1,4 @@
-// An update: the value becomes f(present value), whatever others write meanwhile. Those of one
-// client and key take turns (update-line.ts).
+// Atomically replaces a value with f(present value). One client's updates of one key are queued (update-line.ts).
 import { CoppiceError } from '@coppice/protocol'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
 import { encodeGet } from '../../core/wire/queries.js'
@@ -11,7 +10,7 @@ import { submitWrite, writtenOf, type Written, type Writing } from './submit-wri
 import { lineOf, type Base, type Place, type UpdateLine } from './update-line.js'
 import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
 
-/** What f has made of a value, or thrown. */
+/** The result of calling f, or the error that it threw. */
 type Made<V> =
   | { readonly kind: 'write'; readonly next: V | undefined; readonly bytes: Uint8Array | undefined }
   | { readonly kind: 'nothing' }
@@ -42,8 +41,7 @@ export async function update<K, V>(
 }
 
 /**
- * Everything of the caller's runs after an `await` of its own, so that it finds the caller's async
- * context.
+ * The caller's code always runs after an `await` in the caller's own call, so that it has the caller's async context.
  */
 class Update<K, V> {
   readonly #writing: Writing
@@ -78,8 +76,8 @@ class Update<K, V> {
       const base = line.base ?? (await this.#read(line))
       let made = this.#make(base)
       if (made.kind !== 'write') {
-        // Nothing is written, and so nothing compared: that must be the answer to a value which the
-        // key had during this call.
+        // Without a write the store compares nothing, so the result must be based on a value that the key had during
+        // this call.
         line.leave(place)
         const isOfThisCall = base.version !== undefined && base.since > place.enteredAt
         if (!isOfThisCall) made = this.#make(await this.#read(line))
@@ -107,8 +105,8 @@ class Update<K, V> {
   }
 
   /**
-   * The answer to an update under the same idempotency key, if one has written: f may have refused
-   * the very value that it made then.
+   * Returns the reply to an earlier update that wrote under the same idempotency key. f can have rejected the very
+   * value that it produced then.
    */
   async #earlier(): Promise<Done | undefined> {
     if (this.#options.idempotencyKey === undefined) return undefined
@@ -118,14 +116,14 @@ class Update<K, V> {
       const reply = await submitWrite(this.#writing, asking, this.#budget, 'update')
       return reply.kind === 'ok' ? reply : undefined
     } catch (error) {
-      // Both say that this update was not done before, and it has nothing to keep.
+      // Both errors mean that this update was not applied before, and it has no result to store.
       if (error instanceof CoppiceError && ['IDEMPOTENCY_CONFLICT', 'LIMIT_REACHED'].includes(error.code))
         return undefined
       throw error
     }
   }
 
-  /** Of an update that was done before, with what f made then. */
+  /** The result of an update that was applied earlier, with the value that f produced then. */
   #entryOf({ version, before }: Done): KvEntry<K, V> | undefined {
     return before?.value && this.#view.entry(this.#key, { version, value: before.value }, 'applied')
   }
@@ -141,7 +139,8 @@ class Update<K, V> {
   #make({ value }: Base): Made<V> {
     try {
       const next = this.#f(value === undefined ? undefined : this.#view.decode(this.#key, value))
-      // It is refused as a value below, and nobody but this has it: its rejection would end the process.
+      // A promise is rejected as a value below. No other code has it, so its rejection would be unhandled and end the
+      // process.
       if (next instanceof Promise) next.catch(() => undefined)
       if (next === undefined)
         return value === undefined ? { kind: 'nothing' } : { kind: 'write', next, bytes: undefined }
@@ -163,7 +162,9 @@ class Update<K, V> {
   }
 }
 
-/** What the answer to a write of `value` says of the key; undefined: nothing. */
+/**
+ * Returns the key's state according to the reply to a write of `value`, or undefined if the reply does not reveal it.
+ */
 function learned(reply: Written, value: Uint8Array | undefined, since: number): Base | undefined {
   if (reply.kind === 'mismatch') return { value: reply.current?.value, version: reply.current?.version ?? 0, since }
   if (reply.before !== undefined) return undefined

@@ -1,5 +1,5 @@
-// Watching keys: `for await (const event of kv.watch(prefix))`. Every committed change comes once
-// and in order, through failovers and reconfigurations. A slow reader holds up nobody else.
+// Watches keys: `for await (const event of kv.watch(prefix))`. Every committed change is delivered once and in order,
+// through failovers and reconfigurations. A slow consumer delays no other client.
 import { CoppiceError, type Index } from '@coppice/protocol'
 import { ToldChanges, type ClerkLike, type Told } from '@coppice/clerk/core'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
@@ -7,25 +7,18 @@ import { Budget, type Options } from '../calls/budget.js'
 import type { KvPorts } from '../ports.js'
 import type { View } from '../values/view.js'
 
-/**
- * Of a watch. `timeout`: until it has begun at some replica; from then on it goes on for as long as
- * it takes.
- */
+/** Options of a watch. `timeout` applies only until the watch has started at a replica. */
 export interface WatchOptions extends Options {
   /**
-   * First index of interest: the `next` of an event, or the `index` of a page. Default: from now
-   * on; then it tells whatever this client begins after the call, and whatever anybody begins after
-   * `ready`.
+   * The first index to report: the `next` of an event, or the `index` of a page. By default the watch starts now, and
+   * reports every write that this client starts after the call and that any client starts after `ready`.
    */
   readonly from?: Index | undefined
-  /** Only this very key, not all that begin so. */
+  /** Watches only this key, instead of all keys with this prefix. */
   readonly exact?: boolean | undefined
 }
 
-/**
- * What happened to a key, or how far the watch has come. A watch that begins with `from:
- * event.next` goes on behind the event.
- */
+/** A change of a key, or the progress of the watch. A watch with `from: event.next` resumes after the event. */
 export type WatchEvent<K, V> =
   | {
       readonly type: 'put'
@@ -34,28 +27,31 @@ export type WatchEvent<K, V> =
       /** Index of the operation that wrote it. */
       readonly version: Index
       /**
-       * Where to go on; an operation that changed several keys comes whole again if it was told in
-       * part.
+       * The index from which to resume. If an operation changed several keys and only some were delivered, all are
+       * delivered again.
        */
       readonly next: Index
     }
   | {
-      /** `expire`: its ttl or its session ended. */
+      /** `expire` means that the key's ttl has expired or its session has ended. */
       readonly type: 'delete' | 'expire'
       readonly key: K
       readonly version: Index
       readonly next: Index
     }
   | {
-      /** Everything committed below `next` was told: first when it has caught up, later seldom. */
+      /**
+       * All committed changes below `next` have been delivered. This is sent when the watch has caught up, and
+       * occasionally afterwards.
+       */
       readonly type: 'sync'
       readonly next: Index
     }
 
 /**
- * A watch; leaving the loop, `return`, and aborting its signal end it. Ends with COMPACTED (a
- * CompactedError: changes it wanted are kept no more), ABORTED, TIMEOUT (it never began), CLOSED,
- * OVERLOADED, or what a codec has to say of a stored value.
+ * A watch. Leaving the loop, calling `return` or aborting its signal ends it. It can fail with COMPACTED (a
+ * CompactedError, if the changes that it needs are no longer kept), ABORTED, TIMEOUT (if it never started), CLOSED,
+ * OVERLOADED, or a codec's error for a stored value.
  */
 export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, undefined> {
   readonly #view: View<K, V>
@@ -75,8 +71,8 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
   }
 
   /**
-   * Settles when the watch has begun: whatever anybody begins from then on is told. (What this
-   * client itself begins is told from the call on.) Rejects with what ended the watch before that.
+   * Resolves when the watch has started, so that it reports every write that any client starts from then on. (This
+   * client's own writes are reported from the call on.) Rejects with the error that ended the watch earlier.
    */
   get ready(): Promise<void> {
     return this.#told.ready

@@ -1,6 +1,6 @@
-// Conditions that the store cannot judge: it compares bytes, while {"a":1} and {"a": 1} mean the
-// same to a codec. The client reads the keys and judges; the transaction then holds only if all of
-// them still have the versions that were judged.
+// Evaluates conditions that the store cannot: it compares bytes, while {"a":1} and {"a": 1} are equal to a codec. The
+// client reads the keys and evaluates the conditions, and the transaction then requires that all keys still have the
+// versions that were read.
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
@@ -20,17 +20,17 @@ import type { Budget } from '../calls/budget.js'
 import { byteName } from '../values/byte-name.js'
 import { readMany } from './read-many.js'
 
-/** Whether other bytes than those that are compared mean the same. */
+/** Returns whether stored bytes that differ from the compared ones are an equal value. */
 export type Means = (stored: Uint8Array) => boolean
 
 export interface Judgement {
-  /** The first comparison that does not hold; -1: all do. */
+  /** The position of the first comparison that fails, or -1 if all hold. */
   readonly failed: number
-  /** What must still be true for that. */
+  /** The version comparisons under which this result stays valid. */
   readonly asJudged: readonly Comparison[]
 }
 
-/** `means`: of each comparison; undefined: bytes are bytes. */
+/** `means` has the semantic comparison for each comparison, or undefined where bytes are compared. */
 export async function judge(
   clerk: ClerkLike,
   comparisons: readonly Comparison[],
@@ -48,7 +48,7 @@ export async function judge(
   }
 }
 
-/** The same as the store's own judgement, but for values that mean the same. */
+/** Evaluates a comparison as the store does, except that equivalent encodings are equal. */
 function holds(comparison: Comparison, found: Found | undefined, means: Means | undefined): boolean {
   const version = found?.version ?? 0
   switch (comparison.relation) {
@@ -69,7 +69,7 @@ function holds(comparison: Comparison, found: Found | undefined, means: Means | 
     case VALUE_NOT_EQUAL:
       return !isValue(found, comparison.value, means)
     case RANGE_UNCHANGED:
-      // Of no key: the store judges it.
+      // This comparison has no single key, and the store evaluates it.
       return true
   }
 }

@@ -1,4 +1,4 @@
-// Several keys are written or deleted, all at one index: a transaction without conditions.
+// Writes or deletes several keys at one index, as a transaction without conditions.
 import type { Index } from '@coppice/protocol'
 import type { Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
@@ -8,15 +8,15 @@ import type { View } from '../values/view.js'
 import type { KeyLike, OnceOptions, PutEntry } from './kv-types.js'
 import type { Txn } from './txn.js'
 
-/** Where several keys were written at once. */
+/** The result of writing several keys at once. */
 export interface WrittenMany {
   readonly version: Index
-  /** `kv.watch(prefix, { from: next })` tells every change behind these writes. */
+  /** `kv.watch(prefix, { from: next })` reports every change after these writes. */
   readonly next: Index
 }
-/** What the deletion of several keys came to. */
+/** The result of deleting several keys. */
 export interface DeletedMany extends WrittenMany {
-  /** Number of those that were there. */
+  /** The number of keys that existed. */
   readonly deleted: number
 }
 
@@ -29,7 +29,7 @@ export async function putMany<K, V>(
   for (const entry of listOf(entries, 'putMany: a list of { key, value }')) {
     if (!(entry instanceof Object) || !('key' in entry && 'value' in entry))
       throw invalid(`putMany: an entry is { key, value }, not ${kindOf(entry)}`)
-    // A misspelt ttl would make a key that stays.
+    // A misspelt ttl would create a permanent key.
     checkOptions(entry, KNOWN.entry, 'putMany')
     const { key, value, ttl, session } = entry
     txn.put(key, value, { ttl, session })
@@ -49,7 +49,7 @@ export async function deleteMany<K, V>(
   const named = new Set<string>()
   for (const key of listOf(keys, 'deleteMany: a list of keys')) {
     const name = byteName(view.key(key))
-    // One that is named twice is there once.
+    // A key that is given twice counts once.
     if (!named.has(name)) steps.delete(key)
     named.add(name)
   }
@@ -58,7 +58,7 @@ export async function deleteMany<K, V>(
   return { deleted, version, next }
 }
 
-/** A text alone would be taken for the list of its characters. */
+/** Rejects a single string, which would be iterated as its characters. */
 function listOf<T>(items: Iterable<T>, wanted: string): Iterable<T> {
   const isList = items instanceof Object && typeof items[Symbol.iterator] === 'function'
   if (isList && !(items instanceof Uint8Array)) return items

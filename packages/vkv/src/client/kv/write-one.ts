@@ -1,4 +1,4 @@
-// One key is written or deleted, under whatever conditions its caller has named.
+// Writes or deletes one key, under the conditions that the caller has given.
 import type { Index } from '@coppice/protocol'
 import { encodeDelete, encodePut } from '../../core/wire/operations.js'
 import type { Found } from '../../core/wire/replies.js'
@@ -18,7 +18,7 @@ import type {
 import { submitWrite, writtenOf, type Writing } from './submit-write.js'
 import { lifetimeOf, underKey } from './write-options.js'
 
-/** With a condition the answer says whether it held. */
+/** With a condition, the result reports whether it held. */
 export async function putOne<K, V>(
   writing: Writing,
   view: View<K, V>,
@@ -60,7 +60,7 @@ export async function deleteOne<K, V>(
   return ifVersion === undefined ? done : { ok: true, ...done }
 }
 
-/** What was there instead of what the write depends on. */
+/** The result of a write whose condition failed. */
 export function mismatch<K, V>(
   view: View<K, V>,
   key: Uint8Array,

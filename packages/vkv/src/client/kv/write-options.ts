@@ -1,4 +1,4 @@
-// The options of a write in the form that the store takes, and the errors for those it refuses.
+// Encodes the options of a write for the store, and builds the errors for rejected writes.
 import {
   CoppiceError,
   MAX_IDEMPOTENCY_KEY_BYTES,
@@ -17,20 +17,22 @@ import { asBytes, invalid } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
 import type { LifetimeOptions, OnceOptions, WriteOptions } from './kv-types.js'
 
-/** For so long the answer to a write is kept under its idempotency key. */
+/** The default time for which the reply to a write is kept under its idempotency key. */
 const DEFAULT_KEEP_MS = 24 * 3_600_000
 
-/** A version that no key ever has: a write that asks for it only learns what its idempotency key has done. */
+/**
+ * A version that no key ever has. A write that requires it only retrieves the earlier reply under its idempotency key.
+ */
 export const NO_VERSION: Index = Number.MAX_SAFE_INTEGER
 
-/** Whether a put with these options is nothing but a put. */
+/** Whether a put with these options has no condition, lifetime or idempotency key. */
 export function isPlain(options: WriteOptions): boolean {
   const { ifVersion, ifAbsent, ttl, session, idempotencyKey } = options
   if (ifVersion !== undefined || ifAbsent !== undefined) return false
   return (ttl ?? undefined) === undefined && session === undefined && idempotencyKey === undefined
 }
 
-/** A ttl in whole milliseconds, rounded up: nothing ends early. Throws INVALID_ARGUMENT. */
+/** Converts a ttl to whole milliseconds, rounded up so that nothing expires early. Throws INVALID_ARGUMENT. */
 export function ttlMsOf(ttl: Duration, what: string): Millis {
   const ms = Math.ceil(durationMs(ttl, what))
   if (ms < 1 || ms > MAX_TTL_MS) throw invalid(`${what} of ${ms} ms is not between 1 ms and ten years`)
@@ -53,8 +55,8 @@ function isSessionId(id: unknown): id is Index {
 }
 
 /**
- * The operation under the idempotency key of the options, if there is one. `anyValue`: it is an
- * update. Throws INVALID_ARGUMENT.
+ * Wraps the operation in the idempotency key of the options, if there is one. `anyValue` marks an update. Throws
+ * INVALID_ARGUMENT.
  */
 export function underKey(operation: Uint8Array, options: OnceOptions, text: TextPort, anyValue = false): Uint8Array {
   const { idempotencyKey } = options
@@ -70,7 +72,7 @@ export function underKey(operation: Uint8Array, options: OnceOptions, text: Text
   return encodeOnce(once, operation)
 }
 
-/** A write that was refused for what it carries. */
+/** The error for a write that the store has rejected. */
 export function refusal(
   reply: Extract<WriteReply, { kind: 'sessionEnded' | 'reused' | 'mergeable' | 'full' }>,
   what: string,
@@ -88,7 +90,7 @@ export function refusal(
   }
 }
 
-/** There are as many of these as there may be. */
+/** The error for a limit of the store that has been reached. */
 export function full(of: number, what: string, tried: Tried): CoppiceError {
   const names =
     of === FULL_SESSIONS ? 'sessions' : of === FULL_SESSION_KEYS ? 'keys of this session' : 'idempotency keys'

@@ -1,5 +1,5 @@
-// Elections: whoever holds the lock of that name leads, and the lock carries what the leader says
-// of itself. Candidates wait in the lock's queue; observers watch the lock.
+// Leader election. The holder of the lock with the election's name is the leader, and the lock carries the leader's
+// value. Candidates wait in the lock's queue, and observers watch the lock.
 import {
   CoppiceError,
   EMPTY_BYTES,
@@ -21,20 +21,20 @@ import { acquireLock, type LockOptions } from './lock.js'
 import type { KvPorts } from '../ports.js'
 import { readLock } from './read-lock.js'
 
-/** Of a campaign. */
+/** Options of `elect`. */
 export interface ElectOptions extends LockOptions {
-  /** What the leader says of itself to those who ask who leads; up to 1 KiB. */
+  /** The value that observers of the election see for this leader, up to 1 KiB. */
   readonly value?: string | undefined
 }
 
-/** Who leads. */
+/** The leader of an election. */
 export interface Leader {
-  /** The fence of its leadership: grows from leader to leader. */
+  /** The fencing token of the leadership, which increases from leader to leader. */
   readonly token: Index
   readonly value: string
 }
 
-/** A leadership that was won. It ends with `resign`, or is lost like a lock. */
+/** A leadership that this process has won. It ends with `resign`, or is lost like a lock. */
 export class Leadership {
   readonly lock: HeldLock
   readonly #ports: KvPorts
@@ -44,7 +44,7 @@ export class Leadership {
     this.#ports = ports
   }
 
-  /** Grows from leader to leader. */
+  /** The fencing token, which increases from leader to leader. */
   get token(): Index {
     return this.lock.token
   }
@@ -52,7 +52,7 @@ export class Leadership {
   get signal(): AbortSignalLike {
     return this.lock.signal
   }
-  /** The store. The server refuses every write through it, with FENCED, once another leads. */
+  /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
   get kv(): Kv {
     return this.lock.kv
   }
@@ -68,7 +68,7 @@ export class Leadership {
   }
 }
 
-/** Becomes leader, or waits until it can. Errors as those of a lock. */
+/** Becomes the leader, and waits if necessary. Errors: those of acquiring a lock. */
 export async function elect(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -80,8 +80,8 @@ export async function elect(
 }
 
 /**
- * Who leads; undefined: nobody, as far as the store knows. A leader that died leads until its ttl
- * is over.
+ * Returns the leader, or undefined if the store knows none. A leader that has crashed remains the leader until its ttl
+ * expires.
  */
 export async function leaderOf(
   clerk: ClerkLike,
@@ -95,7 +95,7 @@ export async function leaderOf(
 
 interface LeaderRead {
   readonly leader: Leader | undefined
-  /** From this index on changes are not in the answer yet. */
+  /** The result does not include changes from this index on. */
   readonly minIndex: Index
 }
 
@@ -103,18 +103,18 @@ async function readLeader(clerk: ClerkLike, ports: KvPorts, lock: Uint8Array, op
   const read = await readLock(clerk, lock, new Budget(clerk, ports, options).next('leader'))
   const { minIndex } = read
   const { fence, granted, value } = read.lock
-  // A waiter that was given the lock leads once it has confirmed.
+  // A waiter that was granted the lock becomes the leader when it has confirmed the grant.
   const leads = fence !== 0 && !granted
   return { leader: leads ? { token: fence, value: ports.text.decode(value) } : undefined, minIndex }
 }
 
-/** After a watch that ended: so that no failure is repeated without pause. */
+/** The pause after a watch has ended, which keeps a failure from repeating in a tight loop. */
 const AGAIN_MS = 100
 
 /**
- * Who leads, now and from now on: yields whenever that changes, undefined for nobody. Changes that
- * come faster than they are taken are left out, the last one never. Ends by the signal (with an
- * AbortError) or when its consumer stops. `timeout`: until the first answer.
+ * Yields the present leader and then each change, with undefined for no leader. Intermediate changes are skipped if the
+ * consumer is slow, but the latest never is. It ends when the signal is aborted (with an AbortError) or when the
+ * consumer stops. `timeout` applies only to the first result.
  */
 export async function* observeLeader(
   clerk: ClerkLike,
@@ -137,7 +137,7 @@ export async function* observeLeader(
   }
 }
 
-/** The newest of what is known, from a watch that began before the first read. */
+/** Tracks the latest known leader, with a watch that starts before the first read. */
 class News {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
@@ -145,19 +145,19 @@ class News {
   readonly #signal: AbortSignalLike | undefined
   readonly #stopListening: () => void
   #watch: WatchHandle | undefined
-  /** null: nothing new. */
+  /** The latest change that was not yet returned, or null if there is none. */
   #news: Leader | undefined | null = null
-  /** Of the change that `#news` is from. */
+  /** The index of the change in `#news`. */
   #newsIndex: Index = 0
-  /** Changes before this index are in what was read. */
+  /** The read includes all changes before this index. */
   #from: Index = 0
   #state: 'begin' | 'synced' | 'on' = 'begin'
   #wake: () => void = () => undefined
   #failure: CoppiceError | undefined
-  /** Until the first answer. */
+  /** The deadline of the first result, until that has been returned. */
   #beginning: Budget | undefined
   readonly #cancelLate: () => void
-  /** The first answer's time is up; the timer says so, for it may be early by the clock. */
+  /** Whether the first result has timed out. The timer decides, because it can fire early by the clock. */
   #late = false
 
   constructor(clerk: ClerkLike, ports: KvPorts, lock: Uint8Array, options: Options) {
@@ -198,7 +198,7 @@ class News {
         this.#failure = undefined
         this.#state = 'begin'
         await pause(this.#clerk, this.#ports.hold, AGAIN_MS, this.#signal, 'observe')
-        continue // the time may be up
+        continue // the deadline can have passed
       }
       if (this.#watch === undefined) this.#begin()
       if (this.#state === 'synced') {
@@ -223,7 +223,7 @@ class News {
     }
   }
 
-  /** Undefined: to be tried again, for only the first answer has a time limit. */
+  /** Returns undefined if the read must be retried, because only the first result has a deadline. */
   async #read(): Promise<LeaderRead | undefined> {
     const options = this.#beginning?.rest('observe') ?? { signal: this.#signal }
     try {
@@ -269,7 +269,7 @@ class News {
   }
 }
 
-/** Not that somebody came or went in the queue. */
+/** Excludes the changes in which a waiter joins or leaves the queue. */
 function changesHolder(kind: number): boolean {
   return kind !== CHANGE_LOCK_QUEUED && kind !== CHANGE_LOCK_LEFT
 }

@@ -1,5 +1,5 @@
-// A lock that is held (PROTOCOL 9): its token (fence), which the store itself enforces, a signal
-// that is aborted before anybody else can hold it, renewals in the background.
+// A held lock (PROTOCOL 9). It has a fencing token that the store enforces, a signal that is aborted before another
+// client can hold the lock, and renewals in the background.
 import {
   CoppiceError,
   isPermanent,
@@ -21,22 +21,22 @@ import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 import { textKv, type Kv } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
 
-/** A holding is renewed so often in its ttl. */
+/** The number of renewals per ttl. */
 const RENEWALS = 4
 
 /**
- * How the lock was found; `expired`: the former holder did not release it, so what it was doing may
- * be half done.
+ * The state in which the lock was found. `expired` means that the former holder did not release it, so its work can be
+ * incomplete.
  */
 export type Taken = 'free' | 'expired' | 'own'
 
-/** What names one holding. */
+/** Identifies one holding of a lock. */
 export interface Holding {
   readonly lock: Uint8Array
-  /** Of this one attempt. */
+  /** The random id of this acquisition. */
   readonly owner: Uint8Array
   readonly ttlMs: Millis
-  /** For errors. */
+  /** Names the lock in errors. */
   readonly what: string
 }
 
@@ -45,30 +45,30 @@ export interface Holding {
  * free after its ttl.
  */
 export class HeldLock {
-  /** The fence. It is the same for the whole holding and grows with every acquisition. */
+  /** The fencing token. It stays the same while the lock is held, and increases with every acquisition. */
   readonly token: Index
-  /** `expired`: the former holder did not release it, so what it was doing may be half done. */
+  /** `expired` means that the former holder did not release the lock, so its work can be incomplete. */
   readonly taken: Taken
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #holding: Holding
-  /** What is still held when the connection is closed was not released: the next one must know. */
+  /**
+   * A lock that is still held when the connection closes is abandoned, so that the next holder knows it was not
+   * released.
+   */
   readonly #giveBack = (): Promise<void> => this.#abandon('its connection was closed', { timeout: FAREWELL_MS })
   readonly #hold: Hold
   #cancelRenewal: () => void = () => undefined
   #renewing = false
-  /** Another process has it, or may take it, with the same owner and token. */
+  /** Whether the lock was left to another process, which uses the same owner and token. */
   #detached = false
-  /** `release` was called while it was held: one that failed may be tried again. */
+  /** Whether `release` was called while the lock was held. A failed release can then be retried. */
   #releasedInTime = false
-  /** A permanent error has ended the holding, so the store cannot be told anything about it. */
+  /** Whether a permanent error has ended the holding, so that the store can no longer be notified. */
   #failed = false
   #ttlMs: Millis
 
-  /**
-   * `sentAt`: the latest that it could be when the acquire, or the renewal that confirmed it, was
-   * sent.
-   */
+  /** `sentAt` is an upper bound on the time at which the acquire, or the renewal that confirmed it, was sent. */
   constructor(clerk: ClerkLike, ports: KvPorts, holding: Holding, token: Index, taken: Taken, sentAt: Millis) {
     this.#clerk = clerk
     this.#ports = ports
@@ -83,7 +83,7 @@ export class HeldLock {
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
     belongingsOf(clerk).add(this.#giveBack)
-    // Its time has run since it was asked for, however late the answer came.
+    // The ttl runs from the request, however late the reply arrived.
     const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
     this.#renewIn(firstMs)
   }
@@ -96,13 +96,13 @@ export class HeldLock {
     return this.#hold.signal
   }
 
-  /** Whether it is certainly held now, by this process's clock. */
+  /** Whether the lock is certainly held now, by this process's clock. */
   get valid(): boolean {
     return this.#hold.valid
   }
 
   /**
-   * For how many ms it is certainly still held if no further renewal arrives; 0 once it is lost or
+   * The time in ms for which the lock is certainly held without another renewal. It is 0 once the lock is lost or
    * released.
    */
   get leftMs(): Millis {
@@ -113,14 +113,12 @@ export class HeldLock {
     return this.#holding.lock
   }
 
-  /** What makes the store refuse a write once this lock has been lost. */
+  /** The guard that makes the store reject a write once this lock has been lost. */
   get guard(): Guard {
     return { lock: this.#holding.lock, fence: this.token }
   }
 
-  /**
-   * The store. The server refuses every write through it, with FENCED, once the lock has been lost.
-   */
+  /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
   get kv(): Kv {
     return textKv(this.#clerk, this.#ports).guarded([this.guard])
   }
@@ -134,9 +132,9 @@ export class HeldLock {
   }
 
   /**
-   * Renews it at once. With a `ttl` others may take it so long after this process was last heard, from
-   * now on, but not before the time that it has had so far is over: a shorter one takes nothing away.
-   * Rejects with LOCK_LOST once the lock has been lost.
+   * Renews the lock now. A `ttl` replaces the time after the last renewal at which other clients can take the lock, but
+   * a shorter one does not reduce the time that was already granted. Rejects with LOCK_LOST once the lock has been
+   * lost.
    */
   async extend(ttl?: Duration, options?: Options): Promise<void> {
     const ttlMs = ttl === undefined ? this.#ttlMs : lockTtlMs(ttl)
@@ -146,20 +144,20 @@ export class HeldLock {
     this.#hold.prolong(sentAt, this.#safe(ttlMs))
     this.#renewIn(ttlMs / RENEWALS)
     if (this.valid || this.#detached || this.#releasedInTime) return
-    // The store would keep it for the whole new ttl, for nobody. If it cannot be told, it does.
+    // The store would keep the unused lock for the whole new ttl. It still does if this request fails.
     const why = 'it ended before the renewal was answered'
     await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
     throw lost(this.#holding.what, why)
   }
 
   /**
-   * Leaves the lock to another process, which takes it over by `db.lock(name, { token })` within the
-   * ttl. Here the signal is aborted and nothing is renewed any more; the store goes on taking writes
-   * with the token. Answers the token.
+   * Leaves the lock to another process, which takes it over with `db.lock(name, { token })` within the ttl. In this
+   * process the signal is aborted and renewals stop, but the store continues to accept writes with the token. Returns
+   * the token.
    */
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
-    // It may have been given back behind the renewal.
+    // The lock can have been released after the renewal.
     if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'it expired before it could be detached')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was detached for another process'))
@@ -181,12 +179,12 @@ export class HeldLock {
     throw lost(what, 'another client has acquired it')
   }
 
-  /** Gives the lock back. After it was lost, left by `detach` or given back by `db.close()`, this changes nothing. */
+  /** Releases the lock. This has no effect after the lock was lost, detached or released by `db.close()`. */
   async release(options?: Options): Promise<void> {
-    // The store cannot tell it from a release by the process that has taken over.
+    // The store could not distinguish this from a release by the process that has taken over.
     if (this.#detached) return
     this.#releasedInTime ||= this.valid
-    // The store may still keep what was lost here, and its signal may have cut the work short.
+    // The store can still have a lock that was lost here, and its signal can have interrupted the work.
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
@@ -197,8 +195,8 @@ export class HeldLock {
   }
 
   /**
-   * Ends the holding as if it had expired: whoever takes the lock next learns that it was not
-   * released. After `detach` this changes nothing.
+   * Ends the holding as if it had expired, so that the next holder learns that it was not released. This has no effect
+   * after `detach`.
    */
   abandon(options?: Options): Promise<void> {
     return this.#abandon('it was abandoned', options)
@@ -232,7 +230,7 @@ export class HeldLock {
       const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs), ordered: false }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
       if (!held) return this.#lose('another client has acquired it')
-      // For as long as was asked for: it may have been extended meanwhile.
+      // Use the ttl that this renewal requested, because the lock can have been extended meanwhile.
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
     } catch (error) {
       if (isPermanent(error)) return this.#fail(error)

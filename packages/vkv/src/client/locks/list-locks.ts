@@ -11,15 +11,18 @@ import type { KvPorts } from '../ports.js'
 /** A lock as the store sees it. */
 export interface LockInfo {
   readonly name: string
-  /** Token of the holding; 0: free, with waiters that have not come yet, or since a holder that did not release it. */
+  /**
+   * The holder's fencing token. It is 0 if the lock is free, and is listed only because it has waiters or because its
+   * last holder did not release it.
+   */
   readonly token: Index
   /**
-   * End of the holding by the log's elapsed time, ms; it may have passed, then the next who asks
-   * gets the lock.
+   * The expiry of the holding in the log's elapsed time, in ms. If it has passed, the next client that asks gets the
+   * lock.
    */
   readonly expiry: number
   readonly waiters: number
-  /** What its holder says of itself: the `owner` of a lock, the `value` of a leader. */
+  /** The holder's description: the `owner` of a lock, or the `value` of a leader. */
   readonly owner: string
 }
 

@@ -1,5 +1,5 @@
-// Waits for a lock without asking again and again: the change that gives a lock to a waiter has a
-// topic of its own, which the waiter watches.
+// Waits for a lock without polling. The change that grants a lock to a waiter has its own topic, which the waiter
+// watches.
 import { isPermanent, Writer, whenAborted, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_GRANTED, decodeLockChange, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
@@ -9,14 +9,14 @@ import type { KvPorts } from '../ports.js'
 
 export interface Grant {
   readonly fence: Index
-  /** The last one who held the lock did not release it. */
+  /** Whether the previous holder did not release the lock. */
   readonly inherited: boolean
 }
 
 export interface Patience {
-  /** Waits no longer than this, by the clerk's clock. */
+  /** The deadline, on the clerk's clock. */
   readonly until: Millis
-  /** The caller's: aborting it rejects with an AbortError. */
+  /** The caller's signal. Aborting it rejects with an AbortError. */
   readonly signal: AbortSignalLike | undefined
   /** Aborted when the place in the queue has lapsed with its session. */
   readonly lapsed: AbortSignalLike
@@ -25,8 +25,8 @@ export interface Patience {
 }
 
 /**
- * The grant of a waiter that the entry before `from` found in the queue. undefined: the time is up,
- * its place has lapsed, or the watch could not go on; then it must ask again. Rejects with a
+ * Waits for the grant to a waiter that the entry before `from` found in the queue. Returns undefined if the deadline
+ * has passed, the place has lapsed or the watch has failed, and the caller must then ask again. Rejects with a
  * permanent error of the connection.
  */
 export function grantOf(

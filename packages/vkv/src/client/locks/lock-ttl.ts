@@ -1,4 +1,4 @@
-// For how long a lock lasts after its holder was last heard.
+// The time for which a lock lasts after its last renewal.
 import type { Duration, Millis } from '@coppice/protocol'
 import { durationMs } from '../calls/duration.js'
 import { invalid } from '../values/codecs.js'

@@ -1,6 +1,6 @@
-// Acquiring locks (PROTOCOL 9). Whoever finds a lock busy stands in its queue in the store, and the
-// change that gives it the lock wakes it. The waiter confirms the lock by a renewal, and its
-// holding counts from the moment before that was sent.
+// Acquires locks (PROTOCOL 9). A client that finds a lock busy joins its queue in the store, and is woken by the change
+// that grants it the lock. The waiter confirms the grant with a renewal, and its holding counts from just before that
+// was sent.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
@@ -20,35 +20,32 @@ import { waitingOf, type WaitingSession } from './waiting-session.js'
 
 export { HeldLock } from './held-lock.js'
 
-/** Of acquiring a lock. */
+/** Options of acquiring a lock. */
 export interface LockOptions extends Options {
-  /**
-   * The lock is free again so long after its holder was last heard; renewed every quarter of it.
-   * Default 10 s.
-   */
+  /** The lock expires this long after its last renewal. It is renewed every quarter of this time. Default 10 s. */
   readonly ttl?: Duration | undefined
-  /** How long to wait for it; 0: one attempt. Default: as long as `timeout` lasts. */
+  /** How long to wait for the lock; 0 makes one attempt. Default: until `timeout`. */
   readonly wait?: Duration | undefined
   /**
-   * Who this is, for those who list the locks; up to 1 KiB. Default: the process's name, as that of a
-   * session. An election has its `value` there.
+   * The name of the holder in the list of locks, up to 1 KiB. Default: the process's name, as for a session. An
+   * election shows its `value` instead.
    */
   readonly owner?: string | undefined
   /**
-   * Takes over what another process holds with this token, and has left with `detach`. LOCK_LOST if
-   * nobody holds the lock with it any more. It does not wait.
+   * Takes over a lock that another process holds with this token and has detached. The call does not wait, and fails
+   * with LOCK_LOST if the lock is no longer held with this token.
    */
   readonly token?: Index | undefined
 }
 
 const OWNER_BYTES = 16
-/** After a wait that ended without a grant, so that no failure is repeated without pause. */
+/** The pause after a wait without a grant, which keeps a failure from repeating in a tight loop. */
 const AGAIN_MS = 100
 
 /**
- * Acquires a lock. Errors: LOCK_BUSY after `wait`, CLOSED when its connection is closed,
- * LIMIT_REACHED when too many wait, else those of any call. After an error neither a holding nor a
- * place in the queue stays behind. `value`: what the holder says of itself.
+ * Acquires a lock. `value` describes the holder. Errors: LOCK_BUSY after `wait`, CLOSED when the connection is closed,
+ * LIMIT_REACHED when there are too many waiters, and those of any call. An error leaves neither a holding nor a place
+ * in the queue.
  */
 export async function acquireLock(
   clerk: ClerkLike,
@@ -87,7 +84,7 @@ class Attempt {
   readonly #value: Uint8Array | undefined
   readonly #waiting: WaitingSession
   readonly #belongings: HeldResources
-  /** The session of the place that may be there; 0: none. */
+  /** The session of the place that this attempt can have in the queue, or 0. */
   #session: Index = 0
   /** Whether something of this attempt may be in the store. */
   #unsure = false
@@ -114,7 +111,7 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
-      // Whoever finds it free needs no session.
+      // Acquiring a free lock needs no session.
       const first = await this.#try(() => Promise.resolve(0))
       if (first !== undefined) return first
       if (this.#waitMs === 0) throw this.#busy()
@@ -129,8 +126,7 @@ class Attempt {
         if (this.#left() <= 0) throw this.#busy()
       }
     } catch (error) {
-      // Whatever became of the attempts: neither a holding nor a place in the queue may stay
-      // behind.
+      // Leave neither a holding nor a place in the queue, regardless of what became of the requests.
       if (this.#unsure) this.#waiting.leave(this.#holding, this.#session)
       if (error instanceof CoppiceError && error.code === 'CLOSED') throw closedError(this.#holding.what, error)
       throw error
@@ -140,8 +136,8 @@ class Attempt {
   }
 
   /**
-   * A clerk that was away for too long has lost its requests, and whether they were applied. Asking
-   * again cannot be wrong: it names its owner.
+   * A clerk whose client session has expired cannot find out whether its requests were applied. Asking again is safe,
+   * because the request names its owner.
    */
   async #try(session: () => Promise<Index>): Promise<HeldLock | undefined> {
     try {
@@ -152,14 +148,11 @@ class Attempt {
     }
   }
 
-  /**
-   * Asks for the lock, with a place in its queue if there is a session; undefined: it did not come
-   * to a holding.
-   */
+  /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
     const { lock, owner, ttlMs, what } = this.#holding
-    // A session is given up here before the store ends it: with a second place the lock would later
-    // be given to nobody.
+    // The client gives up a session before the store ends it. Leave the old place first, or the lock would later be
+    // granted to a waiter that is gone.
     if (this.#unsure && this.#session !== 0 && session !== this.#session)
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
     const sentAt = latestOf(this.#clerk.clock)
@@ -199,17 +192,17 @@ class Attempt {
     const sentAt = latestOf(this.#clerk.clock)
     const renewal = encodeRenew(lock, owner, grant.fence, ttlMs, this.#value)
     const options = { ...this.#budget.next(what), ordered: false }
-    // False: the confirmation came too late, and the next one has it.
+    // The confirmation fails if it came too late and the next waiter has the lock.
     if (!decodeDone(await this.#clerk.submit(renewal, options))) return undefined
     return this.#hold(grant.fence, grant.inherited ? 'expired' : 'free', sentAt)
   }
 
   #hold(fence: Index, taken: Taken, sentAt: Millis): HeldLock | undefined {
-    // Whoever held something was told of the end already: no work begins after that.
+    // All holders have already been notified of the close, and no work may begin after that.
     if (this.#belongings.closing) throw closedError(this.#holding.what)
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
-    // An answer that took longer than the lock lasts is worth nothing: ask again, the fence
-    // stays ours until another takes it.
+    // A reply that took longer than the ttl is useless. Ask again; the fencing token stays the same until another
+    // client takes the lock.
     return held.valid ? held : undefined
   }
 

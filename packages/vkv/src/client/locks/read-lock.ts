@@ -1,17 +1,17 @@
-// One lock as the store has it, for those who do not hold it.
+// Reads the store's record of one lock, for clients that do not hold it.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
 import { decodeLock, FREE, type LockRecord } from '../../core/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
 import { decodeRangeReply } from '../../core/wire/replies.js'
 
-/** With the index from which on changes are not in the answer yet. */
+/** Returns the record, and the index from which changes are not included in it. */
 export async function readLock(
   clerk: ClerkLike,
   name: Uint8Array,
   options: CallOptions,
 ): Promise<{ readonly lock: LockRecord; readonly minIndex: Index }> {
-  // Of all names that begin with it, the name itself is the first.
+  // The name itself sorts first among all names with this prefix.
   const query = encodeRange({ table: TABLE_LOCKS, prefix: name, after: EMPTY_BYTES, limit: 1 })
   const { bytes, minIndex } = await clerk.readAnswer(query, options)
   const entry = decodeRangeReply(bytes).entries[0]

@@ -1,6 +1,6 @@
-// A lock that another process holds is taken over with its token, or taken away by an operator. Whoever
-// knows the record of a holding can renew it, and end it: what tells holders apart for the store is the
-// token, which stays the same when one process takes over from another.
+// Takes over another process's lock with its token, or takes it away on behalf of an operator. Any client that knows
+// the record of a holding can renew it and end it. The store distinguishes holders by the fencing token, which stays
+// the same in a takeover.
 import { CoppiceError, latestOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRenew } from '../../core/wire/lock-operations.js'
@@ -13,7 +13,7 @@ import type { KvPorts } from '../ports.js'
 import { HeldLock, type Holding } from './held-lock.js'
 import { readLock } from './read-lock.js'
 
-/** Errors: LOCK_LOST when nobody holds it with this token; else those of any call. */
+/** Errors: LOCK_LOST if the lock is not held with this token, and those of any call. */
 export async function takeOver(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -40,13 +40,13 @@ export async function takeOver(
   throw new CoppiceError(message, { code: 'LOCK_LOST', outcome: 'not-applied', ...budget.tried })
 }
 
-/** Of taking a lock away. */
+/** Options of `releaseLock`. */
 export interface ReleaseOptions extends Options {
   /** Only if it is held with this token. */
   readonly token?: Index | undefined
 }
 
-/** Answers whether somebody held it. Whoever gets it meanwhile keeps it. */
+/** Returns whether the lock was held. A client that acquires it meanwhile keeps it. */
 export async function releaseLock(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -60,7 +60,7 @@ export async function releaseLock(
   const budget = new Budget(clerk, ports, options)
   const { fence, owner } = (await readLock(clerk, lock, budget.next(what))).lock
   if (fence === 0 || (options.token !== undefined && options.token !== fence)) return false
-  // Whatever it answers, this holding is over. It is not tried again: the next holder is another.
+  // This holding has ended whatever the reply is. A retry would affect the next holder, so there is none.
   await clerk.submit(encodeRenew(lock, owner, fence, 0), budget.next(what))
   return true
 }

@@ -1,5 +1,5 @@
-// One session for all waiters of a client. Their places in the queues end with it, so a thousand
-// waiters cost one keep-alive.
+// One session for all waiters of a client. Their places in the queues end with it, so a thousand waiters need only one
+// keep-alive.
 import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
@@ -11,16 +11,16 @@ import type { KvPorts } from '../ports.js'
 import type { Session } from '../sessions/session.js'
 import { sessionsOf } from '../sessions/sessions.js'
 
-/** The places of a client that died lapse after this time, by the log's. */
+/** The places of a crashed client lapse after this long, in the log's time. */
 const TTL_MS = 10_000
-/** An idle session is kept for so long, for those who wait again. */
+/** An idle session is kept for this long, in case the client waits again. */
 const LINGER_MS = 5_000
-/** After a failure to open it. */
+/** The pause after a failure to open the session. */
 const AGAIN_MS = 250
 
 const byClerk = new WeakMap<ClerkLike, WaitingSession>()
 
-/** The one of this clerk. */
+/** Returns this clerk's waiting session. */
 export function waitingOf(clerk: ClerkLike, ports: KvPorts): WaitingSession {
   let waiting = byClerk.get(clerk)
   if (waiting === undefined) byClerk.set(clerk, (waiting = new WaitingSession(clerk, ports)))
@@ -53,13 +53,13 @@ export class WaitingSession {
     })
   }
 
-  /** Its id; opens it if need be. */
+  /** Returns the session's id, and opens the session if needed. */
   async id(budget: Budget, what: string): Promise<Index> {
     if (this.#session?.signal.aborted === true) this.#session = undefined
     if (this.#session !== undefined) return this.#session.id
     for (;;) {
       try {
-        // All that wait share one attempt; each fails by its own time.
+        // All waiters share one attempt, and each has its own deadline.
         this.#opening ??= this.#open()
         return (await budget.within(this.#opening, what)).id
       } catch (error) {
@@ -85,7 +85,10 @@ export class WaitingSession {
     }
   }
 
-  /** Aborted when the places that came with it have lapsed. A plain one: thousands may listen. */
+  /**
+   * Aborted when the places under this session have lapsed. It is a plain signal, because it can have thousands of
+   * listeners.
+   */
   get lapsed(): AbortSignalLike {
     return this.#lapsed.signal
   }
@@ -95,10 +98,10 @@ export class WaitingSession {
     if (this.#session?.id === id) this.#session = undefined
   }
 
-  /** Takes back, in the background, whatever an attempt may have left in the store. */
+  /** Removes, in the background, any holding or place that an attempt can have left in the store. */
   leave(holding: Holding, session: Index): void {
     const release = encodeRelease(holding.lock, holding.owner, 0, session)
-    // What cannot be taken back lapses with the session, or with the ttl.
+    // If this fails, the place lapses with the session, or the holding with its ttl.
     belongingsOf(this.#clerk)
       .track(this.#clerk.submit(release))
       .catch(() => undefined)

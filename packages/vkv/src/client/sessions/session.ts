@@ -1,5 +1,5 @@
-// A session. Its keys are gone when it ends: because its process closed it, an operator revoked it,
-// or nobody kept it alive for its ttl. Its signal is aborted before anybody else can see them gone.
+// A session. Its keys are deleted when it ends: when its process closes it, an operator revokes it, or it is not kept
+// alive for its ttl. Its signal is aborted before any other client can see that the keys are gone.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { END_CLOSED } from '../../core/wire/changes.js'
@@ -11,13 +11,13 @@ import { Hold } from '../calls/hold.js'
 import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
 import type { KvPorts } from '../ports.js'
 
-/** What a session asks of the one who keeps all of a connection alive. */
+/** The interface of the object that keeps all sessions of a connection alive. */
 export interface Keeping {
-  /** The session is over and need not be kept alive any more. */
+  /** Stops keeping a session alive, because it has ended. */
   forget(session: Session): void
 }
 
-/** A session of this process: kept alive in the background, its keys end with it. */
+/** A session of this process. It is kept alive in the background, and its keys are deleted when it ends. */
 export class Session {
   /** Index of the entry that opened it. */
   readonly id: Index
@@ -26,7 +26,7 @@ export class Session {
   readonly #ports: KvPorts
   readonly #keeping: Keeping
   readonly #hold: Hold
-  /** A permanent error has ended the session, so the store cannot be told anything about it. */
+  /** Whether a permanent error has ended the session, so that the store can no longer be notified. */
   #failed = false
 
   constructor(clerk: ClerkLike, ports: KvPorts, keeping: Keeping, id: Index, ttlMs: Millis, sentAt: Millis) {
@@ -43,24 +43,24 @@ export class Session {
   }
 
   /**
-   * Aborted when the session is lost, before anybody else can see its keys gone, and when it is
-   * closed. Looking at it looks at the clock.
+   * Aborted when the session is lost, before any other client can see that its keys are gone, and when it is closed.
+   * Reading it checks the clock.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
   }
 
-  /** Whether it has certainly not ended by now, by this process's clock. */
+  /** Whether the session is certainly still valid, by this process's clock. */
   get valid(): boolean {
     return this.#hold.valid
   }
 
-  /** Until when it is valid as far as is known now, by this process's clock. */
+  /** The time until which the session is known to be valid, on this process's clock. */
   get validUntil(): Millis {
     return this.#hold.until - (this.#clerk.clock.doubtMs ?? 0)
   }
 
-  /** It was kept alive by an operation that was sent when it was `sentAt` at the latest. */
+  /** Records a keep-alive that was sent no later than `sentAt`. */
   kept(sentAt: Millis): void {
     this.#hold.prolong(sentAt, this.#safeMs())
   }
@@ -94,7 +94,7 @@ export class Session {
   }
 }
 
-/** Answers whether there was such a session. */
+/** Returns whether the session existed. */
 export async function endSession(clerk: ClerkLike, id: Index, why: number, budget: Budget): Promise<boolean> {
   return decodeDone(await clerk.submit(encodeEndSession(id, why), budget.next(`session ${id}`)))
 }

@@ -1,5 +1,5 @@
-// The sessions of one connection: opened, listed, revoked, and all kept alive by one operation in a
-// third of their ttl.
+// Opens, lists and revokes the sessions of one connection. One operation every third of their ttl keeps all of them
+// alive.
 import {
   copyOf,
   EMPTY_BYTES,
@@ -26,14 +26,14 @@ import type { KvPorts } from '../ports.js'
 import { endSession, Session } from './session.js'
 import { full } from '../kv/write-options.js'
 
-/** Of opening a session. */
+/** Options of opening a session. */
 export interface SessionOptions extends Options {
   /**
-   * It ends so long after its process was last heard; kept alive every third of it. Default 10 s,
-   * at least 200 ms, at most 24 h.
+   * The session expires this long after its last keep-alive, and one is sent every third of this time. Default 10 s;
+   * from 200 ms to 24 h.
    */
   readonly ttl?: Duration | undefined
-  /** Up to 128 bytes for those who list sessions. Default: host and process id. */
+  /** The name in the list of sessions, up to 128 bytes. Default: host and process id. */
   readonly name?: string | undefined
 }
 
@@ -49,24 +49,24 @@ export interface SessionInfo {
 }
 
 const DEFAULT_TTL_MS = 10_000
-/** A shorter one would be lost by the first hiccup of a network. */
+/** A session with a shorter ttl would be lost at the first network delay. */
 const MIN_TTL_MS = 200
 const MAX_TTL_MS = 24 * 3_600_000
 const PAGE = 1_000
-/** After a failure it is tried again so soon, or sooner when the ttl is short. */
+/** A failed keep-alive is retried after this long, or sooner if the ttl is short. */
 const RETRY_MS = 250
 
 interface Kept {
   readonly session: Session
-  /** When it is to be kept alive next. */
+  /** The time of the next keep-alive. */
   nextAt: Millis
-  /** An operation that keeps it alive is under way. */
+  /** Whether a keep-alive is in flight. */
   busy: boolean
 }
 
 const byClerk = new WeakMap<ClerkLike, Sessions>()
 
-/** Those of one connection. */
+/** Returns the sessions of one connection. */
 export function sessionsOf(clerk: ClerkLike, ports: KvPorts): Sessions {
   let sessions = byClerk.get(clerk)
   if (sessions === undefined) byClerk.set(clerk, (sessions = new Sessions(clerk, ports)))
@@ -88,7 +88,7 @@ export class Sessions {
     belongingsOf(clerk).add(() => this.#close())
   }
 
-  /** Opens a session. LIMIT_REACHED: there are as many as there may be. */
+  /** Opens a session. Fails with LIMIT_REACHED if the store has the maximum number. */
   async open(options: SessionOptions = {}): Promise<Session> {
     checkOptions(options, KNOWN.session, 'session')
     const ttlMs = Math.ceil(options.ttl === undefined ? DEFAULT_TTL_MS : durationMs(options.ttl, 'ttl'))
@@ -108,7 +108,7 @@ export class Sessions {
       const id = decodeOpenReply(await this.#clerk.submit(encodeOpenSession(ttlMs, name), budget.next('session')))
       if (id === undefined) throw full(FULL_SESSIONS, 'session', budget.tried)
       const session = new Session(this.#clerk, this.#ports, this, id, ttlMs, sentAt)
-      // An answer that took longer than the session lasts is worth nothing.
+      // A reply that took longer than the ttl is useless.
       if (!session.valid) continue
       if (belongingsOf(this.#clerk).closing) {
         await session.close()
@@ -117,7 +117,7 @@ export class Sessions {
       const nextAt = openedAt + ttlMs / 3
       this.#kept.set(session, { session, nextAt, busy: false })
       this.#cancelJumps ??= this.#clerk.clock.onJump?.(() => this.#onJump())
-      // Looking at all of them for each that is opened would be too much.
+      // Scanning all sessions for each new one would be too expensive.
       if (nextAt < this.#timerAt) this.#armAt(nextAt)
       return session
     }
@@ -130,7 +130,7 @@ export class Sessions {
     this.#cancelJumps = undefined
   }
 
-  /** All of the store's sessions, whoever opened them, in the order in which they were opened. */
+  /** Yields the sessions of all clients, in the order in which they were opened. */
   async *list(options?: Options): AsyncGenerator<SessionInfo, void, undefined> {
     for (let after: Uint8Array = EMPTY_BYTES; ;) {
       const query = encodeRange({ table: TABLE_SESSIONS, prefix: EMPTY_BYTES, after, limit: PAGE })
@@ -146,29 +146,26 @@ export class Sessions {
     }
   }
 
-  /** Ends anybody's session by its id; answers whether there was one. */
+  /** Ends any client's session by its id, and returns whether it existed. */
   revoke(id: Index, options?: Options): Promise<boolean> {
     if (!Number.isSafeInteger(id) || id < 1) throw invalid(`${id} is not a valid session id`)
     return endSession(this.#clerk, id, END_REVOKED, new Budget(this.#clerk, this.#ports, options))
   }
 
-  /** The connection is closed in order. */
+  /** Closes all sessions when the connection closes gracefully. */
   async #close(): Promise<void> {
     this.#cancelTimer()
     const open = [...this.#kept.keys()]
     await Promise.allSettled(open.map((session) => session.close({ timeout: FAREWELL_MS })))
   }
 
-  /**
-   * Timers are late by what the machine slept, and each session has less time left than was
-   * thought.
-   */
+  /** Timers are late by the time that the host has slept, so each session has less time left than expected. */
   #onJump(): void {
     for (const kept of this.#kept.values()) kept.nextAt = -Infinity
     this.#onTimer()
   }
 
-  /** One timer for the next that is to be kept alive. */
+  /** Sets one timer for the next keep-alive that is due. */
   #arm(): void {
     let at = Infinity
     for (const { nextAt, busy } of this.#kept.values()) if (!busy) at = Math.min(at, nextAt)
@@ -189,10 +186,10 @@ export class Sessions {
     let anyDue = false
     for (const kept of this.#kept.values()) {
       const { session, nextAt, busy } = kept
-      // Looking at it is what ends it.
+      // Reading `valid` ends a session that has expired.
       if (!session.valid || busy) continue
       anyDue ||= nextAt <= now
-      // Those that come soon come along: after the first round all of one ttl go together.
+      // Include sessions that are due soon, so that after the first round all with the same ttl share one operation.
       if (nextAt <= now + session.ttlMs / 6) due.push(kept)
     }
     if (anyDue) {

@@ -1,4 +1,4 @@
-// Bytes as a name to look them up by: one character a byte, so that no two of them share one.
+// Converts bytes to a unique string for use as a Map key, with one character per byte.
 export function byteName(bytes: Uint8Array): string {
   let name = ''
   for (const byte of bytes) name += String.fromCharCode(byte)

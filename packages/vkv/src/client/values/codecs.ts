@@ -1,5 +1,4 @@
-// Keys and values as users have them, and as bytes. Sizes are checked here, before anything is
-// sent.
+// Converts keys and values between the user's types and bytes. Sizes are checked here, before anything is sent.
 import {
   CoppiceError,
   copyOf,
@@ -21,17 +20,20 @@ export interface Codec<T> {
 
 /** A codec that knows when different bytes are the same value. */
 export interface Comparing {
-  /** Whether they are. Without it those are the same that `encode` makes the same bytes of. */
+  /**
+   * Returns whether two encodings are the same value. Without it, values are equal if `encode` produces the same bytes
+   * for them.
+   */
   readonly means?: (stored: Uint8Array, given: Uint8Array) => boolean
   /** Different bytes are different values. */
   readonly plain?: true
 }
 
-/** A codec that can also read a value where it lies, and write it as text. */
+/** A codec that can also decode a value in place, and encode it as a string. */
 export interface PlaceCodec<T> extends Codec<T>, Comparing {
-  /** The value in [start, end) of `buffer`, of which nothing is kept. */
+  /** Decodes the value in [start, end) of `buffer`, and keeps no reference to the buffer. */
   decodeAt(buffer: Uint8Array, start: number, end: number): T
-  /** The value as text whose UTF-8 form `encode` gives; undefined: it is no text. */
+  /** Returns the string whose UTF-8 form is the result of `encode`. It is undefined for a binary codec. */
   readonly toText?: (value: T) => string
 }
 
@@ -49,14 +51,14 @@ export function textCodec(text: TextPort): PlaceCodec<string> {
   }
 }
 
-/** The bytes of a value that is text, whose key the caller names when it has none of its own. */
+/** Encodes a string value. If the string has no UTF-8 form, the caller adds the key to the error. */
 export function valueBytes(value: string, text: TextPort): Uint8Array {
   const problem = problemOfText(value)
   if (problem !== undefined) throw new ValueProblem(problem, [], undefined)
   return text.encode(value)
 }
 
-/** What it gives out is a copy, so that a large reply is not kept alive by a small value. */
+/** Decoding returns a copy, so that a small value does not keep a large reply in memory. */
 export const bytesCodec: PlaceCodec<Uint8Array> = {
   encode: (value) => value,
   // Buffers are given back as Buffers.
@@ -65,9 +67,9 @@ export const bytesCodec: PlaceCodec<Uint8Array> = {
   plain: true,
 }
 
-/** Throws INVALID_ARGUMENT for what has no JSON form. */
+/** Throws INVALID_ARGUMENT for a value that has no JSON form. */
 export function jsonText(value: unknown): string {
-  // It would be stored as {}.
+  // A promise would be stored as {}.
   if (value instanceof Promise) throw invalid('value is a promise: await it; the function of an update cannot be async')
   const json: string | undefined = JSON.stringify(value)
   if (json === undefined) throw invalid('value has no JSON form')
@@ -84,7 +86,7 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   }
 }
 
-/** The same codec, or one that copies what a user's own codec may keep. */
+/** Returns the codec itself, or a wrapper that gives a user's codec a copy of the bytes, because it may keep them. */
 export function placeCodec<T>(codec: Codec<T>): PlaceCodec<T> {
   if ('decodeAt' in codec) return codec as PlaceCodec<T>
   return {
@@ -100,17 +102,17 @@ export function encodeWith<T>(codec: Codec<T>, value: T | Uint8Array): Uint8Arra
 }
 
 /**
- * Whatever came instead of bytes, without types or from a user's codec, would be written as
- * something else.
+ * Rejects anything but bytes, from untyped code or from a user's codec, because it would be written as a different
+ * value.
  */
 export function asBytes(bytes: Uint8Array): Uint8Array {
   if (bytes instanceof Uint8Array) return bytes
-  // Those of another realm are as good.
+  // A Uint8Array from another realm is valid too.
   if (Object.prototype.toString.call(bytes) === '[object Uint8Array]') return bytes
   throw invalid(`expected bytes (a Uint8Array), not ${kindOf(bytes)}`)
 }
 
-/** What it is, for an error message. */
+/** Describes the type of a value for an error message. */
 export function kindOf(value: unknown): string {
   return typeof value === 'object' ? Object.prototype.toString.call(value).slice(8, -1) : typeof value
 }
@@ -140,10 +142,7 @@ export function nameBytes(name: string | Uint8Array, what: string, text: TextPor
   return bytes
 }
 
-/**
- * What somebody says of itself, as bytes. Throws INVALID_ARGUMENT unless it is a string with bytes
- * of its own.
- */
+/** Encodes a name or description. Throws INVALID_ARGUMENT unless it is a string that has a UTF-8 form. */
 export function textBytes(value: string, what: string, text: TextPort): Uint8Array {
   if (typeof value !== 'string') throw invalid(`${what}: expected a string, not ${kindOf(value)}`)
   return utf8Of(value, what, text)

@@ -1,11 +1,10 @@
-// The error for a value that its codec or schema refuses. It names the key and the place in the
-// value.
+// The error for a value that its codec or schema rejects. It names the key and the path in the value.
 import { CoppiceError, type Outcome } from '@coppice/protocol'
 
 /** Steps from the value's root to the part that is wrong; empty: the whole value. */
 export type ValuePath = readonly (string | number)[]
 
-/** What a codec throws that knows the place but not the key. */
+/** The error of a codec, which knows the path but not the key. */
 export class ValueProblem extends Error {
   readonly path: ValuePath
 
@@ -16,15 +15,15 @@ export class ValueProblem extends Error {
 }
 
 /**
- * A value that its codec or schema refuses, code INVALID_VALUE. Of a write nothing was sent. Of a
- * read it tells what is stored; outcome `applied` when the call that has read it has written too.
+ * The error for a value that its codec or schema rejects, with the code INVALID_VALUE. For a write, nothing was sent.
+ * For a read, it describes the stored value, and its outcome is `applied` if the same call has also written.
  */
 export class InvalidValueError extends CoppiceError {
-  /** The key as it stands in the store, with its prefix. */
+  /** The key as it is stored, with its prefix. */
   readonly key: string
   readonly path: ValuePath
 
-  /** `what`: which value it is, for the message. `cause`: what the codec has thrown. */
+  /** `what` names the value in the message, and `cause` is the codec's error. */
   constructor(what: string, key: string, cause: unknown, outcome: Outcome = 'not-applied') {
     const path = cause instanceof ValueProblem ? cause.path : []
     const at = path.length === 0 ? '' : ` at ${pathText(path)}`

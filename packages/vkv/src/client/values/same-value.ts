@@ -1,5 +1,5 @@
-// Whether two values of JSON mean the same. Their text does not say it: fields have no order, 1.0
-// is 1, and -0 is 0 once it was written.
+// Compares two JSON values. Their texts are not sufficient, because fields have no order, 1.0 equals 1, and -0 is
+// written as 0.
 
 export function sameJson(a: unknown, b: unknown): boolean {
   if (a === b) return true

@@ -6,8 +6,8 @@ import { ValueProblem, type ValuePath } from './invalid-value.js'
 import { sameJson } from './same-value.js'
 
 /**
- * What checks a value that came out of JSON: answers the value to use, or throws (`parse`), or says
- * what is wrong (`safeParse`, preferred). A zod schema is one.
+ * Validates a parsed JSON value. `parse` returns the value to use or throws, and `safeParse`, which is preferred,
+ * returns the error instead. A zod schema has this interface.
  */
 export interface Schema<T> {
   parse(value: unknown): T
@@ -32,8 +32,7 @@ export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Co
       return text.encode(json)
     },
     decode: (bytes) => check(schema, JSON.parse(text.decode(bytes))),
-    // What a user compares with is what was read, with all that the schema has added, or a value
-    // without that.
+    // A user compares either with a value that was read, including the schema's defaults, or with a value without them.
     means: (stored, given) => {
       const read = jsonOf(check(schema, JSON.parse(text.decode(stored))))
       const wanted: unknown = JSON.parse(text.decode(given))
@@ -42,7 +41,7 @@ export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Co
   }
 }
 
-/** As it would be read again. */
+/** Returns the value as it would be after a round trip through JSON. */
 function jsonOf(value: unknown): unknown {
   const json: string | undefined = JSON.stringify(value)
   return json === undefined ? undefined : JSON.parse(json)
@@ -66,7 +65,7 @@ interface Issue {
   readonly message?: unknown
 }
 
-/** The first issue of what a schema says, as zod and its like report them; else its words. */
+/** Returns the first issue of a schema's error, in the form of zod and similar libraries, or else its message. */
 function problemOf(error: unknown): ValueProblem {
   const issues = (error as { readonly issues?: unknown } | undefined)?.issues
   const first = (Array.isArray(issues) ? issues[0] : undefined) as Issue | undefined

@@ -1,5 +1,5 @@
-// One view of the store: how its user's keys and values become bytes and come back. A view may have
-// a prefix that the user does not see.
+// One view of the store, which converts the user's keys and values to bytes and back. A view can have a prefix that is
+// hidden from the user.
 import { CoppiceError, EMPTY_BYTES, utf8Of, type Outcome, type TextPort } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
@@ -16,11 +16,11 @@ export class View<K, V> {
   readonly keys: Codec<K>
   readonly values: Codec<V>
   /**
-   * Whether values go through code of the user's: that runs in the async context of its caller, not
-   * where an answer arrives.
+   * Whether values pass through the user's code, which must run in the caller's async context instead of where a reply
+   * arrives.
    */
   readonly isForeign: boolean
-  /** Before every key; '': none. */
+  /** The prefix of every key, or an empty string. */
   readonly prefix: string
   readonly #prefixBytes: Uint8Array
 
@@ -33,9 +33,7 @@ export class View<K, V> {
     this.#prefixBytes = prefix === '' ? EMPTY_BYTES : utf8Of(prefix, 'prefix', text)
   }
 
-  /**
-   * The key in the store. A copy: the caller may write over its bytes while the call is under way.
-   */
+  /** Returns the stored key. It is a copy, because the caller can change its bytes while the call is in flight. */
   key(key: K | KeyLike): Uint8Array {
     const bytes = this.bound(key)
     checkKey(bytes.length === this.#prefixBytes.length ? EMPTY_BYTES : bytes, 'key', this.text)
@@ -55,7 +53,7 @@ export class View<K, V> {
     return whole
   }
 
-  /** What all keys begin with that begin with `prefix` here. */
+  /** Returns the stored prefix of all keys that begin with `prefix` in this view. */
   prefixOf(prefix: KeyLike | undefined): Uint8Array {
     if (prefix === undefined) return this.#prefixBytes
     if (typeof prefix === 'string') return utf8Of(this.prefix + prefix, 'prefix', this.text)
@@ -66,7 +64,7 @@ export class View<K, V> {
     return whole
   }
 
-  /** Throws TOO_LARGE, or what the codec has to say, naming the key. */
+  /** Encodes a value. Throws TOO_LARGE or the codec's error, and names the key. */
   value(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
     let bytes: Uint8Array
     try {
@@ -84,8 +82,8 @@ export class View<K, V> {
   }
 
   /**
-   * Whether the stored bytes, which are others, mean what the given ones do. What cannot be read
-   * means nothing.
+   * Whether stored bytes that differ from the given ones are an equal value. Bytes that cannot be decoded equal
+   * nothing.
    */
   means(stored: Uint8Array, given: Uint8Array): boolean {
     const { means } = this.values as Comparing
@@ -97,12 +95,12 @@ export class View<K, V> {
     }
   }
 
-  /** The user's key of one in the store. */
+  /** Converts a stored key to the user's key. */
   userKey(key: Uint8Array): K {
     return this.keys.decode(this.#prefixBytes.length === 0 ? key : key.subarray(this.#prefixBytes.length))
   }
 
-  /** `outcome`: of the call that has read the value. */
+  /** `outcome` is the outcome of the call that has read the value. */
   decode(key: Uint8Array, value: Uint8Array, outcome: Outcome = 'not-applied'): V {
     try {
       return this.values.decode(value)
@@ -116,7 +114,7 @@ export class View<K, V> {
     return found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs }
   }
 
-  /** What a codec has thrown, as an error that names the key. `key`: as it is in the store. */
+  /** Wraps a codec's error in one that names the key. `key` is the stored key. */
   unfit(what: string, key: Uint8Array | string, error: unknown, outcome: Outcome): CoppiceError {
     if (error instanceof CoppiceError) return error
     return new InvalidValueError(what, typeof key === 'string' ? key : this.text.decode(key), error, outcome)
