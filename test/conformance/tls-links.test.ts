@@ -82,11 +82,11 @@ test('certificateThatEnded_isSaidByNameAtBothEnds', async () => {
   const a = await start('a', await ca.credentials('one/replica/a'))
   const b = await start('b', await ca.credentials('one/replica/b', 'closed', ended))
   const [ofA, ofB] = await refusalsBetween(a, b)
-  expect(ofA).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1:\d+\) ended on /)
-  expect(ofB).toMatch(/^NOT_PROVED: the certificate of this server, b, ended on /)
+  expect(ofA).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1:\d+\) expired on /)
+  expect(ofB).toMatch(/^NOT_PROVED: the certificate of this server, b, expired on /)
   b.wire.setAddress('a', a.address, true)
-  expect(await refusalIn(b)).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1\) ended on /)
-  expect(await refusalIn(a)).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1\) ended on /)
+  expect(await refusalIn(b)).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1\) expired on /)
+  expect(await refusalIn(a)).toMatch(/^NOT_PROVED: the certificate of b \(127.0.0.1\) expired on /)
 })
 
 test('client_withTheFingerprintInItsUrl_speaks_andItsTokenIsTold', async () => {

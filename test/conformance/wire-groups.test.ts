@@ -116,7 +116,7 @@ test('client_isServedByTheGroupThatItNames_orRefused', async () => {
   expect(refusal).toEqual(['group bills met group main', 'WRONG_CLUSTER'])
   const ended = new Promise((resolve) => (link.onClose = resolve))
   await orders.wire.close()
-  expect(await ended).toBe('group orders ends here')
+  expect(await ended).toBe('group orders has stopped on this server')
   expect(server.clients.all).toEqual([])
 })
 

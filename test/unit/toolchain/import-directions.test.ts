@@ -134,7 +134,7 @@ function loadedBy(entry: string): { files: Set<string>; packages: Set<string> } 
     if (files.has(file)) return
     files.add(file)
     // `from '…'` ends an import or export; one of types alone is gone at run time.
-    const imports = /^(?:import|export) (?!type )(?:[^;'=]*? from )?'([^']+)'/gm
+    const imports = /^(?:import|export) (?!type |function )(?:[^;'=]*? from )?'([^']+)'/gm
     for (const [, imported] of readFileSync(file, 'utf8').matchAll(imports)) {
       if (imported!.startsWith('.')) follow(join(dirname(file), imported!.replace(/\.js$/, '.ts')))
       else if (!imported!.startsWith('node:')) packages.add(imported!)
@@ -146,7 +146,7 @@ function loadedBy(entry: string): { files: Set<string>; packages: Set<string> } 
 
 test('clientEntryOfRuntime_loadsNoServerCode', () => {
   const { files, packages } = loadedBy(join(root, 'packages/runtime/src/index.ts'))
-  expect([...packages].sort()).toEqual(['@coppice/protocol', 'ws'])
+  expect([...packages].sort()).toEqual(['#ws', '@coppice/protocol'])
   expect([...files].some((file) => /listener|lmdb|logger|server-wire/.test(file))).toBe(false)
 })
 

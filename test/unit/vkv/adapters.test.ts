@@ -103,7 +103,7 @@ test('putMany_deleteMany_atOneIndex_eachKeyOnce', async () => {
   expect(await world.run(kv.deleteMany(new Set(['a', 'b', 'x'])))).toMatchObject({ deleted: 1 })
   await world.run(kv.putMany(entries))
   expect(await world.run(kv.deleteMany(['a', bytes('a')]))).toMatchObject({ deleted: 1 })
-  await expect(world.run(kv.deleteMany('abc' as never))).rejects.toThrow('expected a list of keys, not string')
+  await expect(world.run(kv.deleteMany('abc' as never))).rejects.toThrow('a list of keys is required, not string')
   await expect(world.run(kv.putMany([['a', '1']] as never))).rejects.toThrow('an entry is { key, value }, not Array')
 })
 

@@ -65,7 +65,7 @@ export class SmallObjectDraft extends ObjectDraft {
     this.willWrite(name, DELETED)
     this.release(this.current[name])
     this.release(name)
-    return delete this.writable()[name]
+    return delete this.#writable()[name]
   }
 
   settle(commit: Commit): object {
@@ -92,10 +92,10 @@ export class SmallObjectDraft extends ObjectDraft {
   protected write(name: string, value: unknown): void {
     this.willWrite(name, value)
     if (Object.hasOwn(this.current, name)) this.release(this.current[name])
-    putOwn(this.writable(), name, value)
+    putOwn(this.#writable(), name, value)
   }
 
-  private writable(): Properties {
+  #writable(): Properties {
     const { base } = this
     if (this.current === base)
       this.current = this.getPrototypeOf() === null ? Object.assign(Object.create(null), base) : { ...base }
