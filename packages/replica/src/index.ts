@@ -1,5 +1,5 @@
-// What a state machine needs in order to be replicated, and the replica as a pure core. `/server`
-// runs one in this process.
+// The interfaces that a replicated state machine implements, and the replica as a pure core. `/server` runs a replica
+// in this process.
 export * from './core/io.js'
 export type { Counts } from './core/counts.js'
 export { isBulk } from './core/disk/disk-lanes.js'

@@ -1,5 +1,5 @@
-// What a replica counts of its calls, in plain numbers: a frame or a record at a time, and an array's
-// field for each operation. They outlive the core that writes them.
+// A replica's call statistics. They are plain numbers that are updated once per frame or record, plus one array element
+// per operation. They outlive the core that updates them.
 import { Durations } from '@coppice/protocol'
 import type { CallKind, CallOutcome, RefusalReason, RefusedMessage, ReplicaToClient } from '@coppice/protocol'
 
@@ -10,20 +10,20 @@ const KIND_OF = { requests: 'write', skip: 'write', reads: 'read', register: 're
  * @internal
  */
 export class Counts {
-  /** Calls by what was asked and how it ended. */
+  /** Calls by kind and outcome. */
   readonly calls: Record<CallKind, Partial<Record<CallOutcome, number>>> = { write: {}, read: {}, register: {} }
-  /** Operations and queries taken, by their first byte. */
+  /** Admitted operations and queries, by their first byte. */
   readonly operations = new Float64Array(256)
   readonly queries = new Float64Array(256)
-  /** Commands of the machine's timers that have failed while this replica led. */
+  /** Timer commands that have failed while this replica was the primary. */
   failedTimers = 0
-  /** From the first operation of a record until all members have it. */
+  /** The time from a record's first operation until all members have the record. */
   readonly writes = new Durations()
   readonly reads = new Durations()
-  /** Until a write to the log is on the disk. */
+  /** The time until a write to the log is durable. */
   readonly fsyncs = new Durations()
 
-  /** Calls were answered, or are refused with this. */
+  /** Counts calls that were answered or rejected with this outcome. */
   ended(kind: CallKind, outcome: CallOutcome, count: number): void {
     const of = this.calls[kind]
     of[outcome] = (of[outcome] ?? 0) + count
@@ -33,7 +33,7 @@ export class Counts {
     this.ended(KIND_OF[of], reason, count)
   }
 
-  /** An answer that waited for its commit leaves. */
+  /** Counts a reply that is sent after waiting for its commit. */
   answered(message: ReplicaToClient): void {
     if (message.kind === 'replies') this.ended('write', 'ok', message.count)
     else if (message.kind === 'registered') this.ended('register', 'ok', 1)

@@ -1,4 +1,4 @@
-// What a replica counts about itself, and how it stands. Reading it changes nothing.
+// A replica's statistics and current status. Reading them changes nothing.
 import type { ReplicaFigures } from '@coppice/protocol'
 import type { Lease } from './lease.js'
 import type { Shared } from './shared.js'
@@ -7,7 +7,7 @@ import type { Watches } from './watches/watches.js'
 import type { Backup } from './writes/backup.js'
 import type { Replication } from './writes/replication.js'
 
-/** The parts that know something of it. */
+/** The components that contribute statistics. */
 interface Parts {
   readonly lease: Lease
   readonly backup: Backup
@@ -48,7 +48,7 @@ export function figuresOf(s: Shared, { lease, backup, replication, watches }: Pa
   }
 }
 
-/** One that has just started knows only what its store remembers. */
+/** A replica that has just started knows only what its store has recorded. */
 function isMember({ meta, configuration, options }: Shared): boolean {
   return meta.epoch > 0 && configuration?.members.includes(options.id) !== false
 }

@@ -1,4 +1,4 @@
-// What goes into a replica core and what comes out (PROTOCOL 2–5, 7).
+// The inputs and effects of a replica's core (PROTOCOL 2–5, 7).
 import type {
   ClientToReplica,
   ClusterId,
@@ -23,9 +23,9 @@ import type { TokenTable } from './access/token-table.js'
 import type { Counts } from './counts.js'
 import type { StateMachine } from './state/state-machine.js'
 
-/** Durable marks of a replica, written as one value. */
+/** A replica's durable metadata, which is written as one value. */
 export interface ReplicaMeta {
-  /** '' until the config service told it; from then on fixed. */
+  /** Empty until the config service has assigned it, and fixed from then on. */
   readonly clusterId: ClusterId
   readonly group: GroupName
   readonly id: NodeId
@@ -39,25 +39,24 @@ export interface ReplicaMeta {
   /** Highest epoch promised by SEAL; no append of a lower epoch is acked. */
   readonly sealedFor: Epoch
   /**
-   * Epoch in which this store's server has proposed as primary; one incarnation only (PROTOCOL
-   * 2.7).
+   * The epoch in which this store's server has proposed as primary. Only one process lifetime may do so (PROTOCOL 2.7).
    */
   readonly claim: Epoch
   readonly lineage: Lineage
   /**
-   * Config servers of the newest configuration heard of: where to ask after a restart, whatever the
+   * The config servers of the newest known configuration. After a restart the replica contacts them, whatever the
    * command line says.
    */
   readonly configServers?: readonly ConfigServerEntry[]
   /**
-   * The last cut that an ENTER ordered: entries of this log at or above `at` were in no history
-   * that follows `epoch`, the epoch chosen then, so lacking them is no loss. Said with every
-   * report, for the leader that ordered it may be no more.
+   * The last truncation that an ENTER ordered. Entries of this log at or above `at` belong to no history that follows
+   * `epoch`, the epoch chosen at that time, so their absence is not a data loss. Every report includes it, because the
+   * leader that ordered it may be gone.
    */
   readonly cut?: { readonly epoch: Epoch; readonly at: Index }
   /**
-   * The version that the group changed to: a program without it must not open this store. Absent
-   * while every one may.
+   * The version that the group has switched to. A program without that version must not open this store. Absent while
+   * any program may.
    */
   readonly version?: string
   /**
@@ -67,7 +66,7 @@ export interface ReplicaMeta {
   readonly rewoundIn?: Epoch
   /** A majority of the members has had a different state since this entry. Absent again once a snapshot replaces it. */
   readonly diverged?: { readonly index: Index; readonly command: string } | undefined
-  /** Its state was restored from a backup of this cluster, which ended at this index. */
+  /** The state was restored from a backup file of this cluster, which ended at this index. */
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
 }
 
@@ -82,26 +81,29 @@ export interface SnapshotHeader {
   readonly digest: string
 }
 
-/** What a host keeps of the log's time beside the store, for the core that comes after this one. */
+/** The record of the log's time that a host keeps outside the store, for the next core. */
 export interface KeptTime {
-  /** Epoch of the primary whose time it was. */
+  /** The epoch of the primary that the time came from. */
   readonly epoch: Epoch
   readonly elapsedMs: Millis
-  /** How long ago, at the least. */
+  /** A lower bound on the age of this record. */
   readonly agoMs: Millis
-  /** Measured by one clock of one process; false: by clocks of the machine, across a restart. */
+  /**
+   * True if the age was measured by one process's clock, and false if it was measured by the host's clocks across a
+   * restart.
+   */
   readonly sure: boolean
 }
 
-/** A snapshot of another replica that is brought here. */
+/** Identifies another replica's snapshot that is being copied here. */
 export type SnapshotOrigin = Omit<SnapshotHeader, 'digest'>
 
-/** What is on this disk of a snapshot that was being brought when the process ended. */
+/** The part of a snapshot that was on this disk when the process exited during its transfer. */
 export interface UnfinishedSnapshot {
   /** Name under which it is stored here. */
   readonly snapshotId: string
   readonly origin: SnapshotOrigin
-  /** Numbers of its chunks that are here. */
+  /** The numbers of the chunks that are on the disk. */
   readonly have: readonly number[]
 }
 
@@ -112,14 +114,13 @@ export interface Rebuilt {
   readonly table: ClerkTable
   readonly tokens: TokenTable
   readonly changes: ChangeLog
-  /** The log's time at its end. */
+  /** The log's time at the snapshot's index. */
   readonly elapsedMs: Millis
 }
 
 /**
- * Writes of one effect are atomic: after a crash all of them are there or none; of an effect that
- * holds only records, those at its end may be missing. Records stand before everything else of
- * their effect, and never behind a cut.
+ * The writes of one effect are atomic: after a crash, all of them are present or none. If an effect contains only
+ * records, those at its end may be missing. Records come first in their effect, and never follow a truncation.
  */
 export type DiskWrite =
   /** Append a whole record. */
@@ -130,9 +131,8 @@ export type DiskWrite =
   /** Drop records that lie wholly below `below`. */
   | { readonly kind: 'cutPrefix'; readonly below: Index }
   /**
-   * The chunks of the snapshot `origin` will be brought under the name `snapshotId`, and outlive
-   * this process. `resumes`: the name of what was brought of it before; it goes on under the new
-   * one.
+   * The chunks of the snapshot `origin` will be stored under the name `snapshotId`, and survive a restart. `resumes`
+   * names an earlier partial copy, which continues under the new name.
    */
   | {
       readonly kind: 'snapshotBegin'
@@ -147,14 +147,16 @@ export type DiskWrite =
   /** Drop an unfinished snapshot. */
   | { readonly kind: 'snapshotDrop'; readonly snapshotId: string }
 
-/** What a replica's core is given. */
+/** An input to a replica's core. */
 export type ReplicaInput =
   | CommonInput<ToReplicaServer, ClientToReplica>
-  /** The turn's inputs are consumed: close the batch. Given when `wantsFlush`. */
+  /**
+   * All inputs of this event loop turn have been processed, so the batch can be closed. Sent when `wantsFlush` is true.
+   */
   | { readonly kind: 'flush' }
   /**
-   * Answer to `readLog`: whole records [from, next), concatenated; empty when `from` is not a
-   * boundary or not there.
+   * The answer to `readLog`: the whole records in [from, next), concatenated. It is empty if `from` is not a record
+   * boundary in the log.
    */
   | {
       readonly kind: 'logRead'
@@ -172,42 +174,39 @@ export type ReplicaInput =
       readonly bytes: Uint8Array | undefined
     }
   /**
-   * What the turn made has left: apply what is due, tell watchers what is committed. Given when
-   * `wantsApply`.
+   * The turn's messages have been sent, so the core can apply pending entries and notify watchers of committed changes.
+   * Sent when `wantsApply` is true.
    */
   | { readonly kind: 'apply' }
-  /** The process is about to end, and waits a little for `left`. */
+  /** The process is shutting down, and waits briefly for `left`. */
   | { readonly kind: 'leave' }
   /**
-   * The driver has idle time: continue a running capture by one piece. Given when `wantsCapture`,
-   * at most one a turn.
+   * The driver is idle, so the core can capture one more piece. Sent when `wantsCapture` is true, at most once per
+   * turn.
    */
   | { readonly kind: 'capture' }
   /**
-   * About the process itself, every 100 ms and first thing after a stall or a jump of a clock.
-   * `doubtMs`: how much more may have passed than its clock says, a sleep of the machine for
-   * instance; `sleptMs`: how long the event loop was late (0: on time).
+   * The health of the process, sent every 100 ms and immediately after a stall or a clock jump. `doubtMs` is how much
+   * more time may have passed than the process's clock shows, for example while the host was suspended. `sleptMs` is
+   * the delay of the event loop, or 0.
    */
   | {
       readonly kind: 'health'
       readonly wallMs: Millis
-      /**
-       * The core's own clock just before the wall clock was looked at. Default: the time of this
-       * step.
-       */
+      /** The core's clock just before the wall clock was read. Default: the time of this step. */
       readonly wallAfter?: Millis
       /** Default: none. */
       readonly doubtMs?: Millis
       readonly sleptMs: Millis
-      /** Free on the disk, with all that the store holds beside the log and its newest snapshot. */
+      /** The free disk space, including whatever the store occupies in addition to the log and its newest snapshot. */
       readonly freeDiskBytes: number
-      /** Undefined: not known. */
+      /** Undefined if unknown. */
       readonly memory?: MemoryRoom | undefined
-      /** What a small durable write takes; undefined: not known. */
+      /** The duration of a small durable write, or undefined if unknown. */
       readonly diskMs?: Millis | undefined
     }
 
-/** What it asks its driver to do. */
+/** A request from a replica's core to its driver. */
 export type ReplicaEffect =
   | CommonEffect<FromReplicaServer, ReplicaToClient, DiskWrite>
   /**
@@ -224,30 +223,27 @@ export type ReplicaEffect =
   /** Read one chunk of a snapshot ('' = the newest committed one); answered by `snapshotRead`. */
   | { readonly kind: 'readSnapshot'; readonly token: number; readonly snapshotId: string; readonly chunk: number }
   /**
-   * The log's time now, by what is known here. The host remembers it with the time of its clocks,
-   * and need not wait for a disk.
+   * The current estimate of the log's time. The host records it together with its own clocks' readings, and need not
+   * wait for the disk.
    */
   | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis }
-  /** Answer to `leave`: the group goes on without this server, or has no use for its waiting. */
+  /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
   /**
-   * The store was changed under the state (suffix cut, snapshot installed), or the state was given
-   * up: build a new core from disk, drop this one. `rebuilt`: what the snapshot on the disk holds;
-   * only the log behind it is read.
+   * The store no longer matches the state, because the log was truncated or a snapshot was installed, or the state was
+   * discarded. The host must replace this core by a new one built from the disk. `rebuilt` is the state of the snapshot
+   * on the disk, so that only the log after it needs to be read.
    */
   | { readonly kind: 'reload'; readonly rebuilt?: Rebuilt }
 
-/** What the host knows before recovery. */
+/** The settings that the host knows before recovery. */
 export interface ReplicaOptions {
   readonly id: NodeId
   readonly address: string
   readonly zone?: string
-  /**
-   * Config servers as given on the command line; the list that was heard of or stored counts before
-   * it.
-   */
+  /** The config servers from the command line. A list that was received or stored takes precedence. */
   readonly configServers: readonly { readonly id: NodeId; readonly address: string }[]
-  /** How many members its group shall have; undefined: as many as the config servers give a new one. */
+  /** The desired number of members of the group. Default: the config servers' setting for a new group. */
   readonly wanted?: number
   /**
    * For an additional group: after this long without work, the replica stops all heartbeats and lease renewals.
@@ -269,8 +265,8 @@ export interface ReplicaOptions {
    */
   readonly seed: number
   /**
-   * Log bytes after which a snapshot begins, and kept behind it (limits.ts in production; small in
-   * the simulator).
+   * The log bytes after which a snapshot starts, and the log bytes that are kept before a snapshot (from limits.ts in
+   * production, small in the simulator).
    */
   readonly snapshotEveryBytes: number
   readonly minLogBytesKept: number
@@ -279,10 +275,10 @@ export interface ReplicaOptions {
    * CHANGE_LOG_BYTES; small in the simulator.
    */
   readonly changeLogBytes?: number
-  /** Where it goes on counting what the core before it has counted. Default: it begins anew. */
+  /** The statistics of the previous core, which this one continues. Default: new statistics. */
   readonly counts?: Counts
-  /** How wrong this machine's wall clock can be, ms; undefined: nobody vouches for it. */
+  /** The maximum error of this host's wall clock in milliseconds, or undefined if no bound is guaranteed. */
   readonly clockErrorMs?: Millis
-  /** Newest log format that this program has; default: the newest there is. */
+  /** The newest log format that this program supports. Default: the newest one defined. */
   readonly newestLogFormat?: number
 }

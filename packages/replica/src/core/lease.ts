@@ -5,8 +5,8 @@ import type { Epoch, Millis } from '@coppice/protocol'
 import type { Shared } from './shared.js'
 
 /**
- * A clock that jumps by more than this ends the lease; what is less only shortens it, for a wall
- * clock may be off by a little all the time.
+ * A clock jump of more than this ends the lease. A smaller jump only shortens it, because a wall clock can be adjusted
+ * slightly at any time.
  */
 const JUMP_MS = 5
 /** Lease requests that may be outstanding; the oldest is forgotten first. */
@@ -16,12 +16,12 @@ export class Lease {
   /** Grants for lower epochs are refused (RELINQUISH). */
   noLeaseBelow: Epoch = 0
   readonly #s: Shared
-  /** By nonce: the latest that it could be just before the request was sent. */
+  /** By nonce: the latest possible time just before the request was sent. */
   readonly #asked = new Map<string, Millis>()
   readonly #tenure = new Tenure()
-  /** Of the lease that is held; undefined: none. */
+  /** The epoch of the current lease, or undefined if there is none. */
   #epoch: Epoch | undefined
-  /** How much more than H_p says may have passed, as the driver told last. */
+  /** How much more time than H_p shows may have passed, as last reported by the driver. */
   #doubtMs: Millis = 0
   #nonces = 0
   readonly #incarnation: string
@@ -41,8 +41,8 @@ export class Lease {
   }
 
   /**
-   * L3: accepted iff the nonce is outstanding, the epoch is the own, it runs, and it was not
-   * relinquished.
+   * L3: a grant is accepted only if its nonce is outstanding and its epoch is this replica's, is running, and has not
+   * been relinquished.
    */
   onGrant(epoch: Epoch, nonce: string): void {
     const s = this.#s
@@ -55,8 +55,8 @@ export class Lease {
   }
 
   /**
-   * Whether reads may rely on it at `now`: the own epoch, not expired, and the primary accepted
-   * what this store holds.
+   * Whether reads may rely on the lease at `now`: it is for this replica's epoch, it has not expired, and the primary
+   * has accepted this store's log.
    */
   valid(now: Millis): boolean {
     const s = this.#s
@@ -65,7 +65,7 @@ export class Lease {
     return this.#tenure.holds(now + this.#doubtMs) && s.acceptedByPrimary && epoch >= this.noLeaseBelow
   }
 
-  /** Milliseconds it still holds; 0: none. */
+  /** The remaining duration in milliseconds, or 0 if there is no lease. */
   left(now: Millis): Millis {
     return this.valid(now) ? this.#tenure.until - now - this.#doubtMs : 0
   }
@@ -85,10 +85,7 @@ export class Lease {
     this.#s.event('leaseLost', { reason })
   }
 
-  /**
-   * Guards: a process that slept, or one of whose clocks has jumped, holds no lease until the
-   * config service has confirmed it again.
-   */
+  /** After a pause or a clock jump, the process holds no lease until the config service has confirmed it again. */
   onHealth(doubtMs: Millis, sleptMs: Millis): void {
     const jumpedMs = doubtMs - this.#doubtMs
     this.#doubtMs = doubtMs

@@ -1,4 +1,4 @@
-// Recovery: makes a core of the snapshot and the log behind it (PROTOCOL 0, 7).
+// Recovery: builds a core from the snapshot and the log after it (PROTOCOL 0, 7).
 import { assert } from '@coppice/protocol'
 import type { BytesPort, Millis } from '@coppice/protocol'
 import type { KeptTime, Rebuilt, ReplicaMeta, ReplicaOptions, SnapshotHeader, UnfinishedSnapshot } from './io.js'
@@ -7,8 +7,8 @@ import type { StateMachine } from './state/state-machine.js'
 import { StoredState } from './stored-state.js'
 
 /**
- * Makes a core of what a disk has: give it the snapshot's chunks and the log's records, in their
- * order, then `finish`.
+ * Builds a core from the contents of a disk. Pass the snapshot's chunks and then the log's records, in order, and call
+ * `finish`.
  */
 export class ReplicaLoader {
   readonly #options: ReplicaOptions
@@ -16,7 +16,7 @@ export class ReplicaLoader {
   readonly #bytes: BytesPort
   readonly #stored: StoredState
 
-  /** `state`: an empty machine, or the state of the snapshot on the disk. */
+  /** `state` is an empty state machine, or the state of the snapshot on the disk. */
   constructor(options: ReplicaOptions, meta: ReplicaMeta, state: StateMachine | Rebuilt, bytes: BytesPort) {
     this.#options = options
     this.#meta = meta
@@ -35,8 +35,8 @@ export class ReplicaLoader {
   }
 
   /**
-   * `unfinished`: what the disk holds of a snapshot that was being brought; `time`: what the host
-   * kept of the log's time.
+   * `unfinished` is the part of an interrupted snapshot transfer that is on the disk. `time` is the host's record of
+   * the log's time.
    */
   finish(now: Millis, unfinished?: UnfinishedSnapshot, time?: KeptTime): ReplicaNode {
     this.#stored.begin()

@@ -54,27 +54,27 @@ import { VersionSwitch } from './writes/version-switch.js'
 import { Watches } from './watches/watches.js'
 import { WritesByZone } from './writes/writes-by-zone.js'
 
-/** The end of a replica's log, for whoever takes a backup of it. */
+/** The end of a replica's log, for taking a backup file from it. */
 export interface ReplicaEnd {
-  /** It was in an epoch, and has a state: a spare may have any part of a log. */
+  /** True if the replica has been in an epoch and has a valid state. A spare may hold any part of a log. */
   readonly isWhole: boolean
   readonly nextIndex: Index
   readonly commitIndex: Index
   readonly durableIndex: Index
-  /** By which the group goes, as far as entries are applied. */
+  /** The group's version as of the last applied entry. */
   readonly version: string
 }
 
-/** Questions of clients that say nothing of the machine's state. */
+/** Client requests that reveal nothing about the state machine's data. */
 type Asked = Extract<ClientToReplica, { kind: 'status' | 'getConfig' | 'time' | 'hash' }>
 
-/** The host is told every so often what to remember of the log's time, ms. */
+/** The interval at which the host is told to record the log's time, in milliseconds. */
 const KEEP_TIME_MS = 1_000
 const QUIESCENT_KEEP_TIME_MS = 10_000
 
 /**
- * The core of a replica: primary, backup or spare of one group (PROTOCOL 2–6). Pure; a
- * ReplicaLoader makes it.
+ * The core of a replica, which is a primary, a backup or a spare of one group (PROTOCOL 2–6). It is pure, and a
+ * ReplicaLoader creates it.
  */
 export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   readonly view: ReplicaView
@@ -109,7 +109,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   #released = 0
   #begun = false
   readonly #alarms: SpaceAlarms
-  /** When the host was told last what to remember of the log's time, and of which epoch. */
+  /** When the host was last told to record the log's time, and for which epoch. */
   #timeKept: { readonly epoch: Epoch; readonly at: Millis } = { epoch: 0, at: -Infinity }
 
   /** @internal */
@@ -149,7 +149,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.view = viewOf(s, this.#lease)
   }
 
-  /** Where a backup would end now. */
+  /** The position at which a backup file would end now. */
   get end(): ReplicaEnd {
     const { log, disk, commitIndex, meta, stateless, reloading, versions } = this.#s
     const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
@@ -157,7 +157,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return { isWhole, nextIndex: log.nextIndex, commitIndex, durableIndex, version: versions.current }
   }
 
-  /** What it counts about itself, as of its last step. */
+  /** The replica's statistics as of its last step. */
   get figures(): ReplicaFigures {
     const parts = { lease: this.#lease, backup: this.#backup, replication: this.#replication, watches: this.#watches }
     return figuresOf(this.#s, parts)
@@ -168,7 +168,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return this.#s.tokens.all()
   }
 
-  /** For whoever looks at this replica; counted when asked. */
+  /** Statistics for monitoring, which are computed on demand. */
   get counted(): { watches: { count: number; mostOfOne: number }; writes: ZoneWrites[] } {
     const { size: count, mostOfOne } = this.#watches
     return { watches: { count, mostOfOne }, writes: this.#writes.counted }
@@ -177,7 +177,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   get wakeAt(): Millis {
     const access = Math.min(this.#questions.wakeAt, this.#tokens.wakeAt, this.#standing.wakeAt)
     const always = Math.min(this.#reads.wakeAt, this.#reporter.wakeAt, this.#watches.wakeAt, access)
-    // The other parts get no tick then, and would stay due.
+    // While the core is reloading, the other components get no tick and would remain due.
     if (this.#s.reloading) return always
     return Math.min(
       always,
@@ -192,7 +192,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     )
   }
 
-  /** It says nothing by itself, and need not be looked after, until something stirs it. */
+  /** Whether the replica sends nothing and needs no timer until an input wakes it. */
   get resting(): boolean {
     return this.#s.resting
   }
@@ -207,8 +207,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * Entries wait to be applied, or watchers to be told: there is time once what this turn made has
-   * left.
+   * Whether entries wait to be applied or watchers to be notified. That work is done after the turn's messages have
+   * been sent.
    */
   get wantsApply(): boolean {
     return this.#s.due.any || this.#watches.wantsTelling
@@ -225,7 +225,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     if (!this.#begun) this.#begin()
     this.#quiescence.onInput(input)
     this.#route(input)
-    // What the commit index allows leaves in the step that raised it.
+    // Replies are sent in the same step that advances the commit index past their entries.
     if (s.commitIndex > this.#released) {
       this.#released = s.commitIndex
       s.due.settleRuns()
@@ -245,7 +245,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#quiescence.settle()
     if (s.stateless || s.reloading) this.#hash.drop()
     if (!s.reloading) this.#primary.admitHeld()
-    // The first entry of an epoch makes all earlier notes worthless.
+    // The first entry of an epoch invalidates all earlier records of the log's time.
     if (s.clock.epoch > this.#timeKept.epoch && !s.reloading) this.#keepTime()
     return s.effects
   }
@@ -298,8 +298,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   #onMessage(from: Sender, m: ToReplicaServer): void {
-    // Of another group, or for a state that is about to be replaced: the sender repeats what
-    // matters.
+    // A message for another group, or for a state that is about to be replaced, is dropped. The sender repeats anything
+    // important.
     if (this.#s.reloading || ('group' in m && m.group !== this.#s.meta.group)) return
     switch (m.kind) {
       case 'append':
@@ -344,15 +344,15 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     }
   }
 
-  /** From config servers, which alone may change epochs and give leases. */
+  /** Handles messages from config servers, which alone may change epochs and grant leases. */
   #onControl(from: Sender, m: ConfigToReplica): void {
     const s = this.#s
     const servers = this.#reporter.configServers()
-    // An unknown server, or one that lost its store under a known name, is refused; but it may tell
-    // what was chosen since this list was.
+    // An unknown server is rejected, as is one that has lost its store under a known name. It may still report a
+    // configuration that was chosen after this list.
     const known = servers.some((x) => x.id === from.id && (x.storeId ?? from.storeId) === from.storeId)
     if (!known && !(m.kind === 'answer' && this.#mayTell(from, m.configuration))) return
-    // The others only answer, and name the leader.
+    // Config servers other than the leader only answer with the leader's name.
     if (m.kind !== 'answer' || m.leader === from.id) this.#switch.configKnows = from.version >= VERSIONS_PROTOCOL
     switch (m.kind) {
       case 'grant':
@@ -367,7 +367,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return this.#membership.adopt(m.configuration)
       case 'seal':
         this.#learning.stop()
-        // Said again until it is answered, by the core that has a state.
+        // The message is repeated until a core that has a state answers it.
         if (s.recallState()) return
         this.#drain.lengthen(m.epoch)
         this.#sealing.onSeal(from.id, m)
@@ -393,8 +393,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * P6: all servers of the list may be gone. One that the command line names, or a newer
-   * configuration of this cluster, says who follows.
+   * P6: all servers in the list may be gone. A server that the command line names, or that a newer configuration of
+   * this cluster names, may report their successors.
    */
   #mayTell(from: Sender, configuration: Configuration | null): boolean {
     const s = this.#s
@@ -446,8 +446,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
           s.reply(connection, { kind: 'statusAnswer', requestId: m.requestId, status: statusOf(s, this.#lease) }),
         )
       case 'getConfig': {
-        // A clerk whose config servers all are gone asks a replica; of another group nothing is
-        // known here.
+        // A clerk whose config servers are all gone asks a replica. This replica knows nothing about other groups.
         const configuration = m.group === s.meta.group ? (s.configuration ?? null) : null
         const { requestId } = m
         return s.reply(connection, { kind: 'config', requestId, leader: this.#reporter.leader, configuration })
@@ -459,7 +458,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     }
   }
 
-  /** Nobody knows now whether this caller may ask: it is told nothing, and asks again. */
+  /** The caller's authorization cannot be determined now, so it gets an empty answer and retries. */
   #cannotTell(connection: ConnectionId, { kind, requestId }: Asked): void {
     const s = this.#s
     const { id } = s.options
@@ -472,8 +471,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * Only one server at a time may tell it, lest it go back for somebody who asks another one next.
-   * So it is asked as a read is: by a lease, or without one by a round of pings.
+   * Only one server at a time may report the time, so that it never decreases for a client that asks another server
+   * next. Like a read, the answer therefore needs a lease or a ping round.
    */
   #tellTime(connection: ConnectionId, requestId: number): void {
     const s = this.#s
@@ -504,10 +503,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#snapshots.maybeCommit()
   }
 
-  /**
-   * Reports wake this core often enough. A mark that is older costs no more than the drift of
-   * clocks since then.
-   */
+  /** Reports wake this core often enough. An older record costs only the clock drift since it was taken. */
   #keepTime(): void {
     const { clock, now, quiescent } = this.#s
     const { epoch, at } = this.#timeKept
@@ -531,7 +527,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     s.diskMs = diskMs
     s.trueTime.onHealth(wallMs, wallAfter ?? s.now, s.now)
     this.#lease.onHealth(doubtMs, sleptMs)
-    // Time in which this process did not run is nobody's fault.
+    // Time during which this process was paused does not count against the disk or the backups.
     if (sleptMs > 0) {
       s.disk.forgive(sleptMs)
       this.#replication.tail.forgive(sleptMs)
@@ -539,12 +535,12 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#alarms.look()
   }
 
-  /** First step of this incarnation. */
+  /** The first step of this core. */
   #begin(): void {
     const s = this.#s
     this.#begun = true
-    // Where this process was told to look goes before what the store remembers: an address may have
-    // changed, or be another cluster's.
+    // The configured addresses take precedence over the stored ones, which may have changed or may belong to another
+    // cluster.
     for (const server of [...(s.meta.configServers ?? []), ...s.options.configServers]) this.#membership.address(server)
     const { epoch, sealedFor } = s.meta
     s.event('recovered', {

@@ -10,23 +10,23 @@ import type { WritesByZone } from './writes/writes-by-zone.js'
 type Answer = Extract<ConfigToReplica, { kind: 'answer' }>
 type Grant = Extract<ConfigToReplica, { kind: 'grant' }>
 
-/** Reports without an answer after which the leader is looked for again. */
+/** After this many unanswered reports, the replica searches for the leader again. */
 const MAX_UNANSWERED = 2
-/** One that is about to end reports so much more often: it does not wait for long. */
+/** A replica that is shutting down shortens its report interval by this factor, because it does not wait long. */
 const LEAVING_PART = 1 / 4
-/** One that rests reports so often all the same, ms: what it said may have been lost by whoever leads. */
+/** A quiescent replica still reports at this interval, in milliseconds, in case the leader has lost its last report. */
 const RESTING_MS = 300_000
 /**
- * Of many groups each asks ever more slowly while nobody answers, up to so many times: together they would keep the
- * config servers from electing a leader. A new one speaks first.
+ * While no config server answers, each of many groups backs off up to this factor, because together they would prevent
+ * a leader election. A new leader contacts the replicas first.
  */
 const SLOWEST_FACTOR = 4
 const SLOWEST_RESTING_FACTOR = 16
 /** A quiescent replica of a process's first group reports this many times within the failure timeout. */
 const REPORTS_PER_FAIL_MS = 3
-/** The time between two reports is renewMs, more or less this part of it. */
+/** The interval between two reports is renewMs, plus or minus this fraction of it. */
 const JITTER = 0.2
-/** Least time between two reports, ms. */
+/** The minimum interval between two reports, in milliseconds. */
 const HINT_PAUSE_MS = 20
 
 export class Reporter {
@@ -39,7 +39,7 @@ export class Reporter {
   #at: Millis
   #sentAt: Millis = -Infinity
   #knowsEnd = false
-  /** The epoch this server was last told to lead. */
+  /** The last epoch for which this server has reported that it is the primary. */
   #toldLeading: Epoch = 0
 
   constructor(shared: Shared, lease: Lease, replication: Replication, writes: WritesByZone) {
@@ -50,14 +50,14 @@ export class Reporter {
     this.#at = shared.now
   }
 
-  /** Who leads the config service, as far as this replica knows. */
+  /** The leader of the config service, as far as this replica knows. */
   get leader(): NodeId | '' {
     return this.#leader
   }
 
   get wakeAt(): Millis {
     const s = this.#s
-    // Somebody measures how long nobody could write.
+    // A new primary reports immediately, because the config leader measures how long writes were unavailable.
     return s.leading && this.#toldLeading !== s.meta.epoch ? Math.min(this.#at, s.now) : this.#at
   }
 
@@ -66,7 +66,7 @@ export class Reporter {
     return this.#unanswered
   }
 
-  /** Something is worth telling before its time. */
+  /** Sends a report now instead of at the next interval. */
   soon(): void {
     this.#at = this.#s.now
     this.tick()
@@ -84,8 +84,8 @@ export class Reporter {
     const report = this.#report()
     if (this.#leader !== '') s.send(this.#leader, report)
     else {
-      // P6: a list may be older than the last change, whichever it is; whoever was removed tells
-      // who leads.
+      // P6: either list may predate the last change of config servers. A removed server still reports who the leader
+      // is.
       const ids = [...this.configServers(), ...s.options.configServers].map((c) => c.id)
       for (const id of new Set(ids)) s.send(id, report)
     }
@@ -104,7 +104,8 @@ export class Reporter {
       this.#s.event('groupEnded', { group: m.group })
     }
     if (m.leader === from) {
-      // Whoever rests has said so, and is quiet, unless the leader speaks first, or is another one: it does not know.
+      // A quiescent replica stays silent once the leader knows its state. If the leader makes contact first or has
+      // changed, it does not know that state.
       const knows = this.#unanswered > 0 && this.#leader === from
       if (this.#s.resting) this.#at = this.#s.now + (knows ? this.#jittered(RESTING_MS) : 0)
       this.#unanswered = 0
@@ -113,22 +114,22 @@ export class Reporter {
     if (m.leader === '' || m.leader === this.#leader) return
     this.#leader = m.leader
     this.#unanswered = 0
-    // The one asked does not lead: the report belongs to the other, soon (two that name each other
-    // must not be flooded).
-    // A new leader also needs a quiescent replica's report before its next regular one.
+    // If the contacted server is not the leader, the report goes to the leader after a short delay, so that two servers
+    // that name each other are not flooded. A new leader also needs a quiescent replica's report before its next
+    // regular one.
     if (m.leader !== from || this.#s.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
   }
 
   /**
-   * The configuration's list once it is known, until then the stored one, at the very first start
-   * the command line's.
+   * Returns the list from the configuration once that is known, otherwise the stored list, and at the very first start
+   * the list from the command line.
    */
   configServers(): readonly { readonly id: NodeId; readonly storeId?: string }[] {
     const known = this.#s.configuration?.configServers ?? this.#s.meta.configServers ?? []
     return known.length > 0 ? known : this.#s.options.configServers
   }
 
-  /** The group's own pace may be faster than what was assumed before its parameters were known. */
+  /** The group's report interval may be shorter than the default that was used before its parameters were known. */
   keepPace(): void {
     if (this.#s.resting) return
     this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + JITTER))
@@ -160,7 +161,7 @@ export class Reporter {
     const s = this.#s
     const { id, address, zone, wanted } = s.options
     const { freeDiskBytes, memory } = s.space
-    const meta = s.disk.durableMeta // what is told is on disk
+    const meta = s.disk.durableMeta // Only durable metadata is reported.
     const entered = meta.epoch > 0 && meta.epoch === s.meta.epoch
     const asks =
       entered &&
@@ -197,20 +198,20 @@ export class Reporter {
       ...(s.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
       ...(s.resting ? { rests: true as const } : {}),
       ...(s.quiescent && !s.resting ? { idle: true as const } : {}),
-      // Later the register knows it.
+      // After the first epoch, the register holds this number.
       ...(wanted === undefined || meta.epoch > 0 ? {} : { wanted }),
     }
   }
 
   /**
-   * An own write, or an uncommitted operation, that is older than T_fail and than its bytes may
-   * take, and who is waited for.
+   * Reports a local write or an uncommitted operation that is older than T_fail plus the time that its size justifies,
+   * and the members that it waits for.
    */
   #trouble(): Report['trouble'] {
     const s = this.#s
     const { failMs } = s.params
     const fsync = s.now - s.disk.oldestBegunAt
-    // Many bytes take their time on an honest disk.
+    // A large write takes time even on a healthy disk.
     if (fsync > failMs + s.disk.oldestBytes / SLOWEST_BYTES_PER_MS)
       return { kind: 'fsync', sinceMs: fsync, waitingFor: [s.options.id] }
     const waiting = this.#replication.waiting()

@@ -1,8 +1,8 @@
-// When the disk and the memory of this server will be full, by how they filled up in the last hours.
+// Predicts when this server's disk and memory will be full, from their growth over the last hours.
 import { fullIn, type FullIn, type Millis, type Room, type RoomSample } from '@coppice/protocol'
 
 const EVERY_MS = 5 * 60_000
-/** Six hours of them: a log that grows and is cut says nothing in minutes. */
+/** Six hours of samples. The log grows and is compacted in cycles, so a few minutes would show no trend. */
 const KEPT = 72
 
 export class RoomForecast {
@@ -16,7 +16,7 @@ export class RoomForecast {
     if (memory !== undefined) this.#memory = [...this.#memory, { at, freeBytes: memory.freeBytes }].slice(-KEPT)
   }
 
-  /** Nothing for what does not fill up. */
+  /** A resource that is not filling up has no entry. */
   get fullIn(): FullIn {
     const [disk, memory] = [fullIn(this.#disk), fullIn(this.#memory)]
     return {

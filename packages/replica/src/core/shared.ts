@@ -41,7 +41,7 @@ import type { EntryDeeds, MachineRules, MachineSize, StateMachine } from './stat
 import type { Supervision } from './state/supervision.js'
 import { ABORTS_LOG_FORMAT, type Versions } from './state/versions.js'
 
-/** What recovery found on the disk and rebuilt from it. */
+/** The data that recovery has found on the disk, and the state that it has rebuilt. */
 export interface Recovered {
   readonly meta: ReplicaMeta
   readonly log: Log
@@ -65,18 +65,18 @@ export interface DivergedMember {
 
 export class Shared extends EpochState {
   readonly options: ReplicaOptions
-  /** What of the state machine does not depend on its state. */
+  /** The part of the state machine that does not depend on its state. */
   readonly rules: MachineRules
   readonly supervision: Supervision | undefined
   readonly bytes: BytesPort
-  /** Entries of the log that the state does not hold yet. */
+  /** Log entries that have not been applied yet. */
   readonly due: DueEntries
   readonly effects: ReplicaEffect[] = []
   readonly disk: DiskQueue
   readonly recovered: Recovered
-  /** Who may do what. */
+  /** The authorization of callers. */
   readonly access = new Access(this)
-  /** The log's time, while this replica leads and while it does not. */
+  /** The log's time, both as the primary and as a backup. */
   readonly clock: LogClock
   readonly trueTime: TrueTime
   readonly counts: Counts
@@ -84,9 +84,9 @@ export class Shared extends EpochState {
   now: Millis
   /** Whether the group is idle and this replica has stopped renewing its lease (quiescence.ts). */
   quiescent = false
-  /** Whether there is room for what is written. */
+  /** Tracks whether there is free space for writes. */
   readonly space = new Space()
-  /** What a small durable write takes; undefined: not known. */
+  /** The duration of a small durable write, or undefined if unknown. */
   diskMs: Millis | undefined
   readonly #machine: StateMachine
   #seed: number
@@ -137,33 +137,30 @@ export class Shared extends EpochState {
     return this.#machine
   }
 
-  /**
-   * By which version the group goes, as far as entries are applied, and which ones this program
-   * has.
-   */
+  /** The group's version as of the last applied entry, and the versions that this program supports. */
   get versions(): Versions {
     return this.recovered.applier.versions
   }
 
-  /** Client connections whose other end does not know every answer of the machine. */
+  /** Connections from older clients, which do not know every reply of the state machine. */
   readonly olderClients = new Set<ConnectionId>()
 
-  /** What an older client is told instead of such an answer, as far as entries are applied. */
+  /** The rejection message that an older client gets instead of such a reply, as of the last applied entry. */
   refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.refusalInWords?.(buffer, start, end)
   }
 
-  /** When the machine wants a tick, as far as entries are applied. */
+  /** The time at which the state machine needs a tick, as of the last applied entry. */
   get machineDueAt(): Millis {
     return this.#machine.dueAt ?? Infinity
   }
 
-  /** What the machine says that it holds, as far as entries are applied. */
+  /** The state machine's object counts, as of the last applied entry. */
   get machineHolds(): Readonly<Record<string, number>> {
     return this.stateless ? {} : (this.#machine.counts ?? {})
   }
 
-  /** What the machine remembers of the newest entries, as far as they are applied. */
+  /** The state machine's hashes of recent entries, as of the last applied entry. */
   get machineDeeds(): EntryDeeds | undefined {
     return this.#machine.deeds
   }
@@ -198,7 +195,7 @@ export class Shared extends EpochState {
     if (index <= this.log.nextIndex) this.#requestedSnapshot = Math.max(this.#requestedSnapshot, index)
   }
 
-  /** How large the machine's state is, as far as entries are applied. */
+  /** The size of the state, as of the last applied entry. */
   get machineSize(): MachineSize | undefined {
     return this.#machine.size
   }
@@ -210,25 +207,25 @@ export class Shared extends EpochState {
     return this.recovered.table
   }
 
-  /** The tokens after all entries of the log: changes of them are never due. */
+  /** The tokens after all entries of the log. Token changes are always applied immediately. */
   get tokens(): TokenTable {
     return this.recovered.tokens
   }
 
-  /** What the newest entries changed, up to the last entry of the log. */
+  /** The change log, up to the last entry of the log. */
   get changes(): ChangeLog {
     assert(!this.stateless, 'a discarded state must not be read')
     this.due.settle()
     return this.recovered.changes
   }
 
-  /** The table as far as this clerk is concerned: entries of others may be due. */
+  /** The clerk table with all of this clerk's entries applied. Entries of other clerks may still be pending. */
   tableFor(clerkId: ClerkId): ClerkTable {
     this.due.settleFor(clerkId)
     return this.recovered.table
   }
 
-  /** For entries that follow all of the log at once. */
+  /** The applier after all pending entries, for an entry that directly follows the end of the log. */
   get applier(): Applier {
     this.due.settle()
     return this.recovered.applier
@@ -238,19 +235,19 @@ export class Shared extends EpochState {
     return this.configuration?.params ?? DEFAULT_PARAMS
   }
 
-  /** The newest record, as far as time is concerned. */
+  /** The epoch and the time of the newest record. */
   get logEnd(): LogEnd {
     return { epoch: this.epochAt(this.log.nextIndex - 1), elapsedMs: this.log.elapsedMs }
   }
 
-  /** The log's time now, at the least, as far as it is known here. */
+  /** Lower bounds on the log's current time, from this replica's knowledge. */
   get logTimes(): LogTimes {
     return this.clock.estimate(this.logEnd, this.now, this.params.drift)
   }
 
   /**
-   * The log's time, if something should have ended `lateMs` ago and no tick has come; undefined:
-   * all is in time, as far as entries are applied.
+   * Returns the log's time if something should have expired `lateMs` ago and no tick has arrived. Returns undefined if
+   * nothing is overdue as of the last applied entry.
    */
   overdueAt(lateMs: Millis): Millis | undefined {
     const lateAt = this.machineDueAt + lateMs
@@ -259,17 +256,17 @@ export class Shared extends EpochState {
     return lateAt > elapsedMs ? undefined : elapsedMs - lateMs
   }
 
-  /** The log's time now, at the least, whoever leads. */
+  /** A lower bound on the log's current time, in any role. */
   get sureElapsedMs(): Millis {
     return this.leading ? this.elapsedMs : this.logTimes.sure
   }
 
-  /** The log's time now, while this replica leads. */
+  /** The log's current time, while this replica is the primary. */
   get elapsedMs(): Millis {
     return Math.max(this.log.elapsedMs, this.clock.elapsed(this.now))
   }
 
-  /** True time now, at the least. */
+  /** A lower bound on the true time. */
   get earliestMs(): Millis {
     return this.trueTime.range(this.now, this.params.drift).earliestMs
   }
@@ -287,8 +284,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Begins a write that changes the marks too; they are valid at once, for what follows is written
-   * after them.
+   * Starts a write of the metadata. The change takes effect in memory immediately, because all later writes follow it
+   * to the disk.
    */
   writeMeta(change: Partial<ReplicaMeta>, then?: () => void): void {
     this.updateMeta(change)
@@ -300,27 +297,25 @@ export class Shared extends EpochState {
   }
 
   /**
-   * From here on only a new core, built from the disk, may go on. `rebuilt`: the state of the
-   * snapshot that will be there.
+   * Stops this core; only a new core built from the disk may continue. `rebuilt` is the state of the snapshot that will
+   * be on the disk.
    */
   reloadWhenDurable(rebuilt?: Rebuilt): void {
     this.stopLeading()
     this.beginReloading()
-    // The next core goes on from here.
+    // The next core continues from this time.
     this.keepTime()
     const reload = rebuilt === undefined ? ({ kind: 'reload' } as const) : ({ kind: 'reload', rebuilt } as const)
     this.disk.whenDurable(() => this.effects.push(reload))
   }
 
-  /** The log's time goes on by what this clock showed last. */
+  /** The log's time continues from this clock's last reading. */
   stopLeading(): void {
     if (this.leading) this.clock.follow(this.meta.epoch, this.log.elapsedMs, this.now)
     this.stepDown()
   }
 
-  /**
-   * Tells the host what is known of the log's time, if anything was heard since this process began.
-   */
+  /** Asks the host to record the log's time, if a time has been received since this process started. */
   keepTime(): void {
     const { clock } = this
     if (!clock.hasNews) return
@@ -329,8 +324,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * The machine, to load another state into; the present one is needed by nobody here, and is on
-   * the disk.
+   * Returns the state machine so that another state can be loaded into it. The current state is no longer needed here,
+   * and remains on the disk.
    */
   giveUpState(): StateMachine {
     assert(!this.activated, 'a member keeps its state')
@@ -340,15 +335,15 @@ export class Shared extends EpochState {
   }
 
   /**
-   * The state is needed. True: it was given up, and only a new core, built from the disk, may go
-   * on.
+   * Call this when the state is needed. Returns true if it was discarded, in which case only a new core built from the
+   * disk may continue.
    */
   recallState(): boolean {
     if (this.stateless && !this.reloading) this.reloadWhenDurable()
     return this.stateless
   }
 
-  /** Own jitter and nonces: a number in [0, 1) (mulberry32). */
+  /** Returns a number in [0, 1) for jitter and nonces (mulberry32). */
   random(): number {
     this.#seed = (this.#seed + 0x6d2b79f5) >>> 0
     let t = this.#seed

@@ -1,5 +1,4 @@
-// Logs when room runs short at this server, and when its group refuses what needs room, or takes it
-// again.
+// Logs when this server runs low on space, and when its group stops or resumes accepting operations that need space.
 import { shortageOf } from '@coppice/protocol'
 import type { Shared } from './shared.js'
 
@@ -13,7 +12,7 @@ export class SpaceAlarms {
     this.#s = shared
   }
 
-  /** Something may have changed. */
+  /** Checks for a change, and logs it. */
   look(): void {
     const s = this.#s
     const { freeDiskBytes, memory, ofGroup } = s.space

@@ -1,30 +1,36 @@
-// Whether there is room for what is written (PROTOCOL 5 R4): on this server's disk, in its memory,
-// and at the other members, of whom the config leader tells. Without it only what needs none is
-// taken; a part of each disk is kept for that, and for the snapshot that lets the log be cut.
+// Tracks free space (PROTOCOL 5 R4) on this server's disk, in its memory, and at the other members as reported by the
+// config leader. When space is short, only operations that need none are admitted. A part of each disk is reserved for
+// them, and for the snapshot that allows the log to be compacted.
 import { FREE_DISK_WATERMARK_BYTES, roomOf, shortageOf, type MemoryRoom, type Room } from '@coppice/protocol'
 import type { Log } from './log/log.js'
 import { RoomForecast } from './room-forecast.js'
 import type { MachineSize } from './state/state-machine.js'
 
 /**
- * Memory that the machine would use again counts only together with free memory of the system: so
- * many times as much at the most. Another process may take that away.
+ * Memory that the state machine can reuse counts for at most this multiple of the system's free memory, because another
+ * process may take that memory.
  */
 const MAX_SPARE = 4
-/** A snapshot is written while so much is left beside it: a store that meets the end of its disk ends. */
+/**
+ * A snapshot is written only while this much space remains in addition to it, because a store stops when its disk is
+ * full.
+ */
 const MIN_BESIDE_SNAPSHOT = FREE_DISK_WATERMARK_BYTES / 8
-/** Of the log's usual length, where nothing is left. */
+/** The fraction of its usual length that the log may have when no space is left. */
 const SHORTEST_LOG = 1 / 8
 
 export class Space implements Room {
-  /** What is left on the disk beside the next snapshot. */
+  /** The free disk space that would remain after the next snapshot. */
   freeDiskBytes = Number.MAX_SAFE_INTEGER
   memory: MemoryRoom | undefined
   readonly forecast = new RoomForecast()
-  /** Why the group takes nothing that needs room, as the config leader said last; undefined: it does. */
+  /**
+   * The reason why the group rejects operations that need space, as last reported by the config leader. Undefined if it
+   * accepts them.
+   */
   ofGroup: string | undefined
 
-  /** What the host found. `size`: of the machine, if it knows. */
+  /** Takes the host's measurements. `size` is the state's size, if the state machine reports it. */
   look(freeDiskBytes: number, memory: MemoryRoom | undefined, log: Log, size: MachineSize | undefined): void {
     const snapshotBytes = size?.bytes ?? log.snapshotBytes + log.bytesSinceSnapshot
     this.freeDiskBytes = Math.max(0, Math.floor(freeDiskBytes - snapshotBytes))
@@ -41,14 +47,14 @@ export class Space implements Room {
     return this.freeDiskBytes >= MIN_BESIDE_SNAPSHOT
   }
 
-  /** What this server is short of, in words that follow its name; undefined: it has room. */
+  /** Describes this server's shortage as a phrase that follows its name. Undefined if it has enough space. */
   get shortage(): string | undefined {
     return shortageOf(this)
   }
 
   /**
-   * The part of its usual length that the log may have: with less than twice the watermark a snapshot
-   * comes sooner, and less is kept behind it.
+   * The fraction of its usual length that the log may have. With less than twice the watermark free, snapshots are
+   * taken sooner and less log is retained.
    */
   get logPart(): number {
     const room = roomOf({ freeDiskBytes: this.freeDiskBytes })

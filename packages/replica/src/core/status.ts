@@ -1,4 +1,4 @@
-// What a replica says about itself to the command and to tests.
+// The status that a replica reports to the CLI and to tests.
 import { NEWEST_PROTOCOL, remarksOf, STATE_DIFFERS, type ProcessStatus, type StatusCondition } from '@coppice/protocol'
 import type { Lease } from './lease.js'
 import type { Shared } from './shared.js'

@@ -1,5 +1,5 @@
-// What a store holds, as a state: its snapshot, then the records of its log in their order (PROTOCOL
-// 0, 7). Inconsistent data is refused and never guessed.
+// Rebuilds the state from a store: its snapshot, and then the records of its log in order (PROTOCOL 0, 7). Inconsistent
+// data is rejected, never repaired by guessing.
 import { assert, epochAt, openRecord } from '@coppice/protocol'
 import type { BytesPort, Lineage, Millis } from '@coppice/protocol'
 import { TokenTable } from './access/token-table.js'
@@ -13,11 +13,11 @@ import { scanRecord } from './state/supervision.js'
 import { Versions } from './state/versions.js'
 import { SnapshotLoader } from './transfer/snapshot-loader.js'
 
-/** What of a replica's options its state depends on. */
+/** The replica options that affect the state. */
 export type StateOptions = Pick<ReplicaOptions, 'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat'>
 
 /**
- * Give it the snapshot's chunks, then the records, then `begin` if there was no record.
+ * Pass the snapshot's chunks and then the records. Call `begin` if there was no record.
  * @internal
  */
 export class StoredState {
@@ -31,11 +31,11 @@ export class StoredState {
   readonly #lineage: Lineage
   readonly #bytes: BytesPort
   #snapshot: { header: SnapshotHeader; loader: SnapshotLoader; next: number } | undefined
-  /** The state is that of the snapshot already: its chunks are not asked for. */
+  /** Set if the snapshot's state is already loaded, so that its chunks are not needed. */
   readonly #rebuilt: Rebuilt | undefined
   #first = true
 
-  /** `lineage`: of the log. `state`: an empty machine, or the state of the snapshot. */
+  /** `lineage` is the log's. `state` is an empty state machine, or the state of the snapshot. */
   constructor(options: StateOptions, lineage: Lineage, state: StateMachine | Rebuilt, bytes: BytesPort) {
     this.#lineage = lineage
     this.#bytes = bytes
@@ -49,7 +49,7 @@ export class StoredState {
     this.log = new Log(options.minLogBytesKept)
   }
 
-  /** Name of the snapshot; '': there is none. */
+  /** The name of the snapshot, or '' if there is none. */
   get snapshotId(): string {
     return (this.#rebuilt ?? this.#snapshot)?.header.snapshotId ?? ''
   }
@@ -86,11 +86,11 @@ export class StoredState {
     this.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
   }
 
-  /** Ends the snapshot, if there is one: the log goes on from its index. */
+  /** Finishes loading the snapshot, if there is one. The log continues from its index. */
   begin(): void {
     if (!this.#first) return
     this.#first = false
-    // Its machine knows its own version, but not that of the log.
+    // A rebuilt state machine knows its own version, but not the log format.
     if (this.#rebuilt !== undefined) this.versions.use(this.#rebuilt.header.digest)
     if (this.#rebuilt !== undefined) return this.#startAt(this.#rebuilt.header, this.#rebuilt.elapsedMs)
     if (this.#snapshot === undefined) return

@@ -1,31 +1,32 @@
-// What the simulator's invariants may see of a replica (PROTOCOL 8). Nothing in production reads
-// it.
+// The view of a replica that the simulator's invariants use (PROTOCOL 8). Production code never reads it.
 import type { Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import type { ReplicaMeta } from './io.js'
 
-/** What the simulator and tests may see of a core. Nothing in production reads it. */
+/** A read-only view of a core for the simulator and tests. Production code never reads it. */
 export interface ReplicaView {
-  /** Marks as they will be once every write begun so far is durable. */
+  /** The durable metadata as it will be once every started write is on disk. */
   readonly meta: ReplicaMeta
   readonly nextIndex: Index
   readonly durableIndex: Index
   readonly commitIndex: Index
-  /** First index its log can ship. */
+  /** The first index that can be transferred from the log. */
   readonly base: Index
-  /** Whether this incarnation learned the activation of its epoch. */
+  /** Whether this process has learned that its epoch is active. */
   readonly activated: boolean
-  /** It admits nothing in its epoch, which ends by a planned change. */
+  /** Whether a planned change is ending the epoch, so that the replica admits no writes. */
   readonly draining: boolean
-  /** Primary of an activated, unsealed epoch with its claim durable: it may propose. */
+  /**
+   * Whether the replica is the primary of an active, unsealed epoch with a durable claim, and may therefore propose.
+   */
   readonly isPrimary: boolean
-  /** The log's time now, while it is the primary. */
+  /** The log's current time, while the replica is the primary. */
   readonly elapsedMs: Millis
   /** Members of its epoch, primary first; empty until the activation is learned. */
   readonly members: readonly NodeId[]
   readonly sealed: boolean
-  /** = nextIndex: what is in the log is applied. */
+  /** Equal to `nextIndex`, because every entry is applied before the state is read. */
   readonly appliedIndex: Index
-  /** Its state was given up for one that is being brought. */
+  /** Whether the state was discarded for an incoming snapshot. */
   readonly stateless: boolean
   /** Whether the replica is quiescent, because its group has no work. */
   readonly resting: boolean

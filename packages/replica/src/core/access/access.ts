@@ -1,5 +1,5 @@
-// Judges callers by the tokens in the log (PROTOCOL 10). What it says is true of this replica's log:
-// whoever refuses or serves by it makes sure that the log is current, as for a read.
+// Authorizes callers by the access tokens in the log (PROTOCOL 10). The result reflects only this replica's log, so
+// code that serves or rejects a caller must first confirm that the log is current, as for a read.
 import { isMetricsOnly, NO_TOKEN } from '@coppice/protocol'
 import type { BytesPort, ConnectionId, Index, Millis, Scope } from '@coppice/protocol'
 import { Callers } from './callers.js'
@@ -13,25 +13,27 @@ import type { Token } from './token.js'
 export class Access {
   readonly callers = new Callers()
   readonly #s: Shared
-  /** What tokens mean for operations; a token is never changed, only replaced. */
+  /** Caches each token's permissions. A token is immutable, so an entry never becomes stale. */
   readonly #allowed = new WeakMap<Token, Allowed>()
 
   constructor(shared: Shared) {
     this.#s = shared
   }
 
-  /** Whether this caller must show a token. */
+  /** Whether this caller must present an access token. */
   asks(connection: ConnectionId): boolean {
     return this.callers.of(connection)?.kind === 'token'
   }
 
-  /** What may be done on this connection now, of what needs `scope`; null: any but `join`. */
+  /**
+   * Returns the connection's current permissions for requests that need `scope`. Null accepts any scope except `join`.
+   */
   permitOf(connection: ConnectionId, scope: Scope | null = null): Permit {
     const caller = this.callers.of(connection)
     return caller?.kind === 'token' ? this.permitFor(caller.hash, scope) : FREE
   }
 
-  /** The same for whoever shows the secret with this hash. */
+  /** Like `permitOf`, for the secret with this hash. */
   permitFor(hash: string, scope: Scope | null): Permit {
     if (hash === '') return refused(0, 'missing', NO_TOKEN)
     const { group } = this.#s.meta
@@ -43,13 +45,13 @@ export class Access {
     return { refusal, allowed: this.#allowedBy(token), token: token.serial, dep }
   }
 
-  /** When the token of this caller ends, by the log's time; Infinity: never, as far as known here. */
+  /** The log time at which this caller's token expires, or Infinity if no expiry is known here. */
   endOf(connection: ConnectionId): Millis {
     const caller = this.callers.of(connection)
     return (caller?.kind === 'token' && this.#s.tokens.withHash(caller.hash)?.endsAtMs) || Infinity
   }
 
-  /** When the next of the tokens that are shown here ends. */
+  /** The earliest expiry among the tokens of the connected callers. */
   get nextEndMs(): Millis {
     const { tokens, sureElapsedMs } = this.#s
     let next = Infinity
@@ -73,7 +75,7 @@ export class Access {
     return { why: 'scope', message: `this needs ${needed}; token ${id} has only ${scopes.join(', ')}` }
   }
 
-  /** Undefined: everything. */
+  /** Returns undefined if the token allows everything. */
   #allowedBy(token: Token): Allowed | undefined {
     const known = this.#allowed.get(token)
     if (known !== undefined) return isAll(known) ? undefined : known

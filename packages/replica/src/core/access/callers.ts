@@ -1,18 +1,18 @@
-// Who is at the other end of each client's connection, as the host made sure (PROTOCOL 10). In an
-// open cluster nobody is named, and nothing is looked up.
+// The authenticated identity of each client connection, as the host has established it (PROTOCOL 10). An unsecured
+// cluster records no identities and looks nothing up.
 import type { Caller, ConnectionId } from '@coppice/protocol'
 
 export class Callers {
   readonly #byConnection = new Map<ConnectionId, Caller>()
-  /** Those who came with a token, or should have. */
+  /** The number of callers that have presented a token or were required to. */
   #asked = 0
 
-  /** Somebody must show a token. */
+  /** Whether any caller must present a token. */
   get anyAsked(): boolean {
     return this.#asked > 0
   }
 
-  /** Clients that a closed cluster would refuse; undefined: nobody is named. */
+  /** The number of clients that a secured cluster would reject, or undefined if no identities are recorded. */
   get lacking(): number | undefined {
     if (this.#byConnection.size === 0) return undefined
     let lacking = 0
@@ -36,7 +36,7 @@ export class Callers {
     this.#byConnection.delete(connection)
   }
 
-  /** Hashes of the secrets that are shown here. */
+  /** The hashes of the secrets that connected callers have presented. */
   *hashes(): Generator<string> {
     for (const caller of this.#byConnection.values()) if (caller.kind === 'token') yield caller.hash
   }

@@ -1,15 +1,15 @@
-// A replica that cannot judge a token itself, a spare for instance, asks the members of its group
-// (PROTOCOL 10). The first verdict that decides counts; it is forgotten with its question.
+// A replica that cannot validate a token itself, such as a spare, asks the members of its group (PROTOCOL 10). The
+// first conclusive verdict is used, and is not cached.
 import type { ConfigToReplica, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Refusal } from './permit.js'
 import type { Shared } from '../shared.js'
 
 type Verdict = Extract<ReplicaToConfig, { kind: 'access' }>
 type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>
-/** What members say of a token; undefined: nobody could tell. */
+/** Receives the members' verdict on a token, or undefined if no member could decide. */
 type Then = (verdict: { readonly refusal: Refusal | undefined } | undefined) => void
 
-/** A question nobody could answer is given up after this, ms. */
+/** A question that no member has answered is abandoned after this many milliseconds. */
 const TIMEOUT_MS = 1_000
 
 interface Open {
@@ -47,7 +47,7 @@ export class OtherMembers {
     else open.told({ refusal: verdict === 'denied' ? { why: why ?? 'unknown', message } : undefined })
   }
 
-  /** Questions are given up in the order in which they were asked. */
+  /** Questions time out in the order in which they were asked. */
   get wakeAt(): Millis {
     if (this.#open.size === 0) return Infinity
     for (const { until } of this.#open.values()) return until

@@ -1,28 +1,28 @@
-// What a caller may do (PROTOCOL 10), and what that means for one operation or query of the machine.
+// A caller's permissions (PROTOCOL 10), and their effect on one operation or query of the state machine.
 import type { Denial, Index } from '@coppice/protocol'
 import type { Allowed, MachineRules } from '../state/state-machine.js'
 
-/** Why somebody is refused, in words for its user. */
+/** The reason for rejecting a caller, with a message for the user. */
 export interface Refusal {
   readonly why: Denial
   readonly message: string
 }
 
 export interface Permit {
-  /** Undefined: it is served. */
+  /** Undefined if the caller is served. */
   readonly refusal: Refusal | undefined
-  /** What each operation is judged by; undefined: everything is allowed. */
+  /** The permissions that each operation is checked against, or undefined if everything is allowed. */
   readonly allowed: Allowed | undefined
-  /** Whose clerks it uses: the token's serial; 0: nobody's. */
+  /** The serial of the token that owns the caller's clerks, or 0 if there is none. */
   readonly token: Index
-  /** This rests on the entries below, which may not be committed yet. */
+  /** The permit depends on the entries below this index, which may not be committed yet. */
   readonly dep: Index
 }
 
-/** Of a caller who is not asked for a token. */
+/** The permit of a caller that needs no token. */
 export const FREE: Permit = { refusal: undefined, allowed: undefined, token: 0, dep: 0 }
 
-/** Why this valid operation or query is not allowed; undefined: it is. */
+/** Returns the reason why a valid operation or query is not allowed, or undefined if it is. */
 export function refusalOf(
   rules: MachineRules,
   what: 'operation' | 'query',
@@ -35,7 +35,7 @@ export function refusalOf(
   return withoutRules(what === 'operation' ? 'write' : 'read', allowed)
 }
 
-/** Why this watch is not allowed; undefined: it is. */
+/** Returns the reason why a watch is not allowed, or undefined if it is. */
 export function refusalOfWatch(
   rules: MachineRules,
   stream: number,
@@ -47,7 +47,7 @@ export function refusalOfWatch(
   return withoutRules('read', allowed)
 }
 
-/** A machine that does not say what its operations touch. */
+/** The default check for a state machine that does not declare which keys its operations access. */
 function withoutRules(scope: 'read' | 'write', allowed: Allowed): Refusal | undefined {
   if (!allowed[scope]) return { why: 'scope', message: `this needs a token with the scope ${scope}` }
   if (allowed.prefixes.length === 0) return undefined

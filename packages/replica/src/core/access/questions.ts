@@ -1,6 +1,6 @@
-// Whether a caller may do something now, for whoever asks beside reads and operations (PROTOCOL 10):
-// config servers and other replicas, which keep no tokens, and control requests to this replica. It is
-// answered as a read is: by a lease that is valid after the question came, or a round of pings.
+// Authorizes requests other than reads and operations (PROTOCOL 10): questions from config servers and other replicas,
+// which store no tokens, and control requests to this replica. Like a read, a verdict needs either a lease that is
+// valid after the question arrived, or a ping round.
 import type { ConfigToReplica, ConnectionId, Index, Millis, NodeId, Scope } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
@@ -11,10 +11,10 @@ import type { Permit } from './permit.js'
 type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>
 type Judged = Pick<Permit, 'refusal'>
 
-/** Control requests that are judged at one time: strangers may ask as fast as they can. */
+/** Limits the control requests that await authorization, because unauthenticated clients can send them at any rate. */
 const MAX_JUDGED = 1_000
 
-/** Its verdict rests on an entry that is not committed yet. */
+/** A question whose verdict depends on an entry that is not committed yet. */
 interface Waiting {
   readonly dep: Index
   readonly again: () => void
@@ -36,8 +36,8 @@ export class Questions {
   }
 
   /**
-   * Runs `served` once it is sure that this caller may ask, `unsure` when nobody can tell; a caller
-   * who may not is told why.
+   * Runs `served` once the caller is known to be authorized, and `unsure` if no replica can decide. An unauthorized
+   * caller receives the reason.
    */
   onControl(connection: ConnectionId, requestId: number, served: () => void, unsure: () => void): void {
     const s = this.#s
@@ -69,7 +69,7 @@ export class Questions {
     return this.members.wakeAt
   }
 
-  /** After each step: what waited for a commit, or for an epoch that is over, is judged again. */
+  /** Called after each step. Reevaluates the questions that waited for a commit, or whose epoch has ended. */
   settle(): void {
     if (this.#waiting.length === 0) return
     const { commitIndex, running } = this.#s
@@ -81,10 +81,10 @@ export class Questions {
     }
   }
 
-  /** `then` gets undefined when this replica cannot tell. */
+  /** `then` receives undefined if this replica cannot decide. */
   #judge(hash: string, scope: Scope | null, then: (judged: Judged | undefined) => void): void {
     const s = this.#s
-    // That is so whatever the log holds.
+    // A missing token is rejected whatever the log contains.
     if (hash === '') return then(s.access.permitFor(hash, scope))
     const judge = (): void => {
       const permit = s.access.permitFor(hash, scope)

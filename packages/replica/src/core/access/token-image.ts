@@ -1,21 +1,21 @@
-// The tokens in snapshots and in the hash of the state (PROTOCOL 10). A piece is a JSON list of
-// items; there is none while no token was ever made, so what older programs know stays as it is.
+// Encodes the tokens for snapshots and for the state hash (PROTOCOL 10). Each piece is a JSON list of items. There are
+// no pieces until the first token is created, so older releases can still read the snapshot.
 import { DecodeError } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../state/exactly-once.js'
 import type { Token } from './token.js'
 import type { TokenTable, TokenUse } from './token-table.js'
 
-/** Clerks named by one item. */
+/** The number of clerks in one item. */
 const CLERKS_IN_ITEM = 1_000
 
 type Item =
   | { readonly token: Token }
   | { readonly used: number; readonly uses: readonly TokenUse[] }
-  /** Whose each of these clerks is. */
+  /** The token that owns each of these clerks. */
   | { readonly clerks: readonly (readonly [ClerkId, Index])[] }
 
-/** The tokens at one moment, given out in pieces. What it holds is never changed. */
+/** An immutable capture of the tokens at one moment, which is read in pieces. */
 export class TokenCapture {
   readonly #items: readonly Item[]
   readonly #bytes: BytesPort
@@ -39,7 +39,7 @@ export class TokenCapture {
   }
 }
 
-/** Loads one piece, behind those of the clerks. Throws DecodeError on what no capture wrote. */
+/** Loads one piece, after the pieces of the clerk table. Throws a DecodeError if it is malformed. */
 export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkTable, bytes: BytesPort): void {
   for (const item of itemsIn(bytes.utf8(piece, 0, piece.length))) {
     if ('token' in item) tokens.set(item.token)
@@ -56,7 +56,7 @@ export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkT
   }
 }
 
-/** Equal at members at one index (I9); '' while there never was a token. */
+/** The hash is equal on all members at the same index (I9). It is '' until the first token is created. */
 export function hashOfTokens(tokens: TokenTable, clerks: ClerkTable, bytes: BytesPort): string {
   const items = itemsOf(tokens, clerks)
   if (items.length === 0) return ''
@@ -65,7 +65,7 @@ export function hashOfTokens(tokens: TokenTable, clerks: ClerkTable, bytes: Byte
 }
 
 function itemsOf(tokens: TokenTable, clerks: ClerkTable): readonly Item[] {
-  // Without a token no clerk has one.
+  // If there are no tokens, no clerk is bound to one.
   if (tokens.size === 0) return []
   const owned: (readonly [ClerkId, Index])[] = []
   for (const { clerkId, token } of clerks.sessions()) if (token !== 0) owned.push([clerkId, token])

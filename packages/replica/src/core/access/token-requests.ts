@@ -1,6 +1,5 @@
-// Requests about tokens at the primary (PROTOCOL 10): who may change them, and when the answer
-// leaves. A change is answered once it is committed: then every member goes by it, and nobody else
-// serves clients.
+// Handles requests about tokens at the primary (PROTOCOL 10): who may change tokens, and when the reply is sent. A
+// change is answered once it is committed. Every member enforces it by then, and only members serve clients.
 import type { ClientToReplica, ConnectionId, Index, Millis, ReplicaToClient, TokenChange } from '@coppice/protocol'
 import type { Primary } from '../writes/primary.js'
 import type { Shared } from '../shared.js'
@@ -14,7 +13,7 @@ import type { TokenResult } from './token-table.js'
 type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
-/** How long a change waits until the group's log can hold it, ms. */
+/** How long a change waits for a log format that can hold it, in milliseconds. */
 const TIMEOUT_MS = 3_000
 
 const OPEN: Refusal = {
@@ -60,11 +59,12 @@ export class TokenRequests {
       return this.#primary.answerWhenSure(connection, denied)
     }
     if (change === null) return this.#primary.answerWhenSure(connection, this.#list(requestId))
-    // Strangers may guess: what is no secret costs no entry of the log, nor a new format of it.
+    // Unauthenticated clients can guess secrets, so an unknown secret must cause neither a log entry nor a change of
+    // the log format.
     if (change.kind === 'use' && s.tokens.withHash(change.hash) === undefined)
       return this.#primary.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
     this.#held.push({ connection, requestId, change, until: s.now + TIMEOUT_MS })
-    // At once what tokens will need, where all members have it.
+    // Requests the newest format that tokens will need, so that one switch suffices if all members support it.
     if (s.versions.logFormat < TOKENS_LOG_FORMAT) this.#switch.need(ASKERS_LOG_FORMAT)
     this.settle()
   }
@@ -73,7 +73,7 @@ export class TokenRequests {
     return this.#held[0]?.until ?? Infinity
   }
 
-  /** After each step: what waited for something goes on, or is told that it cannot. */
+  /** Called after each step. Waiting requests continue, or are told that they cannot. */
   settle(): void {
     const s = this.#s
     if (this.#held.length > 0) {
@@ -81,14 +81,14 @@ export class TokenRequests {
       this.#held = []
       for (const each of held) this.#goOn(each)
     }
-    // In another epoch this server may be told of other entries at these indexes.
+    // In another epoch, these indexes may hold different entries.
     if (this.#waiting.length > 0 && (!s.activated || s.reloading)) {
       for (const { connection, answer } of this.#waiting) s.reply(connection, notLeading(answer.requestId))
       this.#waiting = []
     }
   }
 
-  /** The commit index rose, and everything else that waited for it has left. */
+  /** Called when the commit index has advanced, after all other waiting replies have been sent. */
   release(): void {
     const { commitIndex } = this.#s
     while (this.#waiting.length > 0 && this.#waiting[0]!.index < commitIndex) {
@@ -107,7 +107,7 @@ export class TokenRequests {
     const caller = access.callers.of(connection)
     if (caller?.kind === 'server') return undefined
     if (change?.kind === 'use') return SERVERS_ONLY
-    // What strangers made while it was open would go on when it is closed.
+    // Tokens that anyone created while the cluster was unsecured would remain valid once it is secured.
     return caller?.kind === 'token' ? access.permitOf(connection, 'admin').refusal : OPEN
   }
 

@@ -1,18 +1,18 @@
-// What callers had begun while their token was good ends with it (PROTOCOL 10): waiting reads and
-// watches, in the step in which this replica takes the change, so before it acknowledges that.
+// Ends a caller's waiting reads and watches when its token becomes invalid (PROTOCOL 10). This happens in the step in
+// which the replica receives the change, and therefore before it acknowledges the change.
 import type { ConnectionId, Millis } from '@coppice/protocol'
 import type { Reads } from '../reads/reads.js'
 import type { Shared } from '../shared.js'
 import type { Watches } from '../watches/watches.js'
 
-/** Clocks of backups lag a little: they do not look again before this, ms. */
+/** The minimum interval between expiry checks, in milliseconds. A backup's clock lags the log's time slightly. */
 const MIN_MS = 10
 
 export class TokenRevalidator {
   readonly #s: Shared
   readonly #reads: Reads
   readonly #watches: Watches
-  /** Changes of the tokens that were looked at. */
+  /** The number of token changes that have been processed. */
   #seen: number
   #lookAt: Millis = Infinity
 
@@ -23,7 +23,9 @@ export class TokenRevalidator {
     this.#seen = shared.tokens.changes
   }
 
-  /** Somebody says who it is; `hasSpoken`: that is another one than before. */
+  /**
+   * Called when a caller presents its identity. `hasSpoken` is true if the connection has had another identity before.
+   */
   said(connection: ConnectionId, hasSpoken: boolean): void {
     if (hasSpoken) {
       this.#reads.recheck()
@@ -40,7 +42,7 @@ export class TokenRevalidator {
     if (this.#s.now >= this.#lookAt) this.#look()
   }
 
-  /** After each step. */
+  /** Called after each step. */
   settle(): void {
     if (this.#seen !== this.#s.tokens.changes) this.#look()
   }

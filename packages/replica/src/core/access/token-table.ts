@@ -1,5 +1,5 @@
-// The tokens of a group (PROTOCOL 10). They are part of the replicated state, beside the table of
-// clerks: only applied entries change them, and every snapshot carries them.
+// A group's access tokens (PROTOCOL 10). Like the clerk table, they are part of the replicated state: only applied
+// entries change them, and every snapshot contains them.
 import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS } from '@coppice/protocol'
 import type { Index, Millis, TokenChange } from '@coppice/protocol'
 import { isOver, isReplaced } from './token.js'
@@ -9,38 +9,38 @@ type Create = Extract<TokenChange, { kind: 'create' }>
 type Rotate = Extract<TokenChange, { kind: 'rotate' }>
 type Use = Extract<TokenChange, { kind: 'use' }>
 
-/** Secrets of a token that are remembered, so that a late repetition brings none of them back. */
+/** This many of a token's secrets are remembered, so that a late retry cannot restore an old one. */
 const REMEMBERED_SECRETS = 10
-/** Uses that are remembered, so that one said again counts once. */
+/** This many uses are remembered, so that a retried use counts once. */
 const REMEMBERED_USES = 256
 
-/** One use of a secret, by the name that its server gave it. */
+/** One use of a secret, identified by the name that its server gave it. */
 export interface TokenUse {
   readonly name: string
   readonly serial: Index
   readonly ordinal: number
 }
 
-/** What became of a change. */
+/** The outcome of a token change. */
 export interface TokenResult {
-  /** Why nothing was changed, in plain words; '': it was, or had been before. */
+  /** The reason why nothing was changed, or '' if the change was applied now or earlier. */
   readonly problem: string
   readonly token?: Token | undefined
-  /** Of a use: which one it was in this group, from 1 on. */
+  /** For a use, its ordinal in this group, starting at 1. */
   readonly ordinal?: number
 }
 
 /** @internal */
 export class TokenTable {
-  /** Grows whenever it changes which secrets are good. */
+  /** Increases whenever the set of valid secrets changes. */
   changes = 0
-  /** Uses of all tokens so far. */
+  /** The total number of uses of all tokens. */
   used = 0
   uses: readonly TokenUse[] = []
-  /** In the order in which they were made. */
+  /** The tokens in order of creation. */
   readonly #bySerial = new Map<Index, Token>()
   readonly #serialByHash = new Map<string, Index>()
-  /** A name may be given again once its token is over. */
+  /** A name can be reused once its token is no longer valid. */
   readonly #newestById = new Map<string, Index>()
 
   get size(): number {
@@ -51,18 +51,18 @@ export class TokenTable {
     return this.#bySerial.values()
   }
 
-  /** Whose secret it is, or was. */
+  /** Returns the token that has, or had, the secret with this hash. */
   withHash(hash: string): Token | undefined {
     return this.#bySerial.get(this.#serialByHash.get(hash) ?? 0)
   }
 
-  /** Whether the token made by that entry may still do something. */
+  /** Returns the token that the entry `serial` created, if it is still valid. */
   live(serial: Index, elapsedMs: Millis): Token | undefined {
     const token = this.#bySerial.get(serial)
     return token !== undefined && !isOver(token, elapsedMs) ? token : undefined
   }
 
-  /** A new one, or one that replaces itself as it was before. */
+  /** Adds a token, or replaces an earlier version of it. */
   set(token: Token): void {
     const { serial, id, hashes } = token
     for (const hash of this.#bySerial.get(serial)?.hashes ?? []) this.#serialByHash.delete(hash)
@@ -71,7 +71,7 @@ export class TokenTable {
     this.#newestById.set(id, Math.max(serial, this.#newestById.get(id) ?? 0))
   }
 
-  /** Applies entry `index`. Repeated changes find their work done. */
+  /** Applies entry `index`. A repeated change has no further effect. */
   apply(change: TokenChange, index: Index, elapsedMs: Millis): TokenResult {
     if (change.kind === 'create') return this.#create(change, index, elapsedMs)
     if (change.kind === 'use') return this.#use(change, index, elapsedMs)
@@ -87,7 +87,7 @@ export class TokenTable {
     const { id, hash, scopes, prefixes, ttlMs, uses } = change
     const known = this.withHash(hash)
     if (known !== undefined) {
-      // Said before, perhaps long ago.
+      // The secret is known already, possibly from a much earlier request.
       if (known.id !== id) return { problem: TAKEN_SECRET }
       if (isOver(known, elapsedMs)) return { problem: `token ${id} ${whyOver(known)}` }
       const isSame = alike(known.scopes, scopes) && alike(known.prefixes, prefixes)
@@ -135,7 +135,7 @@ export class TokenTable {
     return { problem: '', token }
   }
 
-  /** Those that are over make room, the oldest first. */
+  /** Frees space by removing tokens that are no longer valid, oldest first. */
   #roomFor({ prefixes }: Create, elapsedMs: Millis): string | undefined {
     if (this.#bySerial.size >= MAX_TOKENS) {
       const oldest = [...this.#bySerial.values()].find((token) => isOver(token, elapsedMs))
@@ -156,16 +156,16 @@ export class TokenTable {
   }
 }
 
-/** Of a use of what never was a secret, or was replaced. */
+/** The error for a use of a secret that never existed or has been replaced. */
 export const UNKNOWN_SECRET = 'this secret is unknown here'
 const TAKEN_SECRET = 'another token has this secret'
 
-/** What no token can be. */
+/** Returns the reason why a token's settings are invalid, or undefined. */
 function problemOf({ scopes, prefixes, uses }: Create): string | undefined {
   const joins = scopes.includes('join')
   if (joins && scopes.length > 1) return 'a join token cannot have other scopes'
   if (!joins && uses !== null) return 'only a join token can have a limit of uses'
-  // Whoever changes tokens could give itself one without prefixes.
+  // A caller that can change tokens could create itself a token without prefixes.
   if (scopes.includes('admin') && prefixes.length > 0) return 'the scope admin cannot be bound to prefixes'
   return undefined
 }

@@ -1,27 +1,26 @@
-// One token as the group's state has it (PROTOCOL 10). It is never changed, only replaced, so that a
-// snapshot can hold on to it.
+// One token in the group's state (PROTOCOL 10). It is immutable, so a snapshot in progress can keep a reference to it.
 import type { Index, Millis, Scope, TokenInfo } from '@coppice/protocol'
 
-/** Secrets that are good at one time: a rotation lets programs change one after the other. */
+/** The number of secrets that are valid at once. During a rotation, programs can switch one at a time. */
 export const LIVE_SECRETS = 2
 
 export interface Token {
   readonly id: string
-  /** Index of the entry that made it: two tokens of one name differ in it. */
+  /** The index of the entry that created the token. It distinguishes two tokens with the same name. */
   readonly serial: Index
   /** Index of the newest entry that changed it. */
   readonly version: Index
   readonly scopes: readonly Scope[]
   readonly prefixes: readonly string[]
-  /** By the log's time; null: it never ends. */
+  /** The log time at which the token expires, or null if it never does. */
   readonly endsAtMs: Millis | null
   readonly usesLeft: number | null
-  /** Hashes of its secrets, newest first. Those behind the live ones never count again. */
+  /** The hashes of the token's secrets, newest first. Those after the live ones never become valid again. */
   readonly hashes: readonly string[]
   readonly revoked: boolean
 }
 
-/** Whether nothing of it is taken any more. */
+/** Whether the token is no longer accepted. */
 export function isOver(token: Token, elapsedMs: Millis): boolean {
   return token.revoked || hasExpired(token, elapsedMs)
 }
@@ -35,7 +34,7 @@ export function isReplaced(token: Token, hash: string): boolean {
   return token.hashes.indexOf(hash) >= LIVE_SECRETS
 }
 
-/** As it is listed. */
+/** Returns the token as it appears in listings. */
 export function infoOf(token: Token, elapsedMs: Millis): TokenInfo {
   const { id, scopes, prefixes, endsAtMs, usesLeft, hashes, revoked } = token
   return {

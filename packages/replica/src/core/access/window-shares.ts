@@ -1,5 +1,5 @@
-// What callers with one token may have under way at the primary: a part of its window, so that a
-// program that runs wild leaves room for the operations of others.
+// Limits the operations that the callers of one token can have in flight to a share of the primary's window, so that a
+// runaway program leaves capacity for others.
 import { MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_OPERATIONS, type Index } from '@coppice/protocol'
 
 const PART = 3 / 4
@@ -13,7 +13,7 @@ interface Taken {
 
 interface Run extends Readonly<Taken> {
   readonly token: Index
-  /** Committed with the entry before this one. */
+  /** The run is committed once the entry before this index is. */
   readonly end: Index
 }
 
@@ -23,7 +23,7 @@ export class WindowShares {
   #done = 0
   readonly #byToken = new Map<Index, Taken>()
 
-  /** `token` 0 is nobody's. What is larger than its part goes alone. */
+  /** Token 0 means no token. A request larger than a token's share is admitted only on its own. */
   hasRoom(token: Index, operations: number, bytes: number, commitIndex: Index): boolean {
     if (token === 0) return true
     this.#release(commitIndex)
@@ -33,7 +33,7 @@ export class WindowShares {
     )
   }
 
-  /** The entries from `first` to `end`, exclusive, are this token's. */
+  /** Charges the entries in [first, end) to this token. */
   take(token: Index, first: Index, end: Index, bytes: number): void {
     if (token === 0 || end === first) return
     const operations = end - first

@@ -1,9 +1,9 @@
-// Two lanes to the disk (PROTOCOL 7). Pieces of snapshots have their own, so that the log never
-// waits for them. Writes of one lane become durable in their order. A write that changes the marks
-// or cuts the log waits for everything before it.
+// There are two lanes to the disk (PROTOCOL 7). Snapshot chunks have their own, so that the log never waits for them.
+// The writes of one lane become durable in order. A write that changes the durable metadata or truncates the log waits
+// for all earlier writes.
 import type { DiskWrite } from '../io.js'
 
-/** Whether an effect of these writes goes by the lane for bulk. */
+/** Whether an effect with these writes uses the bulk lane. */
 export function isBulk(writes: readonly DiskWrite[]): boolean {
   return writes.length > 0 && writes.every(isBulkWrite)
 }

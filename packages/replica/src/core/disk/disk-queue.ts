@@ -1,5 +1,5 @@
-// Writes on their way to the disk (R2, PROTOCOL 7), in order within their lane, each with what may
-// happen only afterwards.
+// The disk writes in flight (R2, PROTOCOL 7), in order within each lane, each with a callback that runs once it is
+// durable.
 import { assert } from '@coppice/protocol'
 import type { Durations, Index, Millis } from '@coppice/protocol'
 import { isBulk } from './disk-lanes.js'
@@ -8,19 +8,19 @@ import type { DiskWrite, ReplicaEffect, ReplicaMeta } from '../io.js'
 interface PendingWrite {
   readonly token: number
   begunAt: Millis
-  /** The log is durable below this once the write is; -1: says nothing about the log. */
+  /** Once the write is durable, the log is durable below this index. It is -1 if the write does not affect the log. */
   readonly durableTo: Index
   readonly meta: ReplicaMeta | undefined
-  /** Bytes in it, and bytes that the disk still had to take when it was begun, itself included. */
+  /** The size of this write, and the bytes that were outstanding when it started, including its own. */
   readonly own: number
   readonly bytes: number
   readonly callbacks: (() => void)[]
 }
 
 export class DiskQueue {
-  /** Everything below is on this disk. */
+  /** All entries below this index are on this disk. */
   durableIndex: Index
-  /** The marks that are on this disk. */
+  /** The metadata that is on this disk. */
   durableMeta: ReplicaMeta
   readonly #effects: ReplicaEffect[]
   readonly #took: Durations
@@ -29,7 +29,7 @@ export class DiskQueue {
   #nextToken = 1
   #bytes = 0
 
-  /** `took`: what writes of the log's lane take. */
+  /** `took` records the durations of writes in the log's lane. */
   constructor(effects: ReplicaEffect[], durableIndex: Index, meta: ReplicaMeta, took: Durations) {
     this.#effects = effects
     this.#took = took
@@ -37,10 +37,7 @@ export class DiskQueue {
     this.durableMeta = meta
   }
 
-  /**
-   * Begins one atomic write. `durableTo`: end of the records in it, or -1. `then` runs once it is
-   * durable.
-   */
+  /** Starts one atomic write. `durableTo` is the end of its records, or -1. `then` runs once it is durable. */
   write(now: Millis, writes: readonly DiskWrite[], durableTo: Index, then?: () => void): void {
     const token = this.#nextToken++
     let meta: ReplicaMeta | undefined
@@ -56,7 +53,7 @@ export class DiskQueue {
     this.#effects.push({ kind: 'write', token, writes })
   }
 
-  /** Runs `then` once everything begun so far in the log's lane is durable: at once when it is. */
+  /** Runs `then` once all writes started so far in the log's lane are durable, or immediately if they already are. */
   whenDurable(then: () => void): void {
     const last = this.#log[this.#log.length - 1]
     if (last === undefined) then()
@@ -77,26 +74,22 @@ export class DiskQueue {
     for (const run of first.callbacks) run()
   }
 
-  /** Of both lanes. */
+  /** The number of outstanding writes in both lanes. */
   get outstanding(): number {
     return this.#log.length + this.#bulk.length
   }
 
-  /**
-   * When the oldest write of the log's lane that is not durable was begun; Infinity: there is none.
-   */
+  /** The start time of the oldest outstanding write in the log's lane, or Infinity if there is none. */
   get oldestBegunAt(): Millis {
     return this.#log[0]?.begunAt ?? Infinity
   }
 
-  /**
-   * Bytes the disk was given up to and including that write, and had not taken when it was begun.
-   */
+  /** The bytes that were outstanding when that write started, including its own. */
   get oldestBytes(): number {
     return this.#log[0]?.bytes ?? 0
   }
 
-  /** The process was stopped for so long: the disk cannot be blamed for that time. */
+  /** The process was paused for this long, and that time must not count against the disk. */
   forgive(sleptMs: Millis): void {
     for (const p of this.#log) p.begunAt += sleptMs
   }

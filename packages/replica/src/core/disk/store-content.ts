@@ -1,6 +1,6 @@
-// The content of a replica's store in memory: marks, records and snapshots (PROTOCOL 7). The
-// simulator's disks and the store in memory use it. A write that breaks the contract of io.ts, such
-// as a gap or a cut inside a record, throws an InvariantError.
+// The content of a replica's store in memory: metadata, records and snapshots (PROTOCOL 7). The simulator's disks and
+// the in-memory store use it. A write that violates the contract of io.ts, such as a gap or a truncation inside a
+// record, throws an InvariantError.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../io.js'
@@ -12,7 +12,7 @@ export interface StoredRecord {
   readonly bytes: Uint8Array
 }
 
-/** The content of a replica's store in memory: what its writes have made durable. */
+/** The durable content of a replica's store, held in memory. */
 export class StoreContent {
   meta: ReplicaMeta
   /** Contiguous, ascending. */
@@ -20,14 +20,14 @@ export class StoreContent {
   /** The snapshot used at recovery. */
   snapshot: SnapshotHeader | undefined
   readonly chunksBySnapshot = new Map<string, Uint8Array[]>()
-  /** The snapshot that is brought from another replica. */
+  /** The snapshot that is being copied from another replica. */
   #copy: { readonly snapshotId: string; readonly origin: SnapshotOrigin } | undefined
 
   constructor(meta: ReplicaMeta) {
     this.meta = meta
   }
 
-  /** What is here of a snapshot that was being brought. */
+  /** The part of a snapshot that had been copied when the transfer was interrupted. */
   get unfinished(): UnfinishedSnapshot | undefined {
     const copy = this.#copy
     const chunks = copy === undefined ? undefined : this.chunksBySnapshot.get(copy.snapshotId)
@@ -59,7 +59,7 @@ export class StoreContent {
     return low
   }
 
-  /** The same content, which later writes do not change. */
+  /** Returns a copy that later writes do not affect. */
   copy(): StoreContent {
     const copy = new StoreContent(this.meta)
     copy.records = [...this.records]
@@ -114,8 +114,8 @@ export class StoreContent {
   }
 
   /**
-   * Whole records from `from`, none reaching over `to`, about `maxBytes`, at least one; empty when
-   * `from` is no boundary or not there.
+   * Reads whole records from `from` up to `to`: about `maxBytes`, and at least one record. The result is empty if
+   * `from` is not a record boundary in the log.
    */
   read(from: Index, to: Index, maxBytes: number): { next: Index; records: Uint8Array } {
     const first = this.positionOf(from)

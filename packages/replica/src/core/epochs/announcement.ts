@@ -1,6 +1,5 @@
-// ANNOUNCE (PROTOCOL 2.2): the members of the next epoch connect to each other, and the primary
-// tells its clerks to connect to them, so that no connection has to be opened while writes are
-// stopped.
+// ANNOUNCE (PROTOCOL 2.2): the members of the next epoch connect to each other, and the primary tells its clerks to
+// connect to them. No connection then has to be opened while writes are stopped.
 import type { ConfigToReplica, Epoch } from '@coppice/protocol'
 import type { ClerkUpkeep } from '../writes/clerk-upkeep.js'
 import type { Membership } from './membership.js'
@@ -12,7 +11,7 @@ export class Announcement {
   readonly #s: Shared
   readonly #membership: Membership
   readonly #upkeep: ClerkUpkeep
-  /** The newest announced; said again it is no news. */
+  /** The newest epoch that was announced. A repeated announcement is ignored. */
   #epoch: Epoch = 0
 
   constructor(shared: Shared, membership: Membership, upkeep: ClerkUpkeep) {
@@ -23,14 +22,14 @@ export class Announcement {
 
   onAnnounce(m: Announce): void {
     const s = this.#s
-    // Late, or of an attempt that another one has overtaken.
+    // The message is late, or belongs to an attempt that a newer one has superseded.
     if (m.epoch <= this.#epoch || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
     this.#epoch = m.epoch
     if (m.members.some(({ id }) => id === s.options.id)) for (const server of m.members) this.#membership.dial(server)
     if (!s.leading || !s.running || m.prev !== s.meta.epoch) return
     const { epoch, members } = m
     for (const connection of this.#upkeep.connections) {
-      // It tells where servers are.
+      // The announcement reveals server addresses, so only authorized callers get it.
       if (s.access.permitOf(connection).refusal === undefined)
         s.reply(connection, { kind: 'announced', epoch, members })
     }

@@ -1,7 +1,7 @@
-// DRAIN (PROTOCOL 2.2, planned changes). The running primary admits no more, commits what is in
-// flight, seals itself and answers as it would to SEAL. The next primary holds what clerks send it,
-// and admits it in order once it leads. Safety does not depend on this, and a drain that nobody
-// repeats ends by itself.
+// DRAIN (PROTOCOL 2.2, planned changes). The running primary stops admitting writes, commits those in flight, seals
+// itself and answers as it would to SEAL. The next primary holds the requests that clerks send it, and admits them in
+// order once it is the primary. Safety does not depend on the drain, and a drain that is not renewed ends
+// automatically.
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
 import type {
   ConfigToReplica,
@@ -22,9 +22,9 @@ import type { Shared } from '../shared.js'
 type DrainMessage = Extract<ConfigToReplica, { kind: 'drain' }>
 type Held = { readonly connection: ConnectionId; readonly message: RequestsMessage | RegisterMessage | SkipMessage }
 
-/** Frames held at the most; each may carry a run. */
+/** The maximum number of held frames. Each can carry a run of requests. */
 const MAX_HELD = 16_384
-/** A primary that hears nothing more of the attempt for this part of T_fail admits again. */
+/** A primary that receives nothing from the attempt for this fraction of T_fail admits writes again. */
 const KEPT_UP_PART = 1 / 4
 
 export class Drain {
@@ -32,7 +32,7 @@ export class Drain {
   readonly #primary: Primary
   readonly #replication: Replication
   readonly #sealing: Sealing
-  /** Who waits to hear that nothing is in flight. */
+  /** The config server to notify once nothing is in flight. */
   #asker: NodeId | undefined
   #held: Held[] = []
   #heldBytes = 0
@@ -47,16 +47,16 @@ export class Drain {
   onDrain(from: NodeId, m: DrainMessage): void {
     const s = this.#s
     const target = m.members[0]?.id
-    // Late: this store is in that epoch, or promised a later one.
+    // The message is late: this store has entered that epoch, or has promised a later one.
     if (target === undefined || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
-    // Sealed for it already: the answer was lost, or is under way.
+    // The replica is already sealed for this epoch, so the answer was lost or is in flight.
     if (s.sealed && m.epoch === s.meta.sealedFor && s.primary === s.options.id)
       return this.#sealing.again(from, m.epoch)
     const leads = s.leading && s.running && m.prev === s.meta.epoch
-    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // nothing is admitted here
+    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // This replica admits nothing anyway.
     const { failMs } = s.params
-    // The target holds until it leads, which is some messages and writes away; each of them
-    // lengthens it.
+    // The target holds requests until it is the primary, which takes several messages and writes. Each of them extends
+    // the deadline.
     const until = s.now + (target === s.options.id ? failMs : failMs * KEPT_UP_PART)
     if (s.drain?.epoch === m.epoch) s.setDrain({ ...s.drain, until })
     else {
@@ -69,23 +69,26 @@ export class Drain {
     else this.#say(from, m.epoch)
   }
 
-  /** RESUME(r): the attempt was given up. */
+  /** RESUME(r): the attempt was abandoned. */
   onResume(epoch: Epoch): void {
     if (this.#s.drain?.epoch === epoch) this.#end()
   }
 
-  /** SEAL or ENTER of the same attempt: it goes on, and whoever will lead waits for its end. */
+  /** A SEAL or ENTER of the same attempt shows that it continues, so the next primary keeps waiting. */
   lengthen(epoch: Epoch): void {
     const { drain, now, params, options } = this.#s
     if (drain?.epoch === epoch && drain.target === options.id)
       this.#s.setDrain({ ...drain, until: Math.max(drain.until, now + params.failMs) })
   }
 
-  /** Takes what must wait until this server leads the next epoch. False: it need not wait here. */
+  /**
+   * Holds a request until this server is the primary of the next epoch. Returns false if the request need not wait
+   * here.
+   */
   take({ connection, message }: Held): boolean {
     const s = this.#s
     if (s.drain === undefined || s.drain.target !== s.options.id) return false
-    // The room is for those who will be served.
+    // Only authorized callers may use the space for held requests.
     if (s.access.permitOf(connection).refusal !== undefined) return false
     const bytes = sizeOf(message)
     // R4: memory is bounded, and nothing has an index yet.
@@ -109,8 +112,8 @@ export class Drain {
   }
 
   /**
-   * After each step: ends the epoch of this primary once nothing is in flight any more, and the
-   * drain once it is over.
+   * Called after each step. Ends this primary's epoch once nothing is in flight, and ends the drain once it has
+   * finished or expired.
    */
   settle(): void {
     const s = this.#s
@@ -127,22 +130,22 @@ export class Drain {
     const s = this.#s
     if (s.reloading || s.meta.sealedFor > drain.epoch) return true
     if (s.meta.epoch >= drain.epoch && s.leading) return true
-    // The epoch runs, and this server does not begin to lead it.
+    // The epoch is active, and this server is not about to become its primary.
     const { epoch = 0, members = [] } = s.configuration ?? {}
     if (epoch >= drain.epoch && (s.meta.epoch !== epoch || members[0] !== s.options.id)) return true
     return s.now >= drain.until && !this.#namesOnly
   }
 
-  /** Sealed, and the next primary is another: it cannot admit again, only say who will. */
+  /**
+   * True if this replica is sealed and another is the next primary. It cannot admit writes again, and only redirects
+   * clients.
+   */
   get #namesOnly(): boolean {
     const s = this.#s
     return s.sealed && s.drain?.target !== s.options.id
   }
 
-  /**
-   * What was held is admitted in its order if this server leads, else its senders are told where to
-   * go.
-   */
+  /** Admits the held requests in order if this server is the primary, and otherwise redirects their senders. */
   #end(): void {
     const s = this.#s
     if (s.drain === undefined) return
@@ -169,7 +172,7 @@ function sizeOf(message: Held['message']): number {
   return message.kind === 'requests' ? message.ops.end - message.ops.start : 0
 }
 
-/** The bytes of a frame are lent for one step. */
+/** Copies a frame's bytes, which are valid for only one step. */
 function owned(message: Held['message']): Held['message'] {
   if (message.kind === 'skip') return message
   if (message.kind === 'register') return { ...message, nonce: message.nonce.slice() }

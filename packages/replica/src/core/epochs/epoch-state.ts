@@ -184,7 +184,7 @@ export class EpochState {
     this.#leaving = true
   }
 
-  /** There is no way back: the host replaces this core. */
+  /** This transition is irreversible: the host replaces this core. */
   beginReloading(): void {
     assert(!this.leading, 'a primary steps down before it reloads')
     this.#reloading = true

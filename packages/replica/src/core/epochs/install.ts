@@ -1,6 +1,6 @@
-// ENTER (PROTOCOL 2.4, 5): brings the log to the end of the source, checks the promise again, makes
-// the epoch durable and acknowledges. If the log must be cut or a snapshot installed, that is made
-// durable and the core is loaded again; the controller's repeated ENTER then goes on.
+// ENTER (PROTOCOL 2.4, 5): brings the log to the end of the source's log, checks the promise again, makes the epoch
+// durable and acknowledges. If the log must be truncated or a snapshot installed, that change is made durable and the
+// core is reloaded; the controller's repeated ENTER then continues the process.
 import { GENESIS_LINEAGE, GENESIS_NEXT, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Index, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
@@ -19,9 +19,9 @@ type EnterReply = Extract<ReplicaToConfig, { kind: 'enterReply' }>
 
 interface Attempt {
   readonly message: EnterMessage
-  /** Who sent it, and hears of its end at once: writes are stopped meanwhile. */
+  /** The sender, which is notified as soon as the attempt ends, because writes are stopped until then. */
   readonly from: NodeId
-  /** Why this checkpoint cannot be entered; '' while it may be. */
+  /** The reason why this checkpoint cannot be entered, or '' if there is none so far. */
   failure: string
 }
 
@@ -49,34 +49,35 @@ export class Install {
   onEnter(from: NodeId, m: EnterMessage): void {
     const s = this.#s
     const { epoch, checkpointId, sealedFor } = s.meta
-    // A late duplicate: it changes nothing, and is acknowledged only for the very same checkpoint.
+    // A late duplicate changes nothing, and is acknowledged only for the same checkpoint.
     if (m.epoch === epoch) {
       if (m.checkpointId !== checkpointId)
         return this.#answer(from, m, `epoch ${epoch} was entered with another checkpoint`)
       return s.disk.whenDurable(() => this.#ack(from, m))
     }
-    // Older than what this store promised or entered.
+    // The epoch is older than the one that this store has promised or entered.
     if (m.epoch < epoch) return this.#answer(from, m, `own epoch is ${epoch}`)
     if (m.epoch < sealedFor) return this.#answer(from, m, `sealed for ${sealedFor}`)
-    // D1: another machine gives other answers to the same operations.
+    // D1: a different state machine would give different replies to the same operations.
     if (!s.versions.has(m.digest))
       return this.#answer(from, m, `the group runs state machine ${m.digest}, this has ${s.versions.names.join(', ')}`)
     const same = this.#attempt?.message.epoch === m.epoch && this.#attempt.message.checkpointId === m.checkpointId
     if (!same) this.#begin(from, m)
-    // Its ack leaves once it is durable.
+    // The ack is sent once the epoch is durable.
     if (s.meta.epoch === m.epoch) return
     const failure = this.#attempt!.failure
     if (failure !== '') return this.#answer(from, m, failure)
-    // It may be about to rebuild its state, and says so: until then it cannot say anything.
+    // The replica reports that it is busy, because it may be about to rebuild its state and cannot send anything
+    // meanwhile.
     s.send(from, { ...this.#reply(m), busy: true, how: this.#how, bytes: this.#fetch.bytes })
   }
 
-  /** A SEAL came: what is being brought for an older epoch is not wanted any more. */
+  /** Called on SEAL: a transfer for an older epoch is no longer needed. */
   overtaken(): void {
     if (this.#attempt !== undefined && this.#attempt.message.epoch < this.#s.meta.sealedFor) this.abort()
   }
 
-  /** Ends what is being brought; a repeated ENTER would begin again. */
+  /** Stops the transfer. A repeated ENTER would start it again. */
   abort(): void {
     if (this.#attempt !== undefined) this.#fetch.stop()
     this.#attempt = undefined
@@ -93,8 +94,8 @@ export class Install {
       s.clock.vouched(m.time.elapsedMs, m.time.wordMs, s.now, end, m.params.drift)
       s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
-    // D2: T durably promised E before anything is changed. Where nothing but marks is, the promise
-    // is one of them.
+    // D2: T must promise E durably before anything changes. If only the metadata changes, the promise is part of that
+    // write.
     if (this.#plan(m).action !== 'none') this.#sealing.promise(m.epoch)
     const installed = s.recovered.snapshotId.startsWith(`x${m.epoch}.`)
     this.#how = installed ? 'full' : 'none'
@@ -102,7 +103,7 @@ export class Install {
     this.#advance()
   }
 
-  /** From where the log is now. */
+  /** Plans the transfer from the current end of the log. */
   #plan(m: EnterMessage, noDelta = false): DeltaPlan {
     const s = this.#s
     const base = noDelta ? Infinity : Math.min(Infinity, ...m.sources.map((x) => x.base))
@@ -160,7 +161,7 @@ export class Install {
         this.#advance()
       },
       failed: (reason, detail) => {
-        // The sources cut their logs meanwhile: a snapshot is left.
+        // The sources have compacted their logs in the meantime, so a snapshot is needed.
         if (reason === 'compacted') this.#advance(true)
         else this.#fail(detail)
       },
@@ -180,11 +181,11 @@ export class Install {
       committedOnly: false,
       lineage: sourceLineage(m),
       name: `x${m.epoch}`,
-      // It may answer reads until it has relinquished.
+      // The replica keeps its state, because it may answer reads until it has relinquished its lease.
       rebuild: false,
       done: () => {},
       failed: (reason, detail) => {
-        // A source between two snapshots has one in a moment: the repeated ENTER begins again.
+        // The source is between two snapshots and will have one shortly. The repeated ENTER starts again.
         if (reason === 'noSnapshot') this.#attempt = undefined
         else this.#fail(detail)
       },
@@ -196,23 +197,20 @@ export class Install {
     this.#attempt!.failure = reason
   }
 
-  /**
-   * The log ends at exactly `start`: the epoch and its lineage become durable, then the ack leaves.
-   */
+  /** Called when the log ends exactly at `start`. Makes the epoch and its lineage durable, and then sends the ack. */
   #enter(m: EnterMessage, asker: NodeId): void {
     const s = this.#s
-    // Re-check: a newer promise came while the log was brought.
+    // A newer promise may have been made during the transfer.
     if (s.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('overtaken by a newer epoch')
     this.#attempt = undefined
     this.#lease.drop('a new epoch is entered')
     s.stopLeading()
     s.deactivate()
     this.#backup.expect(m.members[0]?.id ?? '')
-    // Epochs that wrote nothing name no entry: they would only make the lineage longer with every
-    // change.
+    // Epochs without entries are omitted, because they would only lengthen the lineage with every reconfiguration.
     const lineage: Lineage = [...lineageBelow(sourceLineage(m), m.start), [m.epoch, m.start]]
     const { epoch, checkpointId, start } = m
-    // Its primary claims it in the same write (PROTOCOL 2.7): writes wait for one disk less.
+    // The primary claims the epoch in the same write (PROTOCOL 2.7), which saves waiting clients one disk write.
     const claim = m.members[0]?.id === s.options.id ? epoch : s.meta.claim
     s.writeMeta({ epoch, checkpointId, start, sealedFor: epoch, lineage, claim }, () => {
       s.event('entered', { how: this.#how, start, bytes: this.#bytes })
@@ -240,14 +238,14 @@ export class Install {
 }
 
 /**
- * Cuts ordered in attempts that follow the same epoch count together: the lowest says what may be
- * lacking.
+ * Truncations ordered by attempts that follow the same epoch are combined. The lowest one determines which entries may
+ * be missing.
  */
 function lowerCut({ cut }: ReplicaMeta, epoch: Epoch, at: Index): { epoch: Epoch; at: Index } {
   return { epoch, at: cut?.epoch === epoch ? Math.min(cut.at, at) : at }
 }
 
-/** Lineage of the source; in the first epoch every store is at genesis and nobody is named. */
+/** The source's lineage. In the first epoch every store is at genesis, and no source is named. */
 function sourceLineage(m: EnterMessage): Lineage {
   return m.lineage.length === 0 && m.start === GENESIS_NEXT ? GENESIS_LINEAGE : m.lineage
 }

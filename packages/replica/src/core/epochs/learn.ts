@@ -1,6 +1,5 @@
-// LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before
-// anything is stopped, so that ENTER ships little. It is asked again and again, and each time it
-// catches up further.
+// LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are stopped, so
+// that ENTER has little to transfer. LEARN is sent repeatedly, and the replica catches up further each time.
 import type { ConfigToReplica, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
@@ -24,7 +23,7 @@ export class Learning {
   #how: LearnReply['how'] = 'none'
   #bytes = 0
   #running = false
-  /** Whom the running fetch asks. */
+  /** The source of the running fetch. */
   #source: NodeId | '' = ''
 
   constructor(s: Shared, fetch: Fetch, membership: Membership, install: Install) {
@@ -40,26 +39,26 @@ export class Learning {
       this.#attempt = m.attempt
       this.#state = 'learning'
       this.#reason = ''
-      // A snapshot that it brought in this attempt is what this core was made of.
+      // This core may have been built from a snapshot that was fetched in this attempt.
       const installed = s.recovered.snapshotId.startsWith(`${this.#name}.`)
       this.#how = installed ? 'full' : 'none'
       this.#bytes = installed ? s.log.snapshotBytes : 0
     }
-    // A member of that epoch, or of a later one, has its log from its primary.
+    // A member of that epoch, or of a later one, gets its log from its primary.
     if (s.meta.epoch >= m.epoch) return this.#answer(from, m, 'failed', `own epoch is ${s.meta.epoch}`)
-    // An ENTER for a later epoch is being followed.
+    // The replica is processing an ENTER for a later epoch.
     if (s.meta.sealedFor > m.epoch) return this.#answer(from, m, 'failed', `sealed for ${s.meta.sealedFor}`)
     const refusal = refusalOfRestored(s.meta)
     if (refusal !== undefined) return this.#answer(from, m, 'failed', refusal)
     if (m.source.id === s.options.id) return this.#answer(from, m, 'failed', 'the source is this server itself')
     this.#membership.address(m.source)
-    // That epoch runs without this server: whatever it still was, or was about to be, is over.
+    // That epoch runs without this server, so any role that it had or was about to take has ended.
     this.#membership.retire()
     this.#install.abort()
-    // Who was asked may be dead by now, or back with an empty disk. One that ships is kept: half a
-    // snapshot of it may be here.
+    // The current source may have died or returned with an empty disk. A source that is delivering is kept, because
+    // part of its snapshot may be here already.
     if (this.#running && m.source.id !== this.#source && this.#fetch.isFruitless) this.stop()
-    // What was given up for a snapshot is needed again; the next LEARN finds it.
+    // The state that was discarded for a snapshot is needed again. The next LEARN finds it reloaded.
     if (!this.#running && this.#state !== 'failed' && s.recallState()) return
     if (this.#running) this.#fetch.alsoFrom(m.source.id)
     else if (this.#state !== 'failed' && s.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
@@ -67,7 +66,7 @@ export class Learning {
     this.#answer(from, m, this.#state, this.#reason)
   }
 
-  /** SEAL or ENTER came: what is here by now is what there is. */
+  /** Called on SEAL or ENTER: learning stops with the data that has arrived so far. */
   stop(): void {
     if (this.#running) this.#fetch.stop()
     this.#running = false
@@ -118,16 +117,16 @@ export class Learning {
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false
-        // A source between two snapshots has one in a moment: the next LEARN asks again.
+        // The source is between two snapshots and will have one shortly. The next LEARN asks again.
         if (reason !== 'noSnapshot') this.#fail(detail)
       },
     })
   }
 
   /**
-   * The end of this log is another history: an epoch of which only a part survived. Goes back over
-   * one epoch; the next LEARN finds out whether that was enough. Never below what is known to be
-   * committed: that would hide a loss (D4).
+   * The end of this log belongs to a different history: an epoch of which only a part survived. Truncates one epoch,
+   * and the next LEARN shows whether that was enough. The log is never truncated below the known commit index, because
+   * that would hide a data loss (D4).
    */
   #cutBack(): void {
     const s = this.#s
@@ -151,7 +150,7 @@ export class Learning {
     s.reloadWhenDurable()
   }
 
-  /** Beginning of the names of snapshots that are brought in this attempt. */
+  /** The prefix of the names of the snapshots that are fetched in this attempt. */
   get #name(): string {
     let hash = 0
     for (let i = 0; i < this.#attempt.length; i++) hash = (Math.imul(hash, 31) + this.#attempt.charCodeAt(i)) >>> 0

@@ -1,9 +1,9 @@
-// A server whose process is about to end says so in its reports, and waits until the group goes on
-// without it (PROTOCOL 2). Nobody then has to notice its silence.
+// A server that is shutting down says so in its reports, and waits until the group continues without it (PROTOCOL 2).
+// The group then does not have to wait for the failure detector.
 import type { Reporter } from '../report.js'
 import type { Shared } from '../shared.js'
 
-/** Reports without an answer after which there is nobody to wait for. */
+/** After this many unanswered reports, the server assumes that no config server is available and stops waiting. */
 const MAX_UNANSWERED = 8
 
 export class Leaving {
@@ -28,7 +28,7 @@ export class Leaving {
     if (this.#s.leaving) this.#end('the group no longer needs it')
   }
 
-  /** After each step. */
+  /** Called after each step. */
   settle(): void {
     const s = this.#s
     if (!s.leaving || this.#ended) return

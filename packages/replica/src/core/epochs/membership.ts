@@ -1,5 +1,5 @@
-// What this replica knows of the configuration, and what follows from it (PROTOCOL 2.6, 2.7): its
-// epoch is active, or a newer one has replaced it.
+// Tracks the configuration and its consequences for this replica (PROTOCOL 2.6, 2.7): its epoch is active, or a newer
+// one has replaced it.
 import { assert } from '@coppice/protocol'
 import type { ConfigServerEntry, Configuration, NodeId } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
@@ -28,10 +28,7 @@ export class Membership {
     this.#pending = pending
   }
 
-  /**
-   * A configuration that was chosen, from a grant, an answer or an activation. Old news change
-   * nothing.
-   */
+  /** Adopts a chosen configuration from a grant, an answer or an activation. An older configuration changes nothing. */
   adopt(configuration: Configuration): void {
     const s = this.#s
     // Another cluster's or group's configuration is never obeyed.
@@ -45,36 +42,36 @@ export class Membership {
     if (configuration.epoch === s.meta.epoch) this.#maybeActivate(configuration)
   }
 
-  /** Tells the driver where a server is, when that is new. */
+  /** Passes a server's address to the driver if it has changed. */
   address(server: { readonly id: NodeId; readonly address: string }): void {
     if (this.#addresses.get(server.id) === server.address) return
     this.#addresses.set(server.id, server.address)
     this.#s.effects.push({ kind: 'address', id: server.id, address: server.address })
   }
 
-  /** Tells the driver where a server is, and to connect to it before there is anything to say. */
+  /** Passes a server's address to the driver, and asks it to connect before there is a message to send. */
   dial({ id, address }: { readonly id: NodeId; readonly address: string }): void {
     if (id === this.#s.options.id) return
     this.#addresses.set(id, address)
     this.#s.effects.push({ kind: 'address', id, address, dial: true })
   }
 
-  /** P6: the config servers may be others when this process starts again. */
+  /** P6: stores the list of config servers, which may differ from the command line when this process restarts. */
   #keep({ clusterId, configServers }: Configuration): void {
     const s = this.#s
     if (s.meta.clusterId === '' || !isSame(s.meta.configServers ?? [], configServers))
       s.writeMeta({ clusterId, configServers })
   }
 
-  /** An epoch above the own one runs: this server's part is over, whoever it was. */
+  /** Called when a newer epoch is active. Ends this server's role, whatever it was. */
   retire(): void {
     const s = this.#s
     if (!s.activated) return
     this.#sealing.freeze()
     s.deactivate()
     this.#lease.drop('a newer epoch runs')
-    // These clerks wait for entries whose fate is decided elsewhere: nothing is refused, but they
-    // must ask there.
+    // These clerks wait for entries whose outcome is decided in the new epoch. No request is rejected, but the clerks
+    // must ask the new primary.
     for (const connection of this.#pending.connections()) s.reply(connection, movedMessage(s, 'requests', 0, 0, 0))
     this.#pending.clear()
   }
@@ -83,13 +80,13 @@ export class Membership {
     const s = this.#s
     const { epoch, checkpointId } = s.meta
     if (s.activated || epoch === 0 || s.disk.durableMeta.epoch !== epoch) return
-    // Another checkpoint under the same number never was this replica's epoch.
+    // A different checkpoint with the same epoch number was never this replica's epoch.
     if (configuration.checkpointId !== checkpointId || !configuration.members.includes(s.options.id)) return
     const own = configuration.servers.find((x) => x.id === s.options.id)
     if (own !== undefined && own.storeId !== s.meta.storeId) return
     assert(configuration.start === s.meta.start, 'an epoch has one start')
-    // Entered by this incarnation: it holds exactly what its ENTER acked. Recovered: the primary
-    // must accept it first.
+    // If this process entered the epoch, it holds exactly what its ENTER acknowledged. After a restart, the primary
+    // must first accept its log.
     s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
     s.commitUpTo(configuration.start) // C2: activation of e implies commit ≥ start(e)
     s.event('activated', { epoch, members: configuration.members, start: configuration.start })

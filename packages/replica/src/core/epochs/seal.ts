@@ -1,6 +1,5 @@
-// SEAL and RELINQUISH (PROTOCOL 2.3, 2.5): this replica promises itself to a later epoch. The
-// promise is durable before it is answered, except for that of a drained primary. The log stays as
-// it is until ENTER.
+// SEAL and RELINQUISH (PROTOCOL 2.3, 2.5): this replica promises itself to a later epoch. The promise is durable before
+// it is answered, except at a drained primary. The log stays unchanged until ENTER.
 import type { ConfigToReplica, Epoch, MemberTime, NodeId } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
 import type { Lease } from '../lease.js'
@@ -32,17 +31,17 @@ export class Sealing {
   onSeal(from: NodeId, m: SealMessage): void {
     const s = this.#s
     const { epoch, sealedFor } = s.meta
-    // Another store registered under this name: this one must never be a source.
+    // If a different store is registered under this name, this one must never be a source.
     const registered = s.configuration?.servers.find((x) => x.id === s.options.id)
     if (registered !== undefined && registered.storeId !== s.meta.storeId) {
       return this.#answer(from, m.epoch, 'this store is not the registered one')
     }
-    // Amnesia: it does not remember an epoch it was a member of.
+    // The store has lost data: it does not remember an epoch of which it was a member.
     if (epoch < m.prev)
       return this.#answer(from, m.epoch, `own epoch ${epoch} is below ${m.prev}: it has lost its data`)
-    // Late: it is in that epoch, or beyond it.
+    // The message is late: the store has entered that epoch or a later one.
     if (m.epoch <= epoch) return this.#answer(from, m.epoch, `own epoch is ${epoch} already`)
-    // Another attempt got further.
+    // Another attempt has progressed further.
     if (m.epoch < sealedFor) return this.#answer(from, m.epoch, `sealed for ${sealedFor} already`)
     this.promise(m.epoch)
     this.again(from, m.epoch)
@@ -53,22 +52,25 @@ export class Sealing {
     const s = this.#s
     const frozen = s.log.nextIndex
     s.disk.whenDurable(() => {
-      // ENTER overtook this answer and changes the log: it is not what was sealed any more.
+      // If an ENTER has changed the log in the meantime, the answer would no longer describe the sealed log.
       if (!s.reloading && s.log.nextIndex === frozen) this.#answer(to, epoch, '') // the seal is durable before it is answered
     })
   }
 
   /**
-   * The primary's own epoch ends here, drained: all it proposed is committed, and nobody else
-   * proposes in it, this server after a restart neither (PROTOCOL 2.7, its claim). So the answer
-   * need not wait for the mark, which is for reports and for ENTERs of older attempts.
+   * Ends a drained primary's epoch. All its proposals are committed, and no server proposes in the epoch again, not
+   * even this one after a restart (PROTOCOL 2.7, its claim). The answer therefore need not wait for the durable
+   * promise, which matters only for reports and for ENTERs of older attempts.
    */
   drained(to: NodeId, epoch: Epoch): void {
     this.promise(epoch)
     this.#answer(to, epoch, '')
   }
 
-  /** Promises `epoch`: flushes what was admitted, then the mark, in order, one durable point. */
+  /**
+   * Promises `epoch`. The admitted entries are written first and the promise after them, so both become durable
+   * together.
+   */
   promise(epoch: Epoch): void {
     const s = this.#s
     if (s.meta.sealedFor >= epoch) return
@@ -83,7 +85,7 @@ export class Sealing {
    */
   freeze(): void {
     const s = this.#s
-    if (s.leading) this.#replication.close() // what was admitted must be in the log
+    if (s.leading) this.#replication.close() // Admitted entries must be in the log.
     s.stopLeading()
     this.#replication.stop()
     this.#backup.clear()
@@ -100,10 +102,10 @@ export class Sealing {
   #answer(to: NodeId, epoch: Epoch, reason: string): void {
     const s = this.#s
     const { group, lineage, sealedFor, cut } = s.meta
-    // A newer promise overtook this answer, or the epoch itself was entered.
+    // A newer promise has superseded this answer, or the epoch has been entered.
     if (reason === '' && (s.meta.epoch >= epoch || sealedFor !== epoch)) return
     const { nextIndex, base } = s.log
-    // A switch may be among them.
+    // The unapplied entries may include a version switch.
     s.due.settle()
     const { commitIndex, versions } = s
     const own = {
@@ -119,7 +121,7 @@ export class Sealing {
     s.send(to, { kind: 'sealReply', group, epoch, ok: reason === '', reason, ...own, digest: versions.current, time })
   }
 
-  /** Nobody leads from here on, and time goes on. */
+  /** Estimates the log's time, which continues to advance although there is no primary from here on. */
   #time(): MemberTime {
     const s = this.#s
     const { sure, sureWord, kept, keptWord } = s.logTimes

@@ -1,4 +1,4 @@
-// How a lineage changes when its log is cut or extended (PROTOCOL 5).
+// Updates a lineage when its log is truncated or extended (PROTOCOL 5).
 import { epochAt } from '@coppice/protocol'
 import type { Epoch, Index, Lineage } from '@coppice/protocol'
 
@@ -10,7 +10,7 @@ export function lineageBelow(lineage: Lineage, end: Index): Lineage {
 /** The lineage after an entry of `epoch` is appended at `next` by a transfer. */
 export function lineageWith(lineage: Lineage, epoch: Epoch, next: Index): Lineage {
   if (epochAt(lineage, next) === epoch && epochAt(lineage, next - 1) === epoch) return lineage
-  // Trailing epochs without entries may be dead attempts above `epoch`: they describe nothing.
+  // Trailing epochs without entries may be failed attempts above `epoch`, so they are dropped.
   const below = lineageBelow(lineage, next)
   return epochAt(below, next) === epoch ? below : [...below, [epoch, next]]
 }

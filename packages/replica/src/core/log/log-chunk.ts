@@ -1,5 +1,4 @@
-// Splits a shipped piece of log into records and checks all of them before any is applied (PROTOCOL
-// 5).
+// Splits a transferred piece of log into records, and validates all of them before any is applied (PROTOCOL 5).
 import { DecodeError, epochAt, openRecord, readU32 } from '@coppice/protocol'
 import type { Index, Lineage, LogChunkMessage, RecordHeader } from '@coppice/protocol'
 
@@ -9,8 +8,8 @@ export interface CheckedRecord {
 }
 
 /**
- * The records are views of the message, whose bytes are its own. Throws a DecodeError when a record
- * is damaged, leaves a gap, reaches beyond `to`, or is of another history than `lineage`.
+ * The records are views of the message, which owns its bytes. Throws a DecodeError if a record is corrupt, leaves a
+ * gap, extends beyond `to`, or does not match `lineage`.
  */
 export function checkedRecords(
   m: Pick<LogChunkMessage, 'from' | 'records'>,
@@ -26,8 +25,8 @@ export function checkedRecords(
     if (header.firstIndex !== next) throw new DecodeError(`record at ${header.firstIndex} where ${next} follows`)
     next += header.entries
     if (next > to) throw new DecodeError(`record up to ${next}, beyond ${to}`)
-    // Shipped with its original epoch, which must be the one its index had at the source that was
-    // planned with.
+    // A record is transferred with its original epoch, which must be the epoch of its index in the planned source's
+    // lineage.
     if (lineage !== undefined && epochAt(lineage, header.firstIndex) !== header.epoch) {
       throw new DecodeError(`record at ${header.firstIndex} is of epoch ${header.epoch}`)
     }

@@ -1,65 +1,62 @@
-// The log's time at one replica (PROTOCOL 6): it goes on while nobody leads. Whoever leads next
-// begins with what its own clock has measured since it heard of the last primary. Every estimate
-// here is a lower bound by real time, so nothing that ends by time ends early because the primary
-// changed. docs/design/time.md has the argument.
+// The log's time at one replica (PROTOCOL 6). It keeps advancing while there is no primary: the next primary starts
+// from the time that its own clock has measured since it last heard from the previous one. Every estimate here is a
+// lower bound in real time, so a failover never makes anything expire early. See docs/design/time.md for the argument.
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { KeptTime } from '../io.js'
 
-/** What was known of the log's time at one moment of this replica's clock. */
+/** The log's time as it was known at one moment on this replica's clock. */
 export interface TimeMark {
-  /** Epoch of the primary that said it. */
+  /** The epoch of the primary that reported it. */
   readonly epoch: Epoch
   readonly elapsedMs: Millis
-  /** When it was so, by this replica's clock; below 0 when an earlier process knew it. */
+  /** The moment on this replica's clock. It is negative if the mark comes from an earlier process. */
   readonly at: Millis
 }
 
-/** The end of the log, as far as time is concerned: epoch and time of its newest record. */
+/** The epoch and the time of the log's newest record. */
 export type LogEnd = Omit<TimeMark, 'at'>
 
-/** The log's time now, at the least. */
+/** Lower bounds on the log's current time. */
 export interface LogTimes {
-  /** By the clock of this process alone. */
+  /** The bound from this process's clock alone. */
   readonly sure: Millis
-  /** What was last said of it, from which `sure` counts. */
+  /** The last reported time, from which `sure` is measured. */
   readonly sureWord: Millis
   /**
-   * Also by the clocks of the machine, which ran on while no process did; several members must say
-   * so.
+   * The bound that also uses the host's clocks, which kept running between processes. Several members must confirm it.
    */
   readonly kept: Millis
   readonly keptWord: Millis
 }
 
 /**
- * The log's time at `now`, at the least. Any clock may be wrong by `drift` in either direction, the
- * one of the primary too.
+ * Returns a lower bound on the log's time at `now`. Every clock, including the primary's, may be off by `drift` in
+ * either direction.
  */
 export function timeSince(mark: TimeMark, end: LogEnd, now: Millis, drift: number): Millis {
-  // Time may have stood still before the epoch of the newest record began: the mark says nothing of
-  // what came after it.
+  // The log's time may have stalled before the newest record's epoch began, so the mark says nothing about later times.
   if (mark.epoch < end.epoch) return end.elapsedMs
   const passed = Math.max(0, now - mark.at) / (1 + drift)
   const younger = end.elapsedMs - mark.elapsedMs
   if (younger <= 0) return mark.elapsedMs + passed
-  // The newest record came later than the mark, by no more than this.
+  // The newest record was written after the mark, by at most this much.
   return end.elapsedMs + Math.max(0, passed - younger / (1 - drift))
 }
 
-/** The newest word that `timeSince` counts from. */
+/** The newest reported time that `timeSince` measures from. */
 function wordOf(mark: TimeMark, end: LogEnd): Millis {
   return mark.epoch < end.epoch ? end.elapsedMs : Math.max(mark.elapsedMs, end.elapsedMs)
 }
 
-/** What one replica knows of the log's time, while it follows a primary and while it leads. */
+/** One replica's knowledge of the log's time, both as a backup and as the primary. */
 export class LogClock {
-  /** Something was heard since this process began. */
+  /** Whether a time has been received since this process started. */
   hasNews: boolean
-  /** Heard by this process: its own clock has run since. */
+  /** The mark that this process received. Its own clock has run ever since. */
   #heard: TimeMark
-  /** Known to an earlier process of this store, unless this one has heard more. */
+  /** The mark from an earlier process of this store, unless this process has received a better one. */
   #kept: TimeMark
-  /** While this replica leads: the log's time minus its clock. */
+  /** While this replica is the primary: the log's time minus its own clock. */
   #offset: Millis = 0
 
   constructor(end: LogEnd, now: Millis, kept: KeptTime | undefined) {
@@ -70,18 +67,15 @@ export class LogClock {
     if (kept.sure) this.#heard = this.#kept
   }
 
-  /**
-   * Epoch of the newest word: where a later one has entries, this clock knows nothing of what came
-   * after them.
-   */
+  /** The epoch of the newest mark. If a later epoch has entries, this clock knows nothing about the time after them. */
   get epoch(): Epoch {
     return this.#heard.epoch
   }
 
   /**
-   * The primary of `epoch` says that the log's time is `elapsedMs`, or was when this left. The
-   * newest word counts, even if it says less than this clock has measured, unless it was so long on
-   * its way that the word before it still says more.
+   * The primary of `epoch` reports that the log's time was `elapsedMs` when it sent the message. The newest report is
+   * used even if it is lower than this clock's measurement, unless it was delayed so long that the previous report
+   * still gives a higher bound.
    */
   heard(epoch: Epoch, elapsedMs: Millis, now: Millis, drift: number): void {
     const { epoch: known, elapsedMs: before } = this.#heard
@@ -91,9 +85,9 @@ export class LogClock {
   }
 
   /**
-   * The members of the last epoch vouch together for this time, counted from `wordMs`, at the end of
-   * the log with which a new epoch is entered. That log may hold entries that whoever counted did not
-   * have: so the word is remembered, with the time that has passed since.
+   * The members of the last epoch jointly confirm this time, measured from `wordMs`, for the end of the log with which
+   * a new epoch is entered. That log may contain entries that the measuring member lacked, so the reported time is kept
+   * together with the time that has passed since.
    */
   vouched(elapsedMs: Millis, wordMs: Millis, at: Millis, end: LogEnd, drift: number): void {
     const mark = { epoch: end.epoch, elapsedMs: wordMs, at: at - (elapsedMs - wordMs) * (1 + drift) }
@@ -101,7 +95,7 @@ export class LogClock {
   }
 
   estimate(end: LogEnd, now: Millis, drift: number): LogTimes {
-    // Another replica shipped entries of a later epoch: time goes on from when they were here.
+    // Another replica has transferred entries of a later epoch, so time continues from their arrival.
     if (this.#heard.epoch < end.epoch) this.#heard = { ...end, at: now }
     if (this.#kept.epoch < end.epoch) this.#kept = this.#heard
     const sure = timeSince(this.#heard, end, now, drift)
@@ -111,23 +105,23 @@ export class LogClock {
     return { sure, sureWord, kept, keptWord: wordOf(this.#kept, end) }
   }
 
-  /** No less than the estimate, at no cost. */
+  /** A cheap upper bound on the estimate. */
   atMost(now: Millis): Millis {
     return this.#heard.elapsedMs + Math.max(0, now - this.#heard.at)
   }
 
-  /** This replica begins to lead `epoch`: its clock is the log's from here on. */
+  /** This replica becomes the primary of `epoch`, so its clock determines the log's time from now on. */
   lead(epoch: Epoch, end: LogEnd, now: Millis, drift: number): void {
     this.#offset = this.estimate(end, now, drift).sure - now
     this.#follow({ epoch, elapsedMs: this.elapsed(now), at: now })
   }
 
-  /** The log's time while this replica leads. */
+  /** The log's time while this replica is the primary. */
   elapsed(now: Millis): Millis {
     return Math.floor(now + this.#offset)
   }
 
-  /** This replica leads no more. */
+  /** This replica is no longer the primary. */
   follow(epoch: Epoch, newest: Millis, now: Millis): void {
     this.#follow({ epoch, elapsedMs: Math.max(newest, this.elapsed(now)), at: now })
   }

@@ -1,27 +1,28 @@
-// The log as the core sees it: where it begins and ends, and how many bytes lie where (PROTOCOL 5,
-// 7). The bytes are on disk; the primary keeps those that some member may still need in `Tail`.
+// The core's view of the write-ahead log: where it begins and ends, and how its bytes are distributed (PROTOCOL 5, 7).
+// The bytes are on disk. In `Tail`, the primary keeps those that a member may still need.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 
 export class Log {
-  /** First index the log on disk can ship. */
+  /** The first index that can be transferred from the log on disk. */
   base: Index = GENESIS_NEXT
   /** Index of the next entry: everything below is applied. */
   nextIndex: Index = GENESIS_NEXT
   /**
-   * Index of the newest committed snapshot: the state can be rebuilt at or above it; 1: from
-   * nothing.
+   * The index of the newest committed snapshot. The state can be rebuilt at or above it. It is 1 if there is no
+   * snapshot.
    */
   snapshotIndex: Index = GENESIS_NEXT
   /** Bytes of that snapshot. */
   snapshotBytes = 0
   /** The log's time: elapsedMs of the newest record. */
   elapsedMs: Millis = 0
-  /** Bytes of all records behind `base`, and of those at or above the snapshot. */
+  /** The bytes of all records from `base` on, and the value of that count at the snapshot. */
   #bytes = 0
   #bytesAtSnapshot = 0
   /**
-   * Every so many bytes: [first index of a record, bytes before it]; for cutting behind a snapshot.
+   * Samples of [first index of a record, bytes before it] at regular intervals, for compacting the log after a
+   * snapshot.
    */
   #marks: (readonly [Index, number])[] = []
   readonly #markEvery: number
@@ -30,7 +31,7 @@ export class Log {
     this.#markEvery = Math.max(1, Math.floor(minLogBytesKept / 64))
   }
 
-  /** A record of `bytes` bytes was appended behind the others. */
+  /** A record of `bytes` bytes was appended. */
   appended(firstIndex: Index, end: Index, bytes: number, elapsedMs: Millis): void {
     assert(end >= this.nextIndex && firstIndex <= this.nextIndex, 'records follow each other without a gap')
     const last = this.#marks[this.#marks.length - 1]
@@ -40,7 +41,7 @@ export class Log {
     if (elapsedMs > this.elapsedMs) this.elapsedMs = elapsedMs
   }
 
-  /** A record found below the snapshot at recovery: it can be shipped, and is not applied. */
+  /** Recovery has found a record below the snapshot. It can be transferred, but is not applied. */
   foundBelowSnapshot(firstIndex: Index, bytes: number): void {
     const last = this.#marks[this.#marks.length - 1]
     if (last === undefined) this.base = firstIndex
@@ -49,7 +50,7 @@ export class Log {
     this.#bytesAtSnapshot = this.#bytes
   }
 
-  /** Bytes of the records that the log can ship. */
+  /** The size of the records that can be transferred. */
   get bytesKept(): number {
     return this.#bytes - (this.#marks[0]?.[1] ?? this.#bytes)
   }
@@ -58,7 +59,7 @@ export class Log {
     return this.#bytes - this.#bytesAtSnapshot
   }
 
-  /** Bytes written when a capture begins; given back to `snapshotCommitted`. */
+  /** The bytes written so far. A capture reads this when it starts, and passes it to `snapshotCommitted`. */
   get bytesWritten(): number {
     return this.#bytes
   }
@@ -74,8 +75,8 @@ export class Log {
   }
 
   /**
-   * The highest index at which the log may be cut so that at least `keep` bytes remain; never above
-   * the snapshot.
+   * The highest index up to which the log can be compacted while at least `keep` bytes remain. It is never above the
+   * snapshot.
    */
   cutPoint(keep: number): Index {
     let cut = this.base
@@ -97,11 +98,11 @@ export interface TailRecord {
   readonly firstIndex: Index
   readonly end: Index
   readonly bytes: Uint8Array
-  /** When the first of its entries came. */
+  /** The arrival time of the record's first entry. */
   readonly openedAt: Millis
-  /** When it was closed: for the report of an operation that does not commit. */
+  /** The time at which the record was closed, for reporting an operation that does not commit. */
   closedAt: Millis
-  /** Bytes uncommitted before it then. */
+  /** The uncommitted bytes before the record at that time. */
   readonly bytesBefore: number
 }
 
@@ -119,7 +120,7 @@ export class Tail {
     this.bytes += record.bytes.length
   }
 
-  /** Drops what is committed, and tells of each record. */
+  /** Drops the committed records, and calls `committed` for each. */
   trim(commitIndex: Index, committed: (record: TailRecord) => void): void {
     while (this.#head < this.#records.length && this.#records[this.#head]!.end <= commitIndex) {
       const record = this.#records[this.#head++]!

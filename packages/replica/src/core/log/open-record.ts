@@ -20,13 +20,10 @@ import {
 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Epoch, Index, Millis, RequestId } from '@coppice/protocol'
 
-/** Room kept between records; it grows to the size of ordinary ones. */
+/** The buffer that is reused between records. It grows to the size of typical records. */
 const BUFFER_BYTES = 64 * 1024
 
-/**
- * The bytes of one record for those who come back to them: in the buffer of the open record until
- * it is closed.
- */
+/** Gives later readers access to a record's bytes, which stay in the open record's buffer until it is closed. */
 export interface RecordContents {
   closed: Uint8Array | undefined
 }
@@ -60,7 +57,7 @@ export class OpenRecord {
     this.openedAt = now
   }
 
-  /** Adds a run; answers where its operations begin in the record. */
+  /** Adds a run, and returns the offset of its operations in the record. */
   requests(
     clerkId: ClerkId,
     first: RequestId,
@@ -140,7 +137,7 @@ export class OpenRecord {
     this.#writer.bytes(bytes)
   }
 
-  /** Closes it and gives its bytes away; the next record begins empty. */
+  /** Closes the record and returns its bytes. The next record starts empty. */
   close(epoch: Epoch): Uint8Array {
     const large = this.#writer.length > MAX_RECORD_BYTES
     const record = large ? this.#writer.giveAway(BUFFER_BYTES) : this.#writer.take()
@@ -154,7 +151,7 @@ export class OpenRecord {
     return record
   }
 
-  /** A run that is one text. */
+  /** Adds a run that consists of one string. */
   #text(kind: number, text: string): void {
     const w = this.#writer
     const length = this.#bytes.utf8Length(text)

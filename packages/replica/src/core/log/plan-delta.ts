@@ -3,14 +3,14 @@
 import { epochAt } from '@coppice/protocol'
 import type { Index, Lineage } from '@coppice/protocol'
 
-/** The sealed member that others take over from. */
+/** The sealed member whose log the others adopt. */
 export interface DeltaSource {
   readonly cluster?: string
   /** Digest of its state machine. */
   readonly digest?: string
   readonly lineage: Lineage
   readonly next: Index
-  /** First index that somebody sealed who agrees with S can ship (D6). */
+  /** The first index that any sealed member which agrees with S can transfer (D6). */
   readonly base: Index
 }
 /** The member that is brought to the source's end. */
@@ -19,14 +19,14 @@ export interface DeltaTarget {
   readonly digest?: string
   readonly lineage: Lineage
   readonly next: Index
-  /** Lowest index at which T can be exactly: that of its snapshot (D5). */
+  /** The lowest index that T can roll back to, which is that of its snapshot (D5). */
   readonly base: Index
-  /** What T knows to be committed. */
+  /** The commit index that T knows. */
   readonly commit: Index
 }
 /**
- * `d`: the end of what both logs have in common. `ship`: indexes [from, to) of the source's log
- * that the target is sent.
+ * `d` is the end of the two logs' common prefix. `ship` is the range [from, to) of the source's log that is sent to the
+ * target.
  */
 export type DeltaPlan =
   | { readonly action: 'none'; readonly d: Index }
@@ -37,16 +37,16 @@ export type DeltaPlan =
 
 /** How a sealed source brings a target to exactly its own end (D1–D7). */
 export function planDelta(source: DeltaSource, target: DeltaTarget): DeltaPlan {
-  // D1: another cluster's or machine's log has the same numbers for other operations.
+  // D1: the log of another cluster or state machine uses the same indexes for different operations.
   if (source.cluster !== target.cluster) return refuse('cluster id differs')
   if (source.digest !== target.digest) return refuse('state machine digest differs')
-  // D3: one checkpoint per epoch makes (epoch, index) name a prefix; where that was broken nothing
-  // can be compared.
+  // D3: with one checkpoint per epoch, (epoch, index) identifies a log prefix. If that rule was violated, the logs
+  // cannot be compared.
   const twice = epochWithTwoStarts(source.lineage, target.lineage)
   if (twice !== undefined)
     return refuse(`epoch ${twice} has two different starts: one-checkpoint-per-epoch rule was broken`)
   const d = agreement(source, target)
-  // D4: what T knows committed is missing at S.
+  // D4: S lacks entries that T knows to be committed.
   if (d < Math.min(target.commit, target.next)) {
     return { action: 'refuse', why: 'divergence below a committed index: data loss suspected', alarm: true, d }
   }
@@ -54,7 +54,7 @@ export function planDelta(source: DeltaSource, target: DeltaTarget): DeltaPlan {
   // D5: T's state can be rebuilt at d only from a snapshot at or below it.
   if (target.next !== d && target.base > d)
     return { action: 'full', d, why: 'the target cannot roll back to the point of divergence' }
-  // D6: nobody has the entries from d on any more.
+  // D6: no source has the entries from d on any more.
   if (d < source.next && source.base > d)
     return { action: 'full', d, why: 'the source has compacted its log past the point of divergence' }
   if (target.next === 0) return { action: 'full', d, why: 'the target is empty' }
@@ -78,8 +78,7 @@ function agreement(source: DeltaSource, target: DeltaTarget): Index {
     const t = epochAt(target.lineage, d - 1)
     if (s === -1 || t === -1) return 0
     if (s === t) return d
-    // Epochs never go down along a log: the whole segment of the greater one is beyond the
-    // agreement.
+    // Epochs never decrease along a log, so the whole segment of the higher epoch lies beyond the common prefix.
     d = segmentStart(s > t ? source.lineage : target.lineage, d - 1)
   }
   return 0

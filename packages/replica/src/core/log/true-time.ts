@@ -1,32 +1,35 @@
-// True time (PROTOCOL 3, timeRange): milliseconds since 1970, between an earliest and a latest. A
-// wall clock vouches for it once an operator has said how wrong it can be. `earliest` never goes
-// back, for whoever asks: it goes from primary to primary with the log's time, and a new primary waits
-// until it has passed whatever was told and not handed on.
+// True time (PROTOCOL 3, timeRange): an interval of milliseconds since 1970. A wall clock provides it once an operator
+// has configured the clock's maximum error. `earliest` never decreases for any client. It passes from primary to
+// primary with the log's time, and a new primary waits until it exceeds any value that was returned to a client but not
+// passed on.
 import type { Epoch, Millis } from '@coppice/protocol'
 
-/** True time is between both. */
+/** An interval that contains the true time. */
 export interface TimeRange {
   readonly earliestMs: Millis
-  /** Infinity: nothing vouches for it. */
+  /** Infinity if no clock guarantees an upper bound. */
   readonly latestMs: Millis
 }
 
-/** What one replica knows of true time. */
+/** One replica's knowledge of the true time. */
 export class TrueTime {
-  /** How wrong the wall clock can be; undefined: nobody said. */
+  /** The maximum error of the wall clock, or undefined if it was not configured. */
   readonly #errorMs: Millis | undefined
   /**
-   * Wall clock minus own clock, at the least and at the most: they are not read at one moment. NaN
-   * until the driver has told it.
+   * Bounds on the wall clock minus the core's clock, which are not read at the same moment. NaN until the driver has
+   * reported the wall clock.
    */
   #offsetLow = Number.NaN
   #offsetHigh = Number.NaN
-  /** The latest `earliest` that was told here or heard of, and when by the own clock; 0: none. */
+  /**
+   * The highest `earliest` that this replica has returned or received, and the time of that on its own clock. It is 0
+   * if there is none.
+   */
   #floor: Millis = 0
   #floorAt: Millis = 0
-  /** The newest epoch that this process has led. */
+  /** The newest epoch in which this process was the primary. */
   #led: Epoch = 0
-  /** No other primary has told a later `earliest`; Infinity: not known yet. */
+  /** No other primary has returned a higher `earliest`. Infinity if this is not known yet. */
   #toldByOthers: Millis = 0
 
   constructor(errorMs: Millis | undefined) {
@@ -39,26 +42,29 @@ export class TrueTime {
     this.#offsetHigh = wallMs - before
   }
 
-  /** Somebody told that it was no earlier than this, and may have told so to others. */
+  /** Another server reports this lower bound, and may have returned it to clients. */
   heard(earliestMs: Millis, now: Millis, drift: number): void {
     if (earliestMs <= this.#from(now, drift)) return
     this.#floor = earliestMs
     this.#floorAt = now
   }
 
-  /** This replica begins to lead. Whoever led before has told no more than the true time of this moment. */
+  /** This replica becomes the primary. No earlier primary has returned more than the true time at this moment. */
   lead(epoch: Epoch, now: Millis, drift: number): void {
     if (epoch !== this.#led + 1) this.#toldByOthers = this.range(now, drift).latestMs
     this.#led = epoch
   }
 
-  /** What a primary may tell clients; undefined: nothing yet, for about twice the clock's error. */
+  /**
+   * Returns the interval that a primary may give to clients. It is undefined at first, for about twice the clock's
+   * error.
+   */
   toTell(now: Millis, drift: number): TimeRange | undefined {
-    // The driver is about to say what the wall clock shows.
+    // The driver is about to report the wall clock.
     if (this.#errorMs !== undefined && Number.isNaN(this.#offsetLow)) return undefined
     const range = this.range(now, drift)
     this.#toldByOthers = Math.min(this.#toldByOthers, range.latestMs)
-    // Where no clock vouches for an end, waiting would have none either.
+    // If no clock guarantees an upper bound, waiting would never end.
     const isBehind = this.#toldByOthers !== Infinity && range.earliestMs < this.#toldByOthers
     return isBehind ? undefined : range
   }
@@ -68,8 +74,7 @@ export class TrueTime {
     if (vouched) this.heard(Math.floor(now + this.#offsetLow - this.#errorMs), now, drift)
     const earliestMs = Math.floor(this.#from(now, drift))
     const latestMs = vouched ? Math.ceil(now + this.#offsetHigh + this.#errorMs) : Infinity
-    // Two clocks contradict each other, so one is wrong by more than was said: neither vouches for
-    // an end.
+    // Two clocks contradict each other, so one exceeds its configured error, and neither can guarantee an upper bound.
     return { earliestMs, latestMs: latestMs < earliestMs ? Infinity : latestMs }
   }
 

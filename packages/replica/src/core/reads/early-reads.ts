@@ -1,18 +1,18 @@
-// Reads that come between two epochs, to a member that has no lease any more and none yet (PROTOCOL 2.3
-// to 2.6), wait for the next one: it is some messages away. Refused, they would be asked again where it
-// is the same, and then after a pause.
+// A read that arrives between two epochs, when the member's old lease has ended and its new one has not arrived
+// (PROTOCOL 2.3 to 2.6), waits for the next epoch, which is only a few messages away. A rejected read would be retried
+// at another member in the same state, and then after a backoff.
 import type { ConnectionId, Millis, ReadsMessage } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Shared } from '../shared.js'
 
-/** The next epoch may run without this server, which nobody tells it, ms. */
+/** The maximum wait in milliseconds. The next epoch may start without this server, which is then not notified. */
 const TIMEOUT_MS = 250
-/** The grant follows the activation at once, unless it is lost, ms. */
+/** The wait for a lease grant in milliseconds. It follows the activation immediately unless it is lost. */
 const GRANT_MS = 10
 
 export interface EarlyRead {
   readonly connection: ConnectionId
-  /** With bytes of its own. */
+  /** The message owns its bytes. */
   readonly message: ReadsMessage
   readonly askedAt: Millis
 }
@@ -42,7 +42,7 @@ export class EarlyReads {
     this.#reads.push(read)
   }
 
-  /** Those that wait no longer: they can be answered, or it took too long. */
+  /** Removes and returns the reads that can be answered now or have timed out. */
   take(): readonly EarlyRead[] {
     if (this.#reads.length === 0) return this.#reads
     const s = this.#s
@@ -54,18 +54,18 @@ export class EarlyReads {
     return reads
   }
 
-  /** Those of a caller who has gone. */
+  /** Removes and returns the reads of a disconnected client. */
   clientGone(connection: ConnectionId): readonly EarlyRead[] {
     const gone = this.#reads.filter((read) => read.connection === connection)
     if (gone.length > 0) this.#reads = this.#reads.filter((read) => read.connection !== connection)
     return gone
   }
 
-  /** An epoch was promised or entered, and nobody has told yet that it runs, or a later one. */
+  /** True if an epoch was promised or entered, and neither it nor a later one is known to be active yet. */
   get #isBetween(): boolean {
     const { running, reloading, meta, recovered, configuration } = this.#s
     if (running || reloading) return false
-    // A process that was started since does not know how long ago that was.
+    // A process that has restarted since then does not know how long ago that was.
     const isNews = meta.epoch !== recovered.meta.epoch || meta.sealedFor !== recovered.meta.sealedFor
     return isNews && meta.sealedFor > (configuration?.epoch ?? 0)
   }

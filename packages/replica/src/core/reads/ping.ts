@@ -1,18 +1,18 @@
-// Ping rounds (PROTOCOL 4): all members say "unsealed in e, activated" in a round begun after the
-// question arrived. It needs no clock. Rounds are shared: what arrives while one runs waits for the
-// next.
+// Ping rounds (PROTOCOL 4): every member confirms that it is activated and unsealed in epoch e, in a round that started
+// after the request arrived. This needs no clock. Rounds are shared: a request that arrives during one round waits for
+// the next.
 import type { Millis, NodeId, PingMessage, PongMessage, Sender } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
-/** A round without all answers is given up after this, ms. */
+/** A round that lacks an answer is abandoned after this many milliseconds. */
 const ROUND_MS = 250
 
 /**
- * confirmed: all members were unsealed after the round began. refused: one is sealed. timeout: one
- * is silent.
+ * `confirmed`: all members were unsealed after the round began. `refused`: a member is sealed. `timeout`: a member did
+ * not answer.
  */
 export type PingOutcome = 'confirmed' | 'refused' | 'timeout'
-/** Whoever waits for a round. */
+/** A callback that waits for a round. */
 type Waiting = (outcome: PingOutcome) => void
 
 export class Ping {
@@ -39,7 +39,7 @@ export class Ping {
     const s = this.#s
     const known = s.isMember(from) || (!s.activated && m.epoch === s.meta.epoch)
     if (!known) return
-    const ok = m.epoch === s.meta.epoch && s.activated && !s.sealed && !s.reloading // ping counts only in an epoch known to run
+    const ok = m.epoch === s.meta.epoch && s.activated && !s.sealed && !s.reloading // A ping counts only in an epoch that is known to be active.
     s.send(from.id, { kind: 'pong', epoch: m.epoch, round: m.round, ok })
   }
 
@@ -59,7 +59,7 @@ export class Ping {
     if (this.#s.now >= this.#deadline) this.#end('timeout')
   }
 
-  /** The epoch is over here: nobody's round can succeed, the next one neither. */
+  /** The epoch has ended here, so neither the running round nor the next can succeed. */
   abort(): void {
     const waiting = [...(this.#running ?? []), ...this.#next]
     this.#running = undefined
@@ -85,7 +85,7 @@ export class Ping {
     this.#running = undefined
     this.#deadline = Infinity
     for (const done of waiting) done(outcome)
-    // One of those who were told may have asked again, which has begun it.
+    // One of the callbacks may have joined again, and so started the next round already.
     if (this.#next.length > 0 && this.#running === undefined) this.#begin()
   }
 }

@@ -1,7 +1,6 @@
-// Reads at any replica (PROTOCOL 4). In one step the lease is checked, by a clock read after the
-// request arrived, and the answer is taken from the local state. The reply leaves once everything
-// it depends on is committed in the same epoch. Without a lease, a ping round or an entry of the
-// log gives the right to answer.
+// Serves reads at any replica (PROTOCOL 4). In a single step, the lease is checked against a clock reading taken after
+// the request arrived, and the answer is read from the local state. The reply is sent once everything that it depends
+// on is committed in the same epoch. Without a lease, a ping round or a log entry establishes the right to answer.
 import {
   MAX_MESSAGE_BYTES,
   MAX_PAGE_BYTES,
@@ -26,12 +25,12 @@ import type { Shared } from '../shared.js'
 import type { LogPosition } from '../state/state-machine.js'
 
 /**
- * A tick comes a little later than what it ends, and later still to backups, ms. After this it is
- * missed.
+ * A tick arrives slightly after the expiry that it records, and later still at backups. After this many milliseconds it
+ * counts as missing.
  */
 const OVERDUE_MS = 100
 
-/** Answers of some reads of one frame. */
+/** The answers to some of the reads in one frame. */
 interface Answers {
   readonly connection: ConnectionId
   readonly firstReadId: number
@@ -39,7 +38,7 @@ interface Answers {
   readonly epoch: Epoch
   readonly minIndex: Index
   readonly ageMs: Millis
-  /** When the frame came. */
+  /** The arrival time of the frame. */
   readonly askedAt: Millis
   readonly answers: Uint8Array
 }
@@ -57,14 +56,14 @@ export class Reads {
   readonly #primary: Primary
   readonly ping: Ping
   readonly #early: EarlyReads
-  /** Looked at only by queries that ask for it. */
+  /** The log position is computed only for queries that use it. */
   readonly #position: LogPosition
   readonly #ready = new Writer(64 * 1024)
   readonly #later = new Writer(4 * 1024)
   #waiting: Waiting[] = []
   #waitingReads = 0
   #waitingBytes = 0
-  /** When this replica last knew itself current: the age of stale answers. */
+  /** The last time at which this replica knew that it was current. It determines the age of stale answers. */
   #currentAt: Millis = -Infinity
 
   constructor(shared: Shared, lease: Lease, primary: Primary) {
@@ -92,22 +91,23 @@ export class Reads {
     // Read-your-writes, even where A1 fails: the clerk has seen more than this replica holds.
     if (m.minEpoch > s.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
     if (s.reloading) return this.#refuse(connection, m, 'retry')
-    // A learner between two states: members have one.
+    // The replica has no state that it may show, so the client must ask another member.
     if (s.stateless || s.isDiverged) return this.#refuse(connection, m, 'moved')
     const leased = this.#lease.valid(s.now) // (a) a clock read after the request arrived
     if (leased) this.#currentAt = s.now
-    // PROTOCOL 10: with a token it is asked as any other read, for the token may be revoked elsewhere.
+    // PROTOCOL 10: a stale read with a token is treated like any other read, because the token may have been revoked
+    // elsewhere.
     if (m.stale && !s.access.asks(connection)) return this.#answer(connection, m, leased ? 0 : s.now - this.#currentAt)
     if (leased) return this.#answer(connection, m, 0, 0, askedAt)
     if (mayWait && this.#early.wait) return this.#waitForEpoch(connection, m, askedAt)
-    // Sealed without a lease: the epoch ends, and only the next can show who is current.
+    // The replica is sealed and has no lease. Only the next epoch can show which replicas are current.
     if (s.activated && s.sealed) return this.#refuse(connection, m, 'retry')
     if (!s.activated || !this.#stillChosen()) return this.#refuse(connection, m, 'moved')
     const own = this.#keep(connection, m)
     if (own !== undefined) this.ping.join((outcome) => this.#onRound(outcome, connection, own, askedAt))
   }
 
-  /** After each step: what came between two epochs is asked anew once the next one runs. */
+  /** Called after each step. Retries the reads that arrived between two epochs once the next one is active. */
   settle(): void {
     for (const read of this.#early.take()) {
       this.#drop(read.message)
@@ -120,7 +120,10 @@ export class Reads {
     if (message !== undefined) this.#early.add({ connection, message, askedAt })
   }
 
-  /** The same with bytes of its own, for frames do not outlive their step; undefined: there is no room, and it was refused. */
+  /**
+   * Returns a copy that owns its bytes, because a frame is valid for only one step. Rejects the reads and returns
+   * undefined if too many are waiting.
+   */
   #keep(connection: ConnectionId, m: ReadsMessage): ReadsMessage | undefined {
     if (this.#full(m.count)) {
       this.#refuse(connection, m, 'overloaded')
@@ -137,7 +140,7 @@ export class Reads {
     this.#waitingBytes -= ops.end
   }
 
-  /** The commit index rose: what waited for it leaves. */
+  /** The commit index has advanced, so the answers that waited for it are sent. */
   release(): void {
     if (this.#waiting.length === 0) return
     const { commitIndex } = this.#s
@@ -153,7 +156,9 @@ export class Reads {
     waiting.length = kept
   }
 
-  /** The replica was sealed or its epoch changed: what waits may never be committed here. */
+  /**
+   * The replica was sealed or its epoch has changed, so the entries that answers wait for may never be committed here.
+   */
   endEpoch(): void {
     const waiting = this.#waiting
     this.#waiting = []
@@ -161,7 +166,7 @@ export class Reads {
     this.ping.abort()
   }
 
-  /** Tokens have changed, or who shows them: what waits is asked again where that matters. */
+  /** Tokens or the callers' identities have changed. Waiting reads that are no longer authorized must be retried. */
   recheck(): void {
     const { access } = this.#s
     this.#waiting = this.#waiting.filter((w) => {
@@ -203,21 +208,20 @@ export class Reads {
       this.#currentAt = s.now
       return this.#answer(connection, message, 0, 0, askedAt)
     }
-    // Sealed here or elsewhere: the epoch ends.
+    // This replica or another one is sealed, so the epoch is ending.
     if (outcome === 'refused' || !s.running) return this.#refuse(connection, message, 'retry')
-    // Somebody asks only whether reads are served: that is worth no entry of the log.
+    // An empty request only checks whether reads are served, which does not justify a log entry.
     if (message.count === 0) return this.#refuse(connection, message, 'retry')
-    // The read as an operation: a barrier that commits proves that this epoch still ran when it was
-    // appended.
+    // The read goes through the log: a committed barrier proves that this epoch was still running when it was appended.
     const barrier = this.#primary.barrier()
     if (barrier !== undefined) return this.#answer(connection, message, 0, barrier + 1, askedAt)
-    // Only the primary can do that.
+    // Only the primary can append a barrier.
     this.#refuse(connection, message, 'moved')
   }
 
   /**
-   * (b): answers from the local state, each with dep = 1 + version; what is committed leaves now,
-   * the rest when it is.
+   * (b) Answers from the local state, each with dep = 1 + version. Committed answers are sent now, and the others once
+   * they are committed.
    */
   #answer(connection: ConnectionId, m: ReadsMessage, ageMs: Millis, proof: Index = 0, askedAt = this.#s.now): void {
     const s = this.#s
@@ -239,7 +243,7 @@ export class Reads {
     let bytes = 0
     const sendReady = (): void => {
       const answers = taken(ready)
-      // What they show holds at the commit index, too: a watch goes on from there without a gap.
+      // The answers also hold at the commit index, so a watch can continue from there without a gap.
       const minIndex = Math.max(readyDep, s.commitIndex)
       this.#send({ connection, firstReadId, count: readyCount, epoch, minIndex, ageMs, askedAt, answers })
       ready.reset()
@@ -257,7 +261,7 @@ export class Reads {
     let at = m.ops.start
     s.supervision?.expectQueries(m.ops)
     for (let i = 0; i < m.count; i++) {
-      // One frame of small queries may ask for more than memory holds; what is refused comes again.
+      // One frame of small queries can request more data than fits in memory. The client retries the rejected ones.
       if (bytes > MAX_MESSAGE_BYTES) {
         s.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'overloaded'))
         break
@@ -274,8 +278,8 @@ export class Reads {
         this.#refuseOne(connection, m, i, 'denied', denied.message)
         continue
       }
-      // Nobody leads who could end it: what is over is not shown, and only the log can say that it
-      // is gone.
+      // There is no primary to expire the data. Expired data must not be shown, and only the log can declare it
+      // removed.
       if (overdueAt !== undefined && machine.isOver?.(m.ops.buffer, start, at, overdueAt) === true) {
         this.#refuseSome(connection, firstReadId, [i], 'retry')
         continue
@@ -290,7 +294,7 @@ export class Reads {
       if (s.commitIndex >= dep) {
         readyCount++
         if (dep > readyDep) readyDep = dep
-        // A message stays far below what a connection takes.
+        // A message stays far below the connection's size limit.
         if (ready.length > MAX_PAGE_BYTES) sendReady()
       } else {
         later.rawRange(ready.buffer, head, ready.length)
@@ -301,12 +305,12 @@ export class Reads {
       }
     }
     s.supervision?.expectQueries(undefined)
-    // Whoever asks for nothing hears that reads are served.
+    // An empty request gets an empty reply, which shows that reads are served.
     if (readyCount > 0 || m.count === 0) sendReady()
     if (offsets.length > 0) keepLater()
   }
 
-  /** What waits must be able to be committed here: a sealed log is frozen. */
+  /** An answer may wait only if its entry can still be committed here, and a sealed log is frozen. */
   #wait(w: Waiting): void {
     if (this.#s.sealed) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
     if (this.#full(w.count)) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'overloaded')
@@ -338,7 +342,7 @@ export class Reads {
     return this.#waitingReads + more > MAX_WAITING_READS || this.#waitingBytes > MAX_WAITING_READ_BYTES
   }
 
-  /** Whether the newest configuration heard of still has the own epoch. */
+  /** Whether the newest known configuration still has this replica's epoch. */
   #stillChosen(): boolean {
     return (this.#s.configuration?.epoch ?? 0) <= this.#s.meta.epoch
   }
@@ -357,14 +361,14 @@ export class Reads {
     this.#s.reply(connection, refusedMessage(this.#s, 'reads', 0, m.firstReadId + offset, 1, reason, problem))
   }
 
-  /** What is not committed may be undone: then the question comes again. */
+  /** A denial that depends on an uncommitted entry may be undone, so the client is told to retry instead. */
   #deny(connection: ConnectionId, m: ReadsMessage, refusal: Refusal, dep: Index): void {
     const s = this.#s
     if (dep > s.commitIndex) return this.#refuse(connection, m, 'retry')
     s.reply(connection, refusedMessage(s, 'reads', 0, m.firstReadId, m.count, 'denied', refusal.message))
   }
 
-  /** Refuses the reads at `offsets`, neighbours in one message. */
+  /** Rejects the reads at `offsets`, with one message for each run of adjacent offsets. */
   #refuseSome(connection: ConnectionId, firstReadId: number, offsets: readonly number[], reason: RefusalReason): void {
     for (let i = 0; i < offsets.length;) {
       let n = 1
@@ -376,8 +380,7 @@ export class Reads {
 }
 
 /**
- * What was written; large answers are given away with their buffer, for a copy of them would hold
- * up everything else.
+ * Returns the written bytes. A large answer takes the buffer with it, because copying it would delay everything else.
  */
 function taken(w: Writer): Uint8Array {
   return w.length > MAX_RECORD_BYTES ? w.giveAway(4 * 1024) : w.take()

@@ -38,8 +38,8 @@ export class Applier {
   readonly #out = new Writer(64 * 1024)
   readonly #split: Split = { problem: '', staleTo: 0, knownTo: 0, newTo: 0 }
   /**
-   * Replies of the run applied last, in full; they differ from what is stored only where one was
-   * too large to keep.
+   * The complete replies of the last applied run. They differ from the stored replies only where one was too large to
+   * store.
    */
   fullReplies: Uint8Array = new Uint8Array(0)
 
@@ -60,7 +60,7 @@ export class Applier {
     this.#tokens = tokens
   }
 
-  /** Applies a whole record, which follows the state at once. The header was checked. */
+  /** Applies a whole record that directly follows the current state. The header has been validated. */
   record(header: RecordHeader, bytes: Uint8Array): void {
     const r = new Reader(bytes, RECORD_HEADER_BYTES)
     let index = header.firstIndex
@@ -114,7 +114,7 @@ export class Applier {
         index += entriesOf(run)
       }
     } catch (error) {
-      // The CRC was right: whoever wrote this wrote nonsense, and half of it is applied.
+      // The checksum was correct, so the record was written malformed, and a part of it has been applied.
       if (error instanceof DecodeError) assert(false, `record at ${header.firstIndex}: ${error.message}`)
       throw error
     }
@@ -123,8 +123,8 @@ export class Applier {
   }
 
   /**
-   * Executes a run of requests whose entries begin at `index`. Returns the stored replies of what
-   * was executed; undefined: nothing was, and the entries change nothing.
+   * Executes a run of requests whose entries begin at `index`. Returns the stored replies of the executed requests, or
+   * undefined if none was executed and the entries change nothing.
    */
   requests(
     session: ClerkSession,
@@ -143,7 +143,7 @@ export class Applier {
     session.lastSeenMs = elapsedMs
     session.forgetBelow(firstIncomplete)
     const { knownTo, newTo } = split
-    // PROTOCOL 10: whose it is may do nothing any more.
+    // PROTOCOL 10: the clerk's token may have been revoked or may have expired.
     const token = session.token === 0 ? undefined : this.#tokens.live(session.token, elapsedMs)
     if (session.token !== 0 && token === undefined) {
       this.fullReplies = skippedReplies(newTo - knownTo)
@@ -164,8 +164,8 @@ export class Applier {
         this.#machine.apply(index + (id - first), elapsedMs, buffer, at + 4, at + 4 + n, out, this.#changes, asker)
         const length = out.length - head - 5
         if (length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES) {
-          // It would not be stored anyway. A run of small operations must not make more replies
-          // than memory holds, for then it would stop every replica that applies it.
+          // The reply would not be stored anyway. A run of small operations must not produce more replies than fit in
+          // memory, because that would stop every replica that applies it.
           out.length = head + 5
           out.buffer[head] = REPLY_FORGOTTEN
           writeU32(out.buffer, head + 1, 0)
@@ -199,26 +199,26 @@ export class Applier {
     }
   }
 
-  /** Machines hear of tokens once every member's program tells its own of them. */
+  /** A state machine is told the caller's token only once every member's program does the same. */
   #askerWith(token: Token): Asker | undefined {
     if (this.versions.logFormat >= ASKERS_LOG_FORMAT) return token
     this.versions.need(ASKERS_LOG_FORMAT)
     return undefined
   }
 
-  /** What this clerk asks from here on is asked with that token. */
+  /** Attributes this clerk's later requests to the given token. */
   bind(clerkId: ClerkId, token: Index): void {
     const session = this.#table.get(clerkId)
     if (session !== undefined) session.token = token
   }
 
-  /** The machine learns the log's time. */
+  /** Passes the log's time to the state machine. */
   tick(index: Index, elapsedMs: Millis): void {
     this.#changes.index = index
     this.#machine.tick?.(index, elapsedMs, this.#changes)
   }
 
-  /** Skip(from..to): what was not executed before never will be. */
+  /** Skip(from..to): requests in the range that have not been executed never will be. */
   skip(
     session: ClerkSession,
     index: Index,
@@ -238,7 +238,7 @@ export class Applier {
   }
 }
 
-/** Remembers the replies to [from, to), whose first has the entry at `index`. */
+/** Stores the replies to the requests [from, to), the first of which has the entry at `index`. */
 function stored(
   session: ClerkSession,
   from: RequestId,
@@ -252,7 +252,7 @@ function stored(
   return segment
 }
 
-/** The replies as they are stored: a large one is only remembered to have been given. */
+/** Returns the replies as they are stored. For a large reply, only the fact that it was sent is kept. */
 function withoutLargeReplies(full: Uint8Array): Uint8Array {
   const w = new Writer(1024)
   for (let at = 0; at < full.length;) {

@@ -1,6 +1,5 @@
-// The latest changes, for watchers: a ring of append-only chunks, bounded by bytes. It is part of
-// the replicated state (PROTOCOL 5 R5) and of every checkpoint, so any member can serve a watcher
-// that goes on from an earlier index.
+// The latest changes, for watchers: a ring of append-only chunks with a size limit. It is part of the replicated state
+// (PROTOCOL 5 R5) and of every checkpoint, so any member can serve a watcher that resumes from an earlier index.
 import {
   assert,
   CHANGE_CHUNK_BYTES,
@@ -20,22 +19,22 @@ import {
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { ChangeSink } from './state-machine.js'
 
-/** Of a small log. */
+/** The chunk size of a small change log. */
 const MIN_CHUNK_BYTES = 256
 
-/** Place of a change in this process's log: bytes of changes before it. */
+/** The position of a change in this process's change log: the number of bytes of changes before it. */
 export type Position = number
 
 interface Chunk {
   readonly bytes: Uint8Array
-  /** Bytes of it that are changes; it only grows. */
+  /** The number of bytes in use. It only grows. */
   length: number
   /** Position of its first byte. */
   readonly at: Position
   lastIndex: Index
 }
 
-/** What a walk over the changes shows one after the other; false: it ends before this one. */
+/** Called for each change of a scan. Returning false ends the scan before that change. */
 export type Visit = (chunk: Uint8Array, start: number, end: number, index: Index) => boolean
 
 const PIECE_CHUNK = 0
@@ -45,20 +44,20 @@ const PIECE_MORE = 1
 export class ChangeLog implements ChangeSink {
   /** The entry that is being applied. */
   index: Index = 0
-  /** From this index on every change is here. */
+  /** All changes from this index on are retained. */
   floor: Index = GENESIS_NEXT
-  /** Where `open` has made room. */
+  /** The buffer in which `open` has reserved space. */
   opened: Uint8Array = EMPTY_BYTES
   #limitBytes = 0
   #chunkBytes = 0
   #chunks: Chunk[] = []
-  /** Memory of the chunks. */
+  /** The memory used by the chunks. */
   #bytes = 0
   #capture: ChangeCapture | undefined
-  /** Memory of a dropped chunk, for the next one. */
+  /** The memory of a dropped chunk, which the next chunk reuses. */
   #spare: Uint8Array | undefined
 
-  /** `limitBytes` is the same at all members: what is dropped is part of the state. */
+  /** `limitBytes` must be the same on all members, because it determines the replicated state. */
   constructor(limitBytes: number = CHANGE_LOG_BYTES) {
     this.setLimit(limitBytes)
   }
@@ -74,7 +73,7 @@ export class ChangeLog implements ChangeSink {
   get start(): Position {
     return this.#chunks[0]?.at ?? 0
   }
-  /** Position behind the newest change. */
+  /** The position after the newest change. */
   get end(): Position {
     const last = this.#chunks.at(-1)
     return last === undefined ? 0 : last.at + last.length
@@ -92,15 +91,15 @@ export class ChangeLog implements ChangeSink {
   ): void {
     const topicBytes = topicEnd - topicStart
     const at = this.open(stream, kind, topicBytes, payloadEnd - payloadStart)
-    // In an operation a value mostly lies right behind its key: one copy is cheaper than two.
+    // In an operation, a value usually follows its key directly, and one copy is cheaper than two.
     if (topic === payload && topicEnd === payloadStart) return copyRange(topic, topicStart, payloadEnd, this.opened, at)
     copyRange(topic, topicStart, topicEnd, this.opened, at)
     copyRange(payload, payloadStart, payloadEnd, this.opened, at + topicBytes)
   }
 
   /**
-   * Makes room for a change whose topic and payload the caller writes, right after this: into `opened`, from the
-   * answered place on.
+   * Reserves space for a change. The caller must immediately write its topic and payload into `opened`, at the returned
+   * offset.
    */
   open(stream: number, kind: number, topicBytes: number, payloadBytes: number): number {
     const chunk = this.#room(CHANGE_HEADER_BYTES + topicBytes + payloadBytes)
@@ -136,8 +135,8 @@ export class ChangeLog implements ChangeSink {
   }
 
   /**
-   * Shows the changes in [from, to) until `visit` says stop, or `maxBytes` were shown; answers
-   * where it stopped. `from` is the place of a change that is still here.
+   * Visits the changes in [from, to) until `visit` returns false or `maxBytes` have been visited, and returns the
+   * position at which it stopped. `from` must be the position of a retained change.
    */
   scan(from: Position, to: Position, maxBytes: number, visit: Visit): Position {
     const limit = Math.min(to, from + maxBytes)
@@ -161,8 +160,7 @@ export class ChangeLog implements ChangeSink {
   }
 
   /**
-   * Begins a capture of the log as it is; one at a time. Chunks only grow: their lengths are the
-   * image.
+   * Starts a capture of the change log, one at a time. Chunks only grow, so their current lengths define the capture.
    */
   capture(): ChangeCapture {
     const images = this.#chunks.map(({ bytes, length }) => ({ bytes, length }))
@@ -178,7 +176,7 @@ export class ChangeLog implements ChangeSink {
     return new ChangeLoader((floor, images) => this.#take(floor, images))
   }
 
-  /** Of all that is here: equal at members at one index. */
+  /** Hashes all retained changes. The hash is equal on all members at the same index. */
   hash({ crc32 }: BytesPort): string {
     const sums = this.#chunks.map(({ bytes, length }) => `${length}:${crc32(bytes, 0, length).toString(16)}`)
     return `${this.floor}:${sums.join(',')}`
@@ -195,7 +193,7 @@ export class ChangeLog implements ChangeSink {
     }
   }
 
-  /** The chunk that takes so many bytes more. */
+  /** Returns a chunk with space for this many more bytes. */
   #room(bytes: number): Chunk {
     const last = this.#chunks.at(-1)
     const large = this.#isLarge(bytes)
@@ -217,16 +215,15 @@ export class ChangeLog implements ChangeSink {
   #drop(): void {
     const { bytes, lastIndex } = this.#chunks.shift()!
     this.#bytes -= bytes.length
-    // Of an entry that made more changes than were dropped the rest is of no use.
+    // If some changes of an entry were dropped, its remaining changes are useless.
     this.floor = lastIndex + 1
-    // What a capture reads, and what is sent from where it lies, stays as it is.
+    // Memory is not reused while a capture may read it, or while it may be sent without a copy.
     const isUsual = bytes.length === this.#chunkBytes && !this.#isLarge(changeEnd(bytes, 0))
     if (this.#capture === undefined && isUsual) this.#spare = bytes
   }
 
   /**
-   * A change so large has a chunk of its own: what follows it is not far behind, and it can be sent
-   * from where it lies.
+   * A change of this size gets its own chunk, so that it does not delay later changes and can be sent without a copy.
    */
   #isLarge(bytes: number): boolean {
     return bytes * 2 > this.#chunkBytes
@@ -251,13 +248,13 @@ export interface ChunkImage {
   readonly length: number
 }
 
-/** The change log at one moment, given out in pieces. */
+/** A capture of the change log at one moment, which is read in pieces. */
 export class ChangeCapture {
   readonly #ended: () => void
   readonly #out = new Writer(64)
   #images: readonly ChunkImage[]
   #next = 0
-  /** Bytes of the present chunk that were given. */
+  /** The bytes of the current chunk that have been returned. */
   #given = 0
 
   constructor(images: readonly ChunkImage[], ended: () => void) {
@@ -266,8 +263,8 @@ export class ChangeCapture {
   }
 
   /**
-   * The next piece of at most `maxBytes` and a header, lent until the next call; undefined at the
-   * end.
+   * Returns the next piece, of at most `maxBytes` plus a header, or undefined at the end. The bytes are valid until the
+   * next call.
    */
   next(maxBytes: number): Uint8Array | undefined {
     const out = this.#out
@@ -323,7 +320,7 @@ export class ChangeLoader {
     image.length += rest.length
   }
 
-  /** `floor`: of the log that was captured. */
+  /** `floor` is that of the captured change log. */
   finish(floor: Index): void {
     this.#done(floor, this.#images)
   }

@@ -1,26 +1,29 @@
-// What every replica knows of one clerk (PROTOCOL 6): which requests were executed, and the replies
-// that it may still ask for.
+// The replicated state of one clerk (PROTOCOL 6): which of its requests were executed, and the replies that it may
+// still ask for.
 import { CLERK_WINDOW, NONCE_BYTES, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ClerkId, ConnectionId, Index, Millis, RequestId, Reader, Writer } from '@coppice/protocol'
 
-/** Stored replies of consecutive requests of one run: count × (u8 status · u32 length · bytes). Never changed once made. */
+/**
+ * The stored replies to consecutive requests of one run: count × (u8 status · u32 length · bytes). A segment is
+ * immutable.
+ */
 export interface Segment {
   readonly first: RequestId
   readonly count: number
   /** Index of the first request's entry. */
   readonly index: Index
-  /** 1: each request has an entry of its own; 0: one Skip entry decided them all. */
+  /** 1 if each request has its own entry, and 0 if one Skip entry decided them all. */
   readonly step: 0 | 1
   readonly bytes: Uint8Array
 }
 
-/** How a run [first, first + count) of a clerk falls apart; the same at admission and at apply. */
+/** Divides a clerk's run [first, first + count) into ranges. The division is the same at admission and at apply. */
 export interface Split {
-  /** Why nothing of it can be taken: '' = it can. */
+  /** The reason why no request of the run can be accepted, or '' if there is none. */
   problem: '' | 'behind' | 'outOfOrder'
-  /** [first, staleTo): the clerk itself said these are complete. */
+  /** [first, staleTo): the clerk itself has declared these requests complete. */
   staleTo: RequestId
-  /** [staleTo, knownTo): decided before; the stored replies answer. */
+  /** [staleTo, knownTo): these requests were decided earlier, and get their stored replies. */
   knownTo: RequestId
   /** [knownTo, newTo): to be executed. [newTo, first + count): beyond the window. */
   newTo: RequestId
@@ -30,20 +33,23 @@ const NO_CONNECTION: ConnectionId = -1
 
 export class ClerkSession {
   readonly clerkId: ClerkId
-  /** Latin1 of the Register's nonce. */
+  /** The Register's nonce as a Latin-1 string. */
   readonly nonce: string
   /** Every request up to here was executed or skipped. */
   maxApplied: RequestId = 0
-  /** Replies below are forgotten; at most maxApplied + 1. */
+  /** Replies below this id have been discarded. It is at most maxApplied + 1. */
   firstIncomplete: RequestId = 1
-  /** Log time of its newest entry. */
+  /** The log time of the clerk's newest entry. */
   lastSeenMs: Millis
   segments: Segment[] = []
-  /** Number of the capture that has this clerk already. */
+  /** The number of the last capture that has saved this clerk. */
   capturedIn = 0
-  /** Index of the entry that made the token whose clerk it is; 0: nobody's. Kept with the tokens. */
+  /**
+   * The index of the entry that created the token which owns this clerk, or 0 if there is none. It is stored with the
+   * tokens.
+   */
   token: Index = 0
-  /** Where it was heard last at this server; not part of the state. */
+  /** The clerk's most recent connection to this server. Not part of the state. */
   connection: ConnectionId = NO_CONNECTION
   /** Ordered requests are admitted only if the clerk has the answer to this one (rule O3). Not part of the state. */
   barrier: RequestId = 0
@@ -70,7 +76,7 @@ export class ClerkSession {
     out.newTo = clamp(low + CLERK_WINDOW, out.knownTo, end) // requestId ≥ firstIncomplete + W: refused
   }
 
-  /** Forgets replies below `firstIncomplete`; a run's replies go together. */
+  /** Discards the replies below `firstIncomplete`. The replies of one run are discarded together. */
   forgetBelow(firstIncomplete: RequestId): void {
     if (firstIncomplete <= this.firstIncomplete) return
     this.firstIncomplete = firstIncomplete

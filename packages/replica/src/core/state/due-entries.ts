@@ -1,6 +1,6 @@
-// Entries that are in the log but not yet in the state. The disk and the other members wait only
-// for an entry's bytes. So an entry is applied after its batch has left, or when somebody looks at
-// the state; nobody can tell the difference.
+// Entries that are in the log but have not been applied yet. The disk and the other members need only an entry's bytes,
+// so an entry is applied after its batch has been sent, or as soon as anything reads the state. The delay is not
+// observable.
 import { RECORD_HEADER_BYTES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
 import type { Applier } from './apply.js'
@@ -10,9 +10,9 @@ type Apply = (applier: Applier) => void
 export class DueEntries {
   readonly #applier: Applier
   #list: Apply[] = []
-  /** Clerks whose runs are due: a turn may have one of each of many thousands. */
+  /** The clerks that have pending runs. One turn can have runs from thousands of clerks. */
   readonly #clerks = new Set<ClerkId>()
-  /** Records that are due hold entries of any clerk. */
+  /** The number of pending records, which may contain entries of any clerk. */
   #records = 0
 
   constructor(applier: Applier) {
@@ -23,21 +23,21 @@ export class DueEntries {
     return this.#list.length > 0
   }
 
-  /** A run of this clerk, which follows everything that is due. */
+  /** Queues a run of this clerk after all pending entries. */
   run(clerkId: ClerkId, apply: Apply): void {
     this.#list.push(apply)
     this.#clerks.add(clerkId)
   }
 
-  /** A whole record, whose header was checked. */
+  /** Queues a whole record whose header has been validated. */
   record(header: RecordHeader, bytes: Uint8Array): void {
     this.#list.push((applier) => applier.record(header, bytes))
     this.#records++
-    // PROTOCOL 10: whoever acknowledges a change of the tokens goes by it already.
+    // PROTOCOL 10: a replica must enforce a token change before it acknowledges it.
     if (bytes[RECORD_HEADER_BYTES] === RUN_TOKENS) this.settle()
   }
 
-  /** Applies all that is due, in the order of the log. */
+  /** Applies all pending entries in log order. */
   settle(): void {
     if (this.#list.length === 0) return
     const list = this.#list
@@ -47,12 +47,12 @@ export class DueEntries {
     for (const apply of list) apply(this.#applier)
   }
 
-  /** Applies all that is due, if runs are: those make replies. */
+  /** Applies all pending entries if they include runs, which produce replies. */
   settleRuns(): void {
     if (this.#clerks.size > 0) this.settle()
   }
 
-  /** Applies all that is due, if something of this clerk is. */
+  /** Applies all pending entries if any of them may belong to this clerk. */
   settleFor(clerkId: ClerkId): void {
     if (this.#records > 0 || this.#clerks.has(clerkId)) this.settle()
   }

@@ -5,7 +5,7 @@ import type { BytesPort, ClerkId, Index, Millis } from '@coppice/protocol'
 import { ClerkSession } from './clerk-session.js'
 
 /**
- * What is remembered of all clerks.
+ * The deduplication state of all clerks.
  * @internal
  */
 export class ClerkTable {
@@ -56,7 +56,7 @@ export class ClerkTable {
     session.lastSeenMs = elapsedMs
   }
 
-  /** Expiry: its ids stay refused for ever, because no Register ever gets this index again. */
+  /** Expires a clerk. Its requests are rejected forever, because no Register can get this index again. */
   remove(clerkId: ClerkId): void {
     const session = this.#byId.get(clerkId)
     if (session === undefined) return
@@ -65,7 +65,7 @@ export class ClerkTable {
     this.#idByNonce.delete(session.nonce)
   }
 
-  /** Must be called before a session changes: a running capture takes it as it was. */
+  /** Must be called before a session changes, so that a running capture can save its old state. */
   willChange(session: ClerkSession): void {
     if (this.#capture !== undefined) this.#capture.save(session)
   }
@@ -88,8 +88,8 @@ export class ClerkTable {
   }
 
   /**
-   * Hash of the whole table: equal at members at one index (I9). A sum, so that no order of clerks
-   * matters.
+   * Hashes the whole table. The hash is equal on all members at the same index (I9). It is a sum, so the order of
+   * clerks does not matter.
    */
   hash(): string {
     const w = new Writer(1024)
@@ -117,9 +117,7 @@ function nonceBytes(session: ClerkSession, bytes: BytesPort): Uint8Array {
   return nonce
 }
 
-/**
- * The table at one moment, given out in pieces; a session that changes meanwhile is taken first.
- */
+/** A capture of the table at one moment, which is read in pieces. A session that changes meanwhile is saved first. */
 export class TableCapture {
   readonly #number: number
   readonly #end: Index
@@ -137,7 +135,7 @@ export class TableCapture {
     this.#ended = ended
   }
 
-  /** Takes a session unless it was taken before or was born after the capture began. */
+  /** Saves a session, unless it was saved before or was created after the capture began. */
   save(session: ClerkSession): void {
     if (session.capturedIn === this.#number || session.clerkId >= this.#end) return
     session.capturedIn = this.#number

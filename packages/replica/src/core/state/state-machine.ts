@@ -1,49 +1,44 @@
-// The four verbs of a replicated state machine (Grove §3): apply, read, getState, setState.
-// Deterministic and synchronous; it never looks at a clock, at randomness or at anything but its
-// arguments (R5).
+// The four operations of a replicated state machine (Grove §3): apply, read, getState and setState. A state machine is
+// deterministic and synchronous. It never uses a clock, randomness, or anything other than its arguments (R5).
 import type { Index, Millis, Scope, Writer } from '@coppice/protocol'
 import type { Supervision } from './supervision.js'
 
-/**
- * A consistent image of the state at the moment of `getState`, given out in pieces while apply goes
- * on.
- */
+/** A consistent image of the state at the moment of `getState`, which is read in pieces while `apply` continues. */
 export interface StateCapture {
   /**
-   * The next piece, about `maxBytes` long (one value may make it longer); undefined at the end.
-   * Never takes over 5 ms. The bytes are lent until the next call.
+   * Returns the next piece, or undefined at the end. A piece has about `maxBytes`, unless one value makes it longer.
+   * The call must not take more than 5 ms. The bytes are valid until the next call.
    */
   next(maxBytes: number): Uint8Array | undefined
-  /** Ends the capture early or late; idempotent. */
+  /** Ends the capture, whether or not it is complete. Idempotent. */
   release(): void
 }
 
-/** The hash of the state at the moment of `hashing`, taken in slices while apply goes on. */
+/** The hash of the state at the moment of `hashing`, which is computed in slices while `apply` continues. */
 export interface StateHashing {
-  /** Takes the next slice, of a few milliseconds at the most; false: all is taken. */
+  /** Hashes the next slice, in a few milliseconds at most. Returns false when the hash is complete. */
   next(): boolean
-  /** The hash, once all is taken. */
+  /** The hash, once it is complete. */
   readonly value: string
-  /** Ends it early or late; idempotent. */
+  /** Ends the hashing, whether or not it is complete. Idempotent. */
   release(): void
 }
 
-/** Takes the pieces of a capture in their order. The machine answers nothing until `finish`. */
+/** Receives the pieces of a capture in order. The state machine is not used until `finish`. */
 export interface StateLoader {
-  /** The bytes are the caller's again afterwards. Throws DecodeError on malformed input. */
+  /** The caller may reuse the bytes after the call. Throws a DecodeError for malformed input. */
   add(piece: Uint8Array): void
   finish(): void
 }
 
 /**
- * Where a machine says what an entry changed, for those who watch. Watchers choose by stream and
- * topic; what they get is every committed change once, in the order of the log. The bytes are
- * copied.
+ * Receives the changes that an entry makes, for watchers. A watcher selects changes by stream and topic, and receives
+ * every committed change once, in log order. The sink copies the bytes.
  */
 export interface ChangeSink {
   /**
-   * One change. `stream`: 0–255, a family of topics that the machine names. `kind`: 0–255, the
-   * machine's word for what happened. `topic` and `payload`: byte ranges; a watcher gets both.
+   * Reports one change. `stream` (0–255) is a family of topics, and `kind` (0–255) is the type of change; the state
+   * machine defines both. `topic` and `payload` are byte ranges, and a watcher receives both.
    */
   change(
     stream: number,
@@ -57,115 +52,111 @@ export interface ChangeSink {
   ): void
 }
 
-/** What a token allows, for a machine to judge an operation by. */
+/** The permissions of an access token, against which a state machine checks an operation. */
 export interface Allowed {
   readonly read: boolean
   readonly write: boolean
   /** Locks, elections and sessions. */
   readonly lock: boolean
-  /** What the keys and names must begin with; none: all are allowed. */
+  /** Keys and names must start with one of these prefixes. An empty list allows all of them. */
   readonly prefixes: readonly Uint8Array[]
 }
 
-/** With which token an operation is asked. */
+/** The access token with which an operation was submitted. */
 export interface Asker {
-  /** Names the token for ever, also when its secrets change. */
+  /** Identifies the token permanently, even when its secrets change. */
   readonly serial: Index
   readonly scopes: readonly Scope[]
 }
 
-/** Why a token does not allow something, in words that name the scope or the key. */
+/** The reason why a token does not allow something, with a message that names the scope or the key. */
 export interface NotAllowed {
   readonly why: 'scope' | 'prefix'
   readonly message: string
 }
 
-/** How far the log has come where a query is answered. */
+/** The position of the log at the replica that answers a query. */
 export interface LogPosition {
-  /** All entries below are in the state. */
+  /** All entries below this index have been applied. */
   readonly nextIndex: Index
-  /** The log's time now, at the least. */
+  /** A lower bound on the log's current time. */
   readonly elapsedMs: Millis
 }
 
-/** The first byte of operations or queries, and what they are called. */
+/** The names of operations or queries, by their first byte. */
 export type OperationNames = Readonly<Record<number, string>>
 
-/** What the newest entries have done, for members to compare. */
+/** Hashes of the effects of the newest entries, which members compare to detect divergence. */
 export interface EntryDeeds {
-  /** How the hashes are made: only equal ones can be compared. */
+  /** Identifies the hash algorithm. Only hashes of the same format can be compared. */
   readonly format: number
-  /** What entries have done is known from this one on; undefined: of none. */
+  /** The first entry whose hash is known, or undefined if none is. */
   readonly first: Index | undefined
   /**
-   * A hash for each entry in [from, to); 0: the machine had nothing to do there. Undefined: not all of them are
-   * known here.
+   * Returns a hash for each entry in [from, to), which is 0 if the state machine did nothing there. Returns undefined
+   * if any of them is unknown.
    */
   hashesOf(from: Index, to: Index): Uint32Array | undefined
-  /** What was to be done at this entry, in a word that says nothing of keys and values. */
+  /** Returns the name of the entry's command, without any keys or values. */
   nameOf(index: Index): string
 }
 
-/** A command that was due at some time. */
+/** A command that a timer has run. */
 export interface TimerRun {
   readonly command: string
-  /** Why it has failed, in words; undefined: it has not. */
+  /** The error message, or undefined if the command succeeded. */
   readonly failure: string | undefined
 }
 
-/** How much room a state takes. */
+/** The size of a state. */
 export interface MachineSize {
-  /** Bytes of a snapshot of it, about. */
+  /** The approximate size of a snapshot of the state. */
   readonly bytes: number
-  /** Bytes of memory that it holds, does not need, and will use before it takes more. */
+  /** Memory that the state machine has allocated but does not use, and that it will reuse before allocating more. */
   readonly spareBytes: number
 }
 
-/** What of a machine does not depend on its state. */
+/** The part of a state machine that does not depend on its state. */
 export interface MachineRules {
   /**
-   * Names the machine and the version of its semantics; members with different digests never share
-   * a log (D1).
+   * Identifies the state machine and the version of its semantics. Members with different digests never share a log
+   * (D1).
    */
   readonly digest: string
   /**
-   * All versions of the machine that this program has, oldest first, each as a digest; a new
-   * machine goes by the first of them. No such field: only `digest`. Once the programs of all
-   * members have a newer one, the group changes to it by an entry of its log, and `use` is called
-   * there. Until then every member can go back to an older program; afterwards one that lacks the
-   * version is refused by name.
+   * The digests of all versions that this program has, oldest first. A new state machine starts with the first.
+   * Default: only `digest`. Once every member's program has a newer version, the group switches to it with a log entry,
+   * at which `use` is called. Until then any member can be downgraded. Afterwards, a program that lacks the version is
+   * rejected with an error that names it.
    */
   readonly versions?: readonly string[]
-  /**
-   * What begins with which byte, for metrics that count by these names. No such field: calls are
-   * counted, and not told apart.
-   */
+  /** The names of operations and queries, for metrics. Without this field, calls are counted but not distinguished. */
   readonly names?: { readonly operations: OperationNames; readonly queries: OperationNames }
   /**
-   * Why the operation in [start, end) may not enter the log, or undefined. Depends on the bytes
-   * only, never on the state.
+   * Returns the reason why the operation in [start, end) may not enter the log, or undefined. The result depends only
+   * on the bytes, never on the state.
    */
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
-   * Whether this operation is refused only because the group goes by an older version. With this
-   * method a group changes its version when the first such operation comes, for there is no way back
-   * to older programs; without it, as soon as all members can.
+   * Whether this operation is rejected only because the group uses an older version. A switch prevents downgrades, so
+   * with this method a group switches only when the first such operation arrives. Without it, the group switches as
+   * soon as all members can.
    */
   needsNewer?(buffer: Uint8Array, start: number, end: number): boolean
   /**
-   * True: the group changes its version as soon as all members can, although there is `needsNewer`.
+   * If true, the group switches as soon as all members can, even though `needsNewer` is defined.
    * @internal
    */
   readonly switchesEagerly?: boolean
   /**
-   * Whether what this valid operation does depends on the log's time: then its entry is stamped
-   * with no time before it arrived. All entries of a record have the time at which that was begun,
-   * so an older one is closed first. No such method: no operation does.
+   * Whether this valid operation depends on the log's time. If so, its entry gets a time no earlier than its arrival.
+   * All entries of a record share the time at which the record was opened, so an older record is closed first. Without
+   * this method, no operation depends on the time.
    */
   readsTime?(buffer: Uint8Array, start: number, end: number): boolean
   /**
-   * Whether this valid operation is taken while disks or memory are nearly full: it removes something,
-   * or keeps what is there. Depends on the bytes only. No such method: none is.
+   * Whether this valid operation is admitted while the disk or memory is nearly full, because it removes data or only
+   * preserves existing data. The result depends only on the bytes. Without this method, no operation is admitted then.
    */
   needsNoRoom?(buffer: Uint8Array, start: number, end: number): boolean
   /**
@@ -174,12 +165,12 @@ export interface MachineRules {
    * @internal
    */
   readonly repeats?: RepeatRules | undefined
-  /** Why the query in [start, end) cannot be answered, or undefined. */
+  /** Returns the reason why the query in [start, end) cannot be answered, or undefined. */
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
-   * Why a token may not do this valid operation or ask this valid query, every part of it, or
-   * undefined. Depends on the bytes only. No such method: operations need `write` and queries `read`,
-   * and a token that is bound to prefixes may do nothing.
+   * Returns the reason why a token may not run this valid operation or query in its entirety, or undefined. The result
+   * depends only on the bytes. Without this method, operations need `write`, queries need `read`, and a token with
+   * prefixes may do nothing.
    */
   denialOf?(
     what: 'operation' | 'query',
@@ -188,26 +179,30 @@ export interface MachineRules {
     end: number,
     allowed: Allowed,
   ): NotAllowed | undefined
-  /** The same for a watch, see `ChangeSink`. No such method: it needs `read`, and no prefixes. */
+  /**
+   * Like `denialOf`, for a watch (see `ChangeSink`). Without this method, a watch needs `read` and a token without
+   * prefixes.
+   */
   denialOfWatch?(stream: number, exact: boolean, topic: Uint8Array, allowed: Allowed): NotAllowed | undefined
 }
 
 /**
- * What is replicated: deterministic, synchronous, without a clock or randomness. Every member
+ * A replicated state machine. It is deterministic and synchronous, and uses no clock or randomness. Every member
  * applies the same operations in the same order.
  */
 export interface StateMachine extends MachineRules {
   /**
-   * Why the present state refuses this valid operation, if older clients do not know that answer: they
-   * are told in words, before it enters the log. Where this says nothing they get the answer.
+   * Returns the reason why the current state rejects this valid operation, if older clients would not understand the
+   * regular reply. They then get this message before the operation enters the log. If the result is undefined, they get
+   * the regular reply.
    */
   refusalInWords?(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
-   * Applies the operation of entry `index` and writes its reply to `out`. Never throws on user
-   * data: the entry is durable at all members by then, and would stop them again at every recovery.
-   * The bytes are a view that is overwritten later: what is kept must be copied. `elapsedMs` is the
-   * log's time: milliseconds since genesis, the same at every replica, never going back. `asker`:
-   * undefined in an open cluster, and for an operator on a machine of the cluster.
+   * Applies the operation of entry `index` and writes its reply to `out`. It must never throw because of user data: the
+   * entry is durable on all members by then, and would stop them again at every recovery. The bytes are a view that is
+   * overwritten later, so copy anything that you keep. `elapsedMs` is the log's time in milliseconds since genesis,
+   * which is the same on every replica and never decreases. `asker` is undefined in an unsecured cluster, and for an
+   * operator on one of the cluster's hosts.
    */
   apply(
     index: Index,
@@ -219,83 +214,77 @@ export interface StateMachine extends MachineRules {
     changes: ChangeSink,
     asker?: Asker,
   ): void
-  /** How much the state holds, by fixed words, for metrics. Must be cheap. */
+  /** The number of objects in the state by kind, for metrics. The set of kinds is fixed. Must be cheap to read. */
   readonly counts?: Readonly<Record<string, number>>
   /**
-   * When the machine wants to be told the log's time next; Infinity or no such field: never. Asked
-   * after every apply and tick, so it must be cheap. The primary then logs an entry of its own:
-   * what ends by time ends at one index, identically everywhere.
+   * The log time at which the state machine next needs a `tick`. Infinity, or no such field, means never. It is read
+   * after every apply and tick, so it must be cheap. The primary logs a tick entry at that time, so an expiry happens
+   * at the same index on every replica.
    */
   readonly dueAt?: Millis
   /**
-   * The log's time is `elapsedMs` at entry `index`. Does a bounded amount of work; whatever is left
-   * over keeps `dueAt` in the past.
+   * Reports that the log's time is `elapsedMs` at entry `index`. It must do a bounded amount of work, and keep `dueAt`
+   * in the past if work remains.
    */
   tick?(index: Index, elapsedMs: Millis, changes: ChangeSink): void
   /**
-   * The commands that the newest tick ran, in their order. Nobody waits for an answer there, so the primary
-   * tells as an event which have failed. No such field: a tick runs none.
+   * The commands that the last tick has run, in order. No client waits for their replies, so the primary logs an event
+   * for each failure. Without this field, a tick runs no commands.
    */
   readonly timerRuns?: readonly TimerRun[]
   /**
-   * Answers a query from the present state and returns the version of what was read: the index of
-   * the newest entry the answer depends on (also when it says that nothing is there); 0: never
-   * written. An upper bound is allowed: the read waits longer.
+   * Answers a query from the current state. Returns the version of the data that was read: the index of the newest
+   * entry that the answer depends on, even if the answer is that nothing exists, or 0 if the data was never written. An
+   * upper bound is allowed, but makes the read wait longer.
    */
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index
   /**
-   * Whether the answer to this valid query would show what ended before the log's time was
-   * `elapsedMs`, though no tick has said so yet. Asked while one is overdue, because nobody leads:
-   * the read is then put off. No such method: it never is.
+   * Whether the answer to this valid query would show data that expired before the log time `elapsedMs`, although no
+   * tick has recorded that yet. It is called while a tick is overdue because there is no primary, and the read is then
+   * retried later. Without this method, the answer is always false.
    */
   isOver?(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean
   /**
-   * The machine goes by this one of its `versions` from now on, and `digest` names it. After an
-   * entry: its state stays, and what an older version made is the newer one's, converted if need
-   * be; deterministic as `apply`. Right before `setState`: the state to be loaded is of this
-   * version. What an older version admitted a newer one must apply, too. Needed where there are
-   * several. `index`: of the entry that says so.
+   * Switches to one of `versions`, which `digest` must return from now on. When called for a log entry, whose index is
+   * `index`, it keeps the state and converts it if necessary, as deterministically as `apply`. When called right before
+   * `setState`, it names the version of the state to be loaded. A newer version must apply every operation that an
+   * older one has admitted. Required if there are several versions.
    */
   use?(version: string, index?: Index): void
-  /** What an operator must know, of the group's state: all members say the same. */
+  /** A problem with the group's state that an operator must know about. All members report the same. */
   readonly problem?: string | undefined
   /** Describes a log entry that does not finish, and that an operator must skip before the group serves again. */
   readonly poisonedEntry?: { readonly index: Index; readonly message: string } | undefined
   /** Present if the machine runs untrusted code. The primary then applies entries before it replicates them. */
   readonly supervision?: Supervision
   /**
-   * How large the state is. Asked once a second, so it must be cheap. No such field: it is judged by
-   * the last snapshot and the log behind it.
+   * The size of the state. It is read once a second, so it must be cheap. Without this field, the size is estimated
+   * from the last snapshot and the log after it.
    */
   readonly size?: MachineSize
-  /**
-   * Members tell each other of these while the group serves. No such field: their states are compared only when
-   * somebody asks for it.
-   */
+  /** Hashes that the members compare continuously. Without this field, their states are compared only on request. */
   readonly deeds?: EntryDeeds | undefined
   /** Begins a capture. One at a time. */
   getState(): StateCapture
   /** Discards the state and begins to load another. */
   setState(): StateLoader
   /**
-   * What the machine remembers beside its state, for queries alone: of what was before, for instance.
-   * Members need not remember the same. Begins a capture of it, right before `getState`; it travels
-   * with snapshots. One at a time.
+   * Starts a capture of auxiliary data that only queries use, such as a history of earlier values. Members need not
+   * have the same data. It is called right before `getState`, one capture at a time, and the data travels with
+   * snapshots.
    */
   getMemories?(): StateCapture
-  /** Takes a piece of such a capture, between `setState` and the `finish` of its loader. */
+  /** Receives a piece of such a capture, between `setState` and the loader's `finish`. */
   addMemories?(piece: Uint8Array): void
   /** Hash of the whole state, for comparing members at one index (I9). */
   hash(): string
-  /**
-   * The same hash, in slices. No such method: `hash` is called, and everything else waits for it.
-   */
+  /** Computes the same hash in slices. Without this method, `hash` is called and blocks the replica meanwhile. */
   hashing?(): StateHashing
 }
 
 /**
- * Which operations are not finished by their reply (PROTOCOL 6, rule O3). Only the primary asks, and the
- * answers are no part of the replicated state.
+ * Identifies operations that their reply does not finish (PROTOCOL 6, rule O3). Only the primary calls these methods,
+ * and the results are not part of the replicated state.
  * @internal
  */
 export interface RepeatRules {

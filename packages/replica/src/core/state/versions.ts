@@ -1,26 +1,22 @@
-// By which rules entries are applied: the version of the state machine and of what records hold. A
-// group changes both by one entry of its log, so that every replica, every replay and every
-// snapshot goes by the rules that were in force at each index. A program that has several versions
-// names each of their pairs; what a group goes by is one such name, and stands wherever machines
-// are compared (D1).
+// The rules by which entries are applied: the state machine's version and the log format. A group changes both with one
+// log entry, so every replica, replay and snapshot uses the rules that were in force at each index. A program has a
+// name for each pair of version and format that it supports. A group's current version is one of these names, and it is
+// used wherever state machines are compared (D1).
 import { assert, InvariantError, type Index } from '@coppice/protocol'
 import type { StateMachine } from './state-machine.js'
 
-/**
- * What records could hold from the first release on. A later format may add kinds of runs to
- * record.ts.
- */
+/** The log format of release 0.1.0. A later format may add kinds of runs to record.ts. */
 export const FIRST_LOG_FORMAT = 2
-/** From this one on records hold tokens, and whose each clerk is (PROTOCOL 10). */
+/** From this format on, records can contain tokens and bind clerks to them (PROTOCOL 10). */
 export const TOKENS_LOG_FORMAT = 3
-/** From this one on a machine is told by whose token each operation is asked. */
+/** From this format on, a state machine is told the token of each operation. */
 export const ASKERS_LOG_FORMAT = 4
-/** The newest one that this program writes, once all members of its group read it. */
+/** The newest format that this program writes, once all members of its group can read it. */
 const NEWEST_LOG_FORMAT = ASKERS_LOG_FORMAT
 /** Records can hold aborts (supervision.ts). Only groups whose machine has `supervision` use this format. */
 export const ABORTS_LOG_FORMAT = 5
 
-/** Names are sent in fields of so many characters. */
+/** The length of the message fields that carry version names. */
 const MAX_NAME_CHARS = 64
 
 interface Version {
@@ -29,7 +25,7 @@ interface Version {
   readonly logFormat: number
 }
 
-/** The program is older than its group. */
+/** This program is older than its group's version. */
 export class UnknownVersionError extends InvariantError {
   constructor(name: string, has: readonly string[]) {
     super(`the group runs version ${name}, and this program has only ${has.join(', ')}`)
@@ -43,10 +39,10 @@ export class Versions {
   #needed = FIRST_LOG_FORMAT
   #switchIndex: Index = 0
   #needsMachine: boolean
-  /** What the group may change to, oldest first. */
+  /** The versions that the group may switch to, oldest first. */
   #newer: readonly Version[]
 
-  /** `machine`: one that goes by the version that its `digest` names. */
+  /** `machine` must currently use the version that its `digest` names. */
   constructor(machine: StateMachine, newestLogFormat = machine.supervision ? ABORTS_LOG_FORMAT : NEWEST_LOG_FORMAT) {
     const { digest, versions = [digest] } = machine
     this.#machine = machine
@@ -60,17 +56,17 @@ export class Versions {
     this.#newer = this.#findNewer()
   }
 
-  /** What the group goes by, after the last entry applied. */
+  /** The group's version after the last applied entry. */
   get current(): string {
     return this.#current.name
   }
 
-  /** The version of the machine in that. */
+  /** The state machine's part of that version. */
   get machine(): string {
     return this.#current.machine
   }
 
-  /** What an operator must know of the machine. */
+  /** A problem of the state machine that an operator must know about. */
   get problem(): string | undefined {
     return this.#machine.problem
   }
@@ -96,17 +92,17 @@ export class Versions {
     return this.#all.findIndex((each) => each.name === name) > this.#all.indexOf(this.#current)
   }
 
-  /** What records may hold now: those that wait for a newer format go on without it until then. */
+  /** The current log format. A feature that needs a newer format is unavailable until the switch. */
   get logFormat(): number {
     return this.#current.logFormat
   }
 
-  /** All that this program has, oldest first. */
+  /** All versions that this program supports, oldest first. */
   get names(): readonly string[] {
     return this.#all.map((each) => each.name)
   }
 
-  /** Something cannot be written before records have this format. */
+  /** Requests a switch, because an entry needs this log format. */
   need(logFormat: number): void {
     if (logFormat <= this.#needed) return
     this.#needed = logFormat
@@ -119,14 +115,14 @@ export class Versions {
     this.#newer = this.#findNewer()
   }
 
-  /** The newest that this program would have the group change to. */
+  /** The newest version that this program wants the group to switch to. */
   get next(): string | undefined {
     return this.#newer.at(-1)?.name
   }
 
   /**
-   * Whether another program than those of the first release is needed, or one with this version of
-   * the machine.
+   * Whether the group has left its first version, so that it needs a program newer than release 0.1.0 or one with this
+   * version of the state machine.
    */
   get hasSwitched(): boolean {
     return this.#current !== this.#all[0]
@@ -136,13 +132,13 @@ export class Versions {
     return this.#all.some((each) => each.name === name)
   }
 
-  /** The same, if all of these programs have it. */
+  /** Like `next`, but limited to versions that all of these programs support. */
   newestOf(programs: Iterable<readonly string[]>): string | undefined {
     const all = [...programs]
     return this.#newer.findLast(({ name }) => all.every((names) => names.includes(name)))?.name
   }
 
-  /** From the entry behind `index` on, or for the snapshot that is loaded next. */
+  /** Uses this version from the entry after `index` on, or for the snapshot that is loaded next. */
   use(name: string, index?: Index): void {
     const next = this.#all.find((each) => each.name === name)
     if (next === undefined) throw new UnknownVersionError(name, this.names)
@@ -155,8 +151,8 @@ export class Versions {
   }
 
   /**
-   * What something needs, for there is no way back to older programs. A machine that does not say
-   * what needs a newer version gets it at once.
+   * A switch prevents downgrades, so only versions that something needs are candidates. A state machine without
+   * `needsNewer` gets its newer version immediately.
    */
   #findNewer(): readonly Version[] {
     const { logFormat, machine } = this.#current

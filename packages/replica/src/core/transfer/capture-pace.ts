@@ -1,30 +1,27 @@
-// How fast a state is written to a snapshot (PROTOCOL 7): in step with the log, so that it costs
-// little at any moment and is complete before the next one is due.
+// Paces the writing of a snapshot (PROTOCOL 7) to the growth of the log, so that it costs little at any moment and is
+// complete before the next snapshot is due.
 import type { Millis } from '@coppice/protocol'
 
-/** A snapshot is complete before the log has grown by this part of what made it due. */
+/** A snapshot is complete before the log has grown by this fraction of the snapshot interval. */
 const PART_OF_INTERVAL = 2 / 3
-/** However little the log grows, so many bytes a millisecond. */
+/** The minimum rate, however little the log grows. */
 const MIN_BYTES_PER_MS = 1_049
 
 export class CapturePace {
   readonly #begunAt: Millis
-  /** Bytes of the state for one of the log. */
+  /** The bytes of state to capture for each byte that the log grows. */
   readonly #perLogByte: number
 
   /**
-   * `stateBytes`: about how large the state is. `intervalBytes`: growth of the log after which it
-   * is captured again.
+   * `stateBytes` is the approximate size of the state. `intervalBytes` is the log growth after which it is captured
+   * again.
    */
   constructor(begunAt: Millis, stateBytes: number, intervalBytes: number) {
     this.#begunAt = begunAt
     this.#perLogByte = stateBytes / (PART_OF_INTERVAL * intervalBytes)
   }
 
-  /**
-   * When the next piece is due, of a state of which `captured` bytes were taken while the log grew
-   * by `logBytes`.
-   */
+  /** Returns when the next piece is due, given that `captured` bytes were written while the log grew by `logBytes`. */
   dueAt(captured: number, logBytes: number): Millis {
     return this.#begunAt + (captured - this.#perLogByte * logBytes) / MIN_BYTES_PER_MS
   }

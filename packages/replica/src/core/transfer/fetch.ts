@@ -1,6 +1,5 @@
-// The target's side of a transfer (PROTOCOL 5): copies log records or a snapshot from another
-// replica to this disk, chunk by chunk. A chunk is asked for until it comes, and a source that does
-// not answer is replaced by the next.
+// The target's side of a transfer (PROTOCOL 5): copies log records or a snapshot from another replica to this disk,
+// chunk by chunk. Each chunk is requested until it arrives, and a source that does not answer is replaced by the next.
 import { DecodeError } from '@coppice/protocol'
 import type {
   Index,
@@ -25,30 +24,30 @@ import type { Snapshots } from './snapshots.js'
 type Refused = Extract<ReplicaToReplicaControl, { kind: 'fetchRefused' }>
 
 const RETRY_MS = 400
-/** Unanswered questions after which a half-fetched snapshot is given up. */
+/** After this many unanswered requests, a partly fetched snapshot is abandoned. */
 const MAX_SILENCES = 10
-/** Writes under way above which the next piece of log waits for the disk. */
+/** With more writes than this in flight, the next piece of log waits for the disk. */
 const MAX_WRITES = 4
 
 export interface Goal {
   readonly what: 'log' | 'snapshot'
-  /** Asked in turn; who is named later joins them. */
+  /** The sources are tried in turn. More can be added later. */
   readonly sources: NodeId[]
-  /** The log is brought to exactly this index; Infinity: as far as the source has committed. */
+  /** The log is fetched up to exactly this index. Infinity means up to the source's commit index. */
   readonly to: Index
   readonly committedOnly: boolean
-  /** Lineage that everything brought must agree with; undefined while learning. */
+  /** The lineage that all fetched data must match. Undefined while learning. */
   readonly lineage: Lineage | undefined
-  /** Beginning of the name under which a snapshot is stored here. */
+  /** The prefix of the name under which a snapshot is stored here. */
   readonly name: string
   /**
-   * Nobody needs the present state: it is given up for that of the snapshot, which is rebuilt as it
-   * comes.
+   * True if the current state is not needed. It is then discarded, and the snapshot's state is built as its chunks
+   * arrive.
    */
   readonly rebuild: boolean
   /** Replaces a diverged state: a snapshot at or above this index is taken even if the own log is longer. */
   readonly minIndex?: Index | undefined
-  /** The log is where it should be. A snapshot ends in `reload` instead. */
+  /** Called when the log has reached its goal. A snapshot transfer ends with a `reload` instead. */
   readonly done: () => void
   readonly failed: (reason: Refused['reason'] | 'invalid', detail: string) => void
 }
@@ -56,34 +55,29 @@ export interface Goal {
 const INVALID = 'invalid'
 
 export class Fetch {
-  /** Bytes brought for the present goal. */
+  /** The bytes fetched for the current goal. */
   bytes = 0
   readonly #s: Shared
   readonly #snapshots: Snapshots
   #goal: Goal | undefined
   #source = 0
-  /**
-   * Of the newest question; a repetition to the same source keeps it, so that the source knows it
-   * for one.
-   */
+  /** The id of the newest request. A retry to the same source keeps it, so that the source recognizes the retry. */
   #token = 0
-  /**
-   * Of the first question for what is wanted now: the answer of any source asked since is as good.
-   */
+  /** The id of the first request for the data that is needed now. An answer to any request since then is acceptable. */
   #firstToken = 0
-  /** The source said that its answer is under way. */
+  /** The source has reported that its answer is in flight. */
   #onItsWay = false
   #retryAt: Millis = Infinity
   #refusals = 0
   #silences = 0
-  /** The source said that it does not serve now. */
+  /** The source has reported that it cannot serve at the moment. */
   #notServing = false
-  /** Whom the newest question went to. */
+  /** The recipient of the newest request. */
   #asked: NodeId | '' = ''
   #incoming: IncomingSnapshot | undefined
-  /** What is on the disk of a snapshot that was being brought when the process before ended. */
+  /** The part of a snapshot that the previous process had fetched when it exited. */
   #left: UnfinishedSnapshot | undefined
-  /** The state of `#incoming` as far as it is here. */
+  /** The state built from the chunks of `#incoming` that have arrived. */
   #rebuild: Rebuild | undefined
 
   constructor(shared: Shared, snapshots: Snapshots) {
@@ -97,10 +91,7 @@ export class Fetch {
     return this.#goal !== undefined
   }
 
-  /**
-   * The newest question brought nothing so far: it had to be repeated, or the source does not
-   * serve.
-   */
+  /** True if the newest request has had no result so far: it had to be retried, or the source cannot serve. */
   get isFruitless(): boolean {
     return this.#silences > 0 || this.#notServing
   }
@@ -117,7 +108,7 @@ export class Fetch {
     this.#ask()
   }
 
-  /** Another server has it too: asked when those before do not answer. */
+  /** Adds a source, which is tried if the earlier ones do not answer. */
   alsoFrom(source: NodeId): void {
     const sources = this.#goal?.sources
     if (sources !== undefined && !sources.includes(source)) sources.push(source)
@@ -133,8 +124,7 @@ export class Fetch {
   onLogChunk(from: Sender, m: LogChunkMessage): void {
     const s = this.#s
     const goal = this.#answered(from, m.token)
-    // A large record may take longer than any pause between two questions, so a late answer is as
-    // welcome as a quick one.
+    // A large record may take longer than the retry interval, so a late answer is accepted too.
     if (goal === undefined || goal.what !== 'log' || m.from !== s.log.nextIndex) return
     let records: readonly CheckedRecord[]
     try {
@@ -154,7 +144,7 @@ export class Fetch {
         refusal = `the log switches to ${missed}, and this server lacks the version of the machine that ran before`
         break
       }
-      // Applied once the next question has left: the source reads and ships meanwhile.
+      // The record is applied after the next request has been sent, so that the source can read and send meanwhile.
       s.due.record(header, bytes)
       s.log.appended(firstIndex, firstIndex + entries, bytes.length, header.elapsedMs)
       lineage = lineageWith(lineage, header.epoch, firstIndex)
@@ -166,7 +156,7 @@ export class Fetch {
       writes.push({ kind: 'meta', meta: s.meta })
     }
     if (writes.length > 0) s.write(writes, s.log.nextIndex)
-    // What a source ships as committed in a running epoch is committed.
+    // Entries that a source in a running epoch sends as committed are committed.
     if (goal.committedOnly) s.commitUpTo(s.log.nextIndex)
     if (refusal !== undefined) return this.#fail(INVALID, refusal)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
@@ -196,7 +186,7 @@ export class Fetch {
     if (crc !== m.crc) return this.#fail(INVALID, `snapshot chunk ${m.chunk}: CRC is wrong`)
     const isFirst = this.#incoming === undefined
     if (isFirst) {
-      // Beyond what is wanted, of other entries, or of no use: a delta is shorter.
+      // The snapshot is beyond the goal, or is so old that a delta would be shorter.
       if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
         return this.#fail('noSnapshot', `snapshot at ${m.index} is too old to be useful`)
       }
@@ -207,14 +197,13 @@ export class Fetch {
       if (!s.versions.has(version))
         return this.#fail(INVALID, `the snapshot is of ${version}, this program has ${s.versions.names.join(', ')}`)
       this.#beginIncoming(goal, m, version)
-      // Nobody else has the rest of it.
+      // Only this source has the rest of the snapshot.
       this.#source = goal.sources.indexOf(from.id)
     }
     const incoming = this.#incoming!
     if (m.snapshotId !== incoming.origin.snapshotId) return
     if (!incoming.take(m.chunk)) {
-      // Here since before this process; what the first answer says of the others is what was
-      // wanted.
+      // An earlier process had fetched this chunk. The first answer was needed only to identify the snapshot.
       if (isFirst) this.#goOnOrInstall(goal, incoming)
       return
     }
@@ -230,8 +219,8 @@ export class Fetch {
   }
 
   /**
-   * The first chunk says which snapshot the source has: what a former process brought of it need
-   * not come again.
+   * The first chunk identifies the source's snapshot. Chunks of it that an earlier process has fetched are not fetched
+   * again.
    */
   #beginIncoming(goal: Goal, m: SnapshotChunkMessage, version: string): void {
     const s = this.#s
@@ -249,7 +238,7 @@ export class Fetch {
     this.#incoming = new IncomingSnapshot(ownId, origin, version, ++this.#token)
     this.#token = this.#incoming.tokensEnd
     if (resumed !== undefined) {
-      // Read back from the disk in the end, with the others.
+      // These chunks are read back from the disk at the end, together with the others.
       this.#incoming.found(resumed.have)
       s.event('transferResumed', { chunks: resumed.have.length, of: chunks })
     } else if (goal.rebuild) {
@@ -274,7 +263,7 @@ export class Fetch {
       this.#onItsWay = true
       return
     }
-    // The source has a newer snapshot by now: begin again with that.
+    // The source has a newer snapshot by now, so the transfer starts again with that.
     if (m.reason === 'noSnapshot') this.#dropIncoming()
     this.#nextSource(m.reason)
   }
@@ -287,7 +276,7 @@ export class Fetch {
     if (this.#goal === undefined || this.#s.now < this.#retryAt) return
     if (this.#onItsWay) return this.#askAgain()
     this.#silences++
-    // Half a snapshot is worth waiting for, but not for ever.
+    // A partly fetched snapshot is worth waiting for, but not forever.
     if (this.#incoming !== undefined && this.#silences > MAX_SILENCES) {
       this.#dropIncoming()
       this.#source++
@@ -303,7 +292,7 @@ export class Fetch {
     this.#rebuild = undefined
   }
 
-  /** Whether that could be done with what came; else the goal has failed. */
+  /** Runs `load`. If the fetched data is malformed, fails the goal and returns false. */
   #isSound(load: () => void): boolean {
     try {
       load()
@@ -333,7 +322,7 @@ export class Fetch {
     this.#put()
   }
 
-  /** The same question, to the same source or to another. */
+  /** Repeats the request, to the same source or to another. */
   #askAgain(): void {
     if (this.#asked !== this.#sourceId(this.#goal!)) this.#token++
     this.#put()
@@ -373,7 +362,7 @@ export class Fetch {
     this.#s.send(to, { kind: 'fetchSnapshot', group: this.#s.meta.group, token, snapshotId, chunk })
   }
 
-  /** Asks for what comes next, unless the disk is behind. */
+  /** Requests the next data, unless the disk is lagging. */
   #goOn(goal: Goal): void {
     if (this.#incoming !== undefined) return this.#goOnWith(goal, this.#incoming)
     const { disk } = this.#s
@@ -389,17 +378,15 @@ export class Fetch {
     const to = this.#sourceId(goal)
     this.#retryAt = this.#s.now + RETRY_MS
     for (let chunk = incoming.next(); chunk !== undefined; chunk = incoming.next()) this.#putChunk(to, incoming, chunk)
-    // All that was asked for is here, and waits for the disk.
+    // All requested chunks have arrived, and wait for the disk.
     if (incoming.missing().length === 0) this.#retryAt = Infinity
   }
 
-  /**
-   * This source cannot: the next one; when none can, the goal fails with what the last one said.
-   */
+  /** Moves on to the next source. If none can serve, the goal fails with the last source's reason. */
   #nextSource(reason: Refused['reason']): void {
     const goal = this.#goal!
     this.#refusals++
-    // A source that does not serve now may do so in a moment.
+    // A source that cannot serve now may be able to shortly.
     if (reason === 'notServing') return
     if (this.#refusals >= goal.sources.length) return this.#fail(reason, `no source has it (${reason})`)
     this.#source++
@@ -412,7 +399,7 @@ export class Fetch {
     goal.failed(reason, detail)
   }
 
-  /** The snapshot is whole: it replaces log and state in one atomic write; the promise is kept. */
+  /** The snapshot is complete. It replaces the log and the state in one atomic write, and the promise is preserved. */
   #install({ ownId, origin, version }: IncomingSnapshot): void {
     const s = this.#s
     const { index, chunks, totalBytes } = origin

@@ -1,30 +1,30 @@
-// Which chunks of a snapshot were asked for and which have arrived (PROTOCOL 5). A window of bytes
-// is under way at a time, in any order. Only missing chunks are asked for again, under the same
-// token, so that the source recognises a repetition.
+// Tracks which chunks of a snapshot have been requested and which have arrived (PROTOCOL 5). A window of bytes is in
+// flight at a time, in any order. Only missing chunks are requested again, with the same request id, so that the source
+// recognizes the retry.
 import { RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@coppice/protocol'
 import type { SnapshotOrigin } from '../io.js'
 
-/** Chunks of a window, however large or small they are. */
+/** Bounds the number of chunks in a window, whatever their size. */
 const MIN_CHUNKS = 4
 export const MAX_CHUNKS = 32
 
 export class IncomingSnapshot {
   /** Name under which it is stored here. */
   readonly ownId: string
-  /** What its first chunk said about it. */
+  /** The snapshot's description from its first chunk. */
   readonly origin: SnapshotOrigin
-  /** By which the group goes at its end. */
+  /** The group's version at the snapshot's index. */
   readonly version: string
   readonly #received = new RangeCounter(0)
-  /** All chunks below were asked for. */
+  /** All chunks below this number have been requested. */
   #asked = 0
   #writing = 0
   readonly #firstToken: number
-  /** Chunks asked for and not here yet, at the most (R6), and those that wait for this disk. */
+  /** The maximum number of chunks that are in flight (R6), and of those that wait for this disk. */
   readonly #mostUnderWay: number
   readonly #mostWriting: number
 
-  /** Its chunks are asked for under the tokens from `firstToken` on. */
+  /** The chunks are requested with ids from `firstToken` on. */
   constructor(ownId: string, origin: SnapshotOrigin, version: string, firstToken: number) {
     this.ownId = ownId
     this.origin = origin
@@ -39,23 +39,24 @@ export class IncomingSnapshot {
     return this.#received.low === this.origin.chunks
   }
 
-  /** Exclusive end of its tokens. */
+  /** The exclusive end of its request ids. */
   get tokensEnd(): number {
     return this.#firstToken + this.origin.chunks
   }
 
-  /** The token of the question for a chunk. */
+  /** The id of the request for a chunk. */
   tokenOf(chunk: number): number {
     return this.#firstToken + chunk
   }
 
-  /** These are on the disk already. */
+  /** Records chunks that are already on the disk. */
   found(chunks: readonly number[]): void {
     for (const chunk of chunks) this.#received.add(chunk, chunk + 1)
   }
 
   /**
-   * Notes a chunk, which goes to the disk now; false: it is here already, or none of this snapshot.
+   * Records a chunk that is about to be written. Returns false if it has arrived before or does not belong to this
+   * snapshot.
    */
   take(chunk: number): boolean {
     if (chunk >= this.origin.chunks || !this.#received.add(chunk, chunk + 1)) return false
@@ -63,22 +64,22 @@ export class IncomingSnapshot {
     return true
   }
 
-  /** One is on the disk. */
+  /** Called when a chunk has been written. */
   written(): void {
     this.#writing--
   }
 
-  /** The next chunk to ask for; undefined: enough are under way. */
+  /** Returns the next chunk to request, or undefined if enough are in flight. */
   next(): number | undefined {
     const { low } = this.#received
-    // What came unasked, or with the first answer, is not asked for.
+    // Skips chunks that arrived unrequested or with the first answer.
     while (this.#asked < this.origin.chunks && this.#received.has(this.#asked, this.#asked + 1)) this.#asked++
     const full = this.#asked - low >= this.#mostUnderWay || this.#writing > this.#mostWriting
     if (full || this.#asked >= this.origin.chunks) return undefined
     return this.#asked++
   }
 
-  /** Chunks that were asked for and are not here. */
+  /** The chunks that were requested and have not arrived. */
   missing(): number[] {
     const chunks: number[] = []
     for (const [from, to] of this.#received.holes(this.#asked))

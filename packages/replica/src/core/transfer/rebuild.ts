@@ -1,6 +1,6 @@
-// Rebuilds a state from the chunks of a snapshot while they arrive (PROTOCOL 5). It is used only
-// once the snapshot is committed on disk, and equals what recovery would read. The old state is
-// dropped first, so that two never stand in memory together.
+// Rebuilds a state from the chunks of a snapshot as they arrive (PROTOCOL 5). The state is used only once the snapshot
+// is committed on disk, and equals the state that recovery would load. The old state is dropped first, so that two are
+// never in memory together.
 import { assert } from '@coppice/protocol'
 import type { BytesPort } from '@coppice/protocol'
 import { TokenTable } from '../access/token-table.js'
@@ -17,11 +17,11 @@ export class Rebuild {
   readonly #tokens = new TokenTable()
   readonly #changes: ChangeLog
   readonly #loader: SnapshotLoader
-  /** Chunks behind one that is not here; no more than are under way. */
+  /** Chunks that arrived before an earlier one. There are at most as many as can be in flight. */
   readonly #early = new Map<number, Uint8Array>()
   #next = 0
 
-  /** `machine` loses its state, and goes by `version` from now on. */
+  /** `machine` loses its state, and uses `version` from now on. */
   constructor(
     machine: StateMachine,
     version: string,
@@ -37,8 +37,7 @@ export class Rebuild {
   }
 
   /**
-   * Takes a chunk, each once, in any order: they are loaded in theirs. Throws DecodeError on what
-   * no capture wrote.
+   * Accepts each chunk once, in any order, and loads them in their own order. Throws a DecodeError for malformed data.
    */
   add(chunk: number, bytes: Uint8Array): void {
     this.#early.set(chunk, bytes)
@@ -48,10 +47,7 @@ export class Rebuild {
     }
   }
 
-  /**
-   * All chunks are here: the state of the snapshot with this header. Throws DecodeError when it is
-   * not whole.
-   */
+  /** Returns the snapshot's state once all chunks have arrived. Throws a DecodeError if it is incomplete. */
   finish(header: SnapshotHeader): Rebuilt {
     assert(this.#next === header.chunks, `the snapshot has ${this.#next} of ${header.chunks} chunks`)
     this.#loader.finish(header.index)

@@ -1,4 +1,4 @@
-// Takes the pieces of a state-image.ts in their order: at recovery, and while a snapshot arrives.
+// Loads the pieces of a state image (state-image.ts) in order, during recovery or while a snapshot arrives.
 import { DecodeError, Reader } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { loadTokens } from '../access/token-image.js'
@@ -45,9 +45,9 @@ export class SnapshotLoader {
     }
   }
 
-  /** `index`: of the snapshot. */
+  /** `index` is the snapshot's. */
   finish(index: Index): void {
-    // One that was made before there were change logs knows no change below it.
+    // A snapshot from before change logs existed has no changes below its index.
     this.#changes.finish(this.#changesFloor ?? index)
     this.#machine.finish()
   }

@@ -1,6 +1,5 @@
-// Snapshots (PROTOCOL 5, 7): the state at one index, written piece by piece while entries go on
-// being applied. A snapshot is usable once its index is committed in the same epoch, so it never
-// holds what may be discarded.
+// Snapshots (PROTOCOL 5, 7): the state at one index, written piece by piece while entries continue to be applied. A
+// snapshot is usable once its index is committed in the same epoch, so it never contains entries that may be discarded.
 import type { Index, Lineage, Millis } from '@coppice/protocol'
 import { CapturePace } from './capture-pace.js'
 import type { DiskWrite } from '../io.js'
@@ -9,25 +8,22 @@ import type { Replication } from '../writes/replication.js'
 import type { Shared } from '../shared.js'
 import { StateImage } from './state-image.js'
 
-/** Chunks that go to the disk together: what one commit costs is shared by them. */
+/** This many chunks are written together, and share the cost of one commit. */
 const CHUNKS_PER_WRITE = 4
 
-/** Snapshots are due after so many times the bytes, more or less (half of it either way). */
+/** The snapshot interval varies randomly within this fraction of its length, half of it in each direction. */
 const STAGGER = 0.6
 
-/**
- * However large the state is, a snapshot waits for no more than so many times the configured bytes
- * of log.
- */
+/** However large the state is, the snapshot interval is at most this multiple of the configured log bytes. */
 const MAX_WAIT = 4
-/** While somebody is being shipped to, so many times. */
+/** The same multiple while another replica is copying from this one. */
 const MAX_PIN = 8
 
 interface Running {
   readonly snapshotId: string
   readonly index: Index
   readonly lineage: Lineage
-  /** By which the group goes at its end. */
+  /** The group's version at the snapshot's index. */
   readonly version: string
   readonly bytesWritten: number
   readonly image: StateImage
@@ -35,9 +31,9 @@ interface Running {
   captured: boolean
   chunks: number
   totalBytes: number
-  /** Chunks that wait for others to go to the disk with them. */
+  /** Chunks that wait to be written together. */
   gathered: SnapshotChunk[]
-  /** Chunks on their way to the disk. */
+  /** The number of chunks that are being written. */
   inFlight: number
 }
 
@@ -47,7 +43,7 @@ export class Snapshots {
   readonly #s: Shared
   readonly #replication: Replication
   #running: Running | undefined
-  /** Drawn anew for each: members whose logs are alike must not all write their states at once. */
+  /** Drawn again for each snapshot, so that members with identical logs do not all write their states at once. */
   #stagger = 1
 
   constructor(shared: Shared, replication: Replication) {
@@ -74,7 +70,7 @@ export class Snapshots {
     const run = this.#running
     if (run === undefined || this.#s.reloading || !this.#mayCapture(run)) return Infinity
     const dueAt = this.#pieceDueAt(run)
-    // Once it is due the driver gives it at the end of a turn.
+    // Once a piece is due, the driver sends `capture` at the end of a turn.
     return dueAt > this.#s.now ? dueAt : Infinity
   }
 
@@ -100,14 +96,14 @@ export class Snapshots {
   }
 
   /**
-   * D6: a new snapshot replaces the one that is being fetched and cuts the log that is needed after
-   * it. Under steady writes a learner that is a little slower than those would begin anew for ever.
+   * D6: a new snapshot would replace the one that is being fetched, and compact the log that is needed after it. Under
+   * steady writes, a slightly slower learner would then restart forever.
    */
   get #shipping(): boolean {
     return this.#s.now < this.#s.shippingUntil
   }
 
-  /** Idle time: begins a capture, or takes one piece of it. */
+  /** Uses idle time to start a capture, or to write one piece of it. */
   capture(): void {
     if (!this.wantsCapture) return
     if (this.#running === undefined) return this.#begin()
@@ -135,26 +131,23 @@ export class Snapshots {
     })
   }
 
-  /**
-   * Makes the snapshot the one to recover from, once it is whole on disk and everything in it is
-   * committed.
-   */
+  /** Makes the snapshot the one to recover from, once it is complete on disk and all its entries are committed. */
   maybeCommit(): void {
     const s = this.#s
     const run = this.#running
     if (run === undefined || !run.captured || run.inFlight > 0) return
-    if (s.reloading) return // the log it belongs to was cut or replaced
+    if (s.reloading) return // Its log was truncated or replaced.
     if (s.commitIndex < run.index) return // usable only once commitIndex ≥ n
-    // What was begun before the transfer waits for its end; commits come by here.
+    // A snapshot that was started before a transfer waits for the transfer to end. Every commit checks again.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
     const { snapshotId, index, lineage, chunks, totalBytes, version } = run
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version }
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
-    // A sealed log is pinned for those who must catch up (D6).
+    // A sealed log is retained for replicas that must catch up (D6).
     const cut = s.sealed ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
     if (cut > s.log.base) {
-      // Shipped from until the snapshot that replaces it is there.
+      // The old entries remain available for transfers until the snapshot that replaces them is durable.
       s.write(
         [
           { kind: 'snapshotCommit', header },
@@ -170,10 +163,7 @@ export class Snapshots {
     s.event('snapshotCommitted', { index, chunks, bytes: totalBytes })
   }
 
-  /**
-   * The epoch ends here: what is not committed by now may be discarded, and a snapshot that holds
-   * it with it.
-   */
+  /** The epoch ends here. Uncommitted entries may be discarded, and so may a snapshot that contains them. */
   endEpoch(): void {
     if (this.#running !== undefined && this.#s.commitIndex < this.#running.index)
       this.discard('sealed before it was committed')

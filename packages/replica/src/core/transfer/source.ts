@@ -1,5 +1,5 @@
-// The source's side of a transfer (PROTOCOL 5 D6, R6): reads log and snapshot from disk and ships
-// them, one chunk for each question.
+// The source's side of a transfer (PROTOCOL 5 D6, R6): reads the log and the snapshot from disk, and sends one chunk
+// per request.
 import { backoffMs, GENESIS_NEXT, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { MAX_CHUNKS } from './incoming-snapshot.js'
@@ -15,35 +15,32 @@ interface Question {
   readonly token: number
   readonly limit: Index
 }
-/**
- * What was shipped this way is under way for so long at the least; the same question meanwhile
- * brings no second copy.
- */
+/** A sent chunk counts as in flight for at least this long. A repeated request gets no second copy meanwhile. */
 const SHIPPING_MS = 400
-/** Bytes a link ships in a millisecond, when nothing holds it up. */
+/** The assumed throughput of an uncongested link. */
 const SHIPPED_BYTES_PER_MS = 16 * 1024
 
-/** A question of a peer; a repetition has the same token. */
+/** A request from a peer. A retry has the same id. */
 interface Asked {
-  /** Until then its answer is taken to be under way; Infinity: it is still being read. */
+  /** The answer counts as in flight until this time. Infinity while it is still being read. */
   until: Millis
   repeated: number
 }
-/** Questions under way at the disk; above that they are dropped and asked again. */
+/** The maximum number of requests that wait for the disk. Further ones are dropped, and the peer retries them. */
 const MAX_QUESTIONS = 8 * MAX_CHUNKS
-/** Questions of one peer that are known when they are repeated: more than it has under way. */
+/**
+ * The number of a peer's requests that are remembered to recognize retries. It exceeds the number that a peer has in
+ * flight.
+ */
 const MAX_REMEMBERED = 2 * MAX_CHUNKS
 const MAX_DOUBLINGS = 4
-/**
- * Who asked comes back for more within this time, and that of rebuilding its state from the
- * snapshot.
- */
+/** A peer is expected to ask for more within this time, plus the time to rebuild its state from the snapshot. */
 const PIN_MS = 10_000
 
 export class TransferSource {
   readonly #s: Shared
   readonly #questions = new Map<number, Question>()
-  /** By peer, its newest questions. */
+  /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
   #token = 0
 
@@ -55,7 +52,7 @@ export class TransferSource {
     const s = this.#s
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
-    // A store that is being rebuilt, or that never was in an epoch, is nobody's source.
+    // A store that is being rebuilt, or that has never been in an epoch, cannot be a source.
     if (s.reloading || s.meta.epoch === 0) return this.#refuse(from.id, m.token, 'notServing')
     // D2: uncommitted entries are shipped only as far as they are frozen.
     if (!m.committedOnly && !s.sealed && m.to > s.meta.start) return this.#refuse(from.id, m.token, 'notServing')
@@ -64,7 +61,7 @@ export class TransferSource {
     s.shipUntil(s.now + PIN_MS)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
     if (this.#needsSnapshot(m)) return this.#refuse(from.id, m.token, 'compacted')
-    // The entry before must be the same on both sides, else what follows is another history.
+    // The preceding entry must be the same on both sides. Otherwise the logs have different histories.
     if (m.from > s.log.nextIndex || s.epochAt(m.from - 1) !== m.fromEpoch)
       return this.#refuse(from.id, m.token, 'mismatch')
     const have = m.committedOnly ? Math.min(s.commitIndex, s.disk.durableIndex) : s.disk.durableIndex
@@ -98,7 +95,7 @@ export class TransferSource {
     const q = this.#take(input.token)
     if (q === undefined) return
     const { from, next, records } = input
-    // Cut away meanwhile.
+    // The log was compacted in the meantime.
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
     this.#s.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records })
@@ -147,7 +144,8 @@ export class TransferSource {
   }
 
   /**
-   * It began to learn before the group changed its version, and would stop at what it cannot read.
+   * Returns true for an older peer that started learning before the group switched its version. It would fail on
+   * entries that it cannot read.
    */
   #isTooOld(from: Sender): boolean {
     const s = this.#s
@@ -156,7 +154,7 @@ export class TransferSource {
     return s.versions.hasSwitched
   }
 
-  /** A second copy would only delay the first. Whoever asks hears at once that it comes. */
+  /** A second copy would only delay the first, so a repeated request is told that the answer is in flight. */
   #underWay(peer: NodeId, token: number): boolean {
     const asked = this.#asked.get(peer)?.get(token)
     return asked !== undefined && this.#s.now < asked.until
@@ -165,7 +163,7 @@ export class TransferSource {
   #shipped(q: Question, bytes: number): void {
     const asked = this.#asked.get(q.peer)?.get(q.token)
     if (asked === undefined) return
-    // Asked again after all, the link is slower than was thought.
+    // If the request is repeated anyway, the link is slower than assumed.
     const factor = backoffMs(Math.min(asked.repeated++, MAX_DOUBLINGS), 1)
     asked.until = this.#s.now + (SHIPPING_MS + bytes / SHIPPED_BYTES_PER_MS) * factor
   }

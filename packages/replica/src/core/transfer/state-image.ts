@@ -1,5 +1,6 @@
-// A whole replicated state at one index, given out in pieces while entries go on being applied: the
-// log's time, clerks, tokens, the latest changes and the machine. snapshot-loader.ts takes them.
+// An image of the whole replicated state at one index, which is read in pieces while entries continue to be applied. It
+// contains the log's time, the clerks, the tokens, the latest changes and the state machine. snapshot-loader.ts loads
+// the pieces.
 import { CHUNK_BYTES, Writer } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { TokenCapture } from '../access/token-image.js'
@@ -9,17 +10,14 @@ import type { ClerkTable, TableCapture } from '../state/exactly-once.js'
 import type { StateCapture, StateMachine } from '../state/state-machine.js'
 import { SpareBytes } from './spare-bytes.js'
 
-/**
- * Bytes captured in one go: making a piece holds up everything else, so it is less than what
- * travels well.
- */
+/** The bytes captured at a time. Capturing blocks the event loop, so a piece is smaller than a transfer chunk. */
 const PIECE_BYTES = CHUNK_BYTES / 2
-/** A piece, its kind and the value that made it longer, when that is a small one. */
+/** The size of a piece with its kind byte and a small value that overshoots the limit. */
 const USUAL_PIECE_BYTES = PIECE_BYTES + 4_096
 
 /**
- * Comes first, and again with each piece of what the machine remembers beside its state: programs that
- * know of no memories read the numbers before it and pass over the rest.
+ * The first piece. It is repeated before each piece of the state machine's auxiliary data (`getMemories`), because
+ * older programs read its leading numbers and skip the rest.
  */
 export const PIECE_PRELUDE = 0
 export const PIECE_TABLE = 1
@@ -28,7 +26,7 @@ export const PIECE_CHANGES = 3
 /** Since log format 3, where there are tokens. */
 export const PIECE_TOKENS = 4
 
-/** All that a replica's state is made of. */
+/** All parts of a replica's state. */
 export interface WholeState {
   readonly table: ClerkTable
   readonly tokens: TokenTable
@@ -50,7 +48,7 @@ export class StateImage {
   readonly #parts: Part[]
   #prelude: Uint8Array | undefined
 
-  /** Of `state` as it is now, after all entries below `end`. One at a time. */
+  /** Captures `state` as it is now, after all entries below `end`. Only one image can be open at a time. */
   constructor(state: WholeState, end: Index, elapsedMs: Millis, bytes: BytesPort) {
     const { table, tokens, changes, machine } = state
     const prelude = preludeOf(elapsedMs, changes.floor)
@@ -78,7 +76,7 @@ export class StateImage {
     ]
   }
 
-  /** The next piece; undefined: that was all. */
+  /** Returns the next piece, or undefined at the end. */
   next(): Uint8Array | undefined {
     const prelude = this.#prelude
     this.#prelude = undefined
@@ -92,12 +90,12 @@ export class StateImage {
     return undefined
   }
 
-  /** Nobody reads this piece any more. */
+  /** Recycles a piece that is no longer in use. */
   giveBack(piece: Uint8Array): void {
     this.#memory.giveBack(piece)
   }
 
-  /** Ends it early. */
+  /** Ends the capture early. */
   release(): void {
     this.#table.release()
     this.#changes.release()

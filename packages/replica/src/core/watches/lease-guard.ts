@@ -1,11 +1,11 @@
-// Watchers with a token are told under a valid lease, or once in each round of pings (PROTOCOL 10):
-// a member that the group goes on without would not hear that the token was revoked.
+// Watchers with a token are notified only under a valid lease, or once per ping round (PROTOCOL 10). A member that has
+// been removed from the group would not learn that a token was revoked.
 import type { Millis } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
 import type { Shared } from '../shared.js'
 
-/** After a round that failed the next one begins so much later, ms. */
+/** The delay before the next round after a failed one, in milliseconds. */
 const PAUSE_MS = 100
 
 export class WatchLeaseGuard {
@@ -21,22 +21,22 @@ export class WatchLeaseGuard {
     this.#ping = ping
   }
 
-  /** It is not worth a try now: a round is under way, or has just failed. */
+  /** True if trying now is pointless, because a round is in flight or has just failed. */
   get waits(): boolean {
     return this.#state === 'asked' || this.#s.now < this.#askAt
   }
 
-  /** When to try again after a failure; Infinity: there was none. */
+  /** The time of the next attempt after a failure, or Infinity if there was none. */
   get wakeAt(): Millis {
     return this.#askAt > this.#s.now ? this.#askAt : Infinity
   }
 
-  /** Nothing is told at once: a round says nothing of what comes later. */
+  /** Discards an unused confirmation, because a round proves nothing about later changes. */
   drop(): void {
     if (this.#state === 'confirmed') this.#state = 'none'
   }
 
-  /** Whether something may be told now; if not, a round begins. */
+  /** Returns true if watchers may be notified now. Otherwise it starts a round. */
   take(): boolean {
     const s = this.#s
     if (!s.access.callers.anyAsked || this.#lease.valid(s.now)) return true

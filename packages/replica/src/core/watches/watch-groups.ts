@@ -1,6 +1,5 @@
-// Watchers of the same topic or prefix form a group. A change finds its groups by one look-up for
-// its topic and one for each watched length of prefix, and its message is put together once per
-// group.
+// Watchers of the same topic or prefix form a group. A change finds its groups with one lookup for its topic and one
+// for each watched prefix length, and its message is assembled once per group.
 import {
   CHANGE_HEADER_BYTES,
   changeStream,
@@ -16,17 +15,17 @@ export class Watch {
   readonly connection: ConnectionId
   readonly watchId: number
   readonly group: WatchGroup
-  /** All its changes below are told; of this entry, perhaps the first ones. */
+  /** All changes below this index have been sent, and possibly the first changes of this entry. */
   next: Index
-  /** The same as a place in the change log; its own while it is behind. */
+  /** The same point as a position in the change log. It is kept up to date only while the watch lags. */
   at: Position = 0
-  /** Bytes that may be sent to it; one message may go beyond. */
+  /** The bytes that may still be sent to the watcher. One message may exceed this. */
   credit: number
   /** Bytes sent and not consumed. */
   underWay = 0
   /**
-   * Ahead: begins above what was looked at. Live: told of what is new. Behind: is served from the
-   * log. Blocked: has no credit.
+   * `ahead`: starts above the scanned changes. `live`: receives new changes. `behind`: catches up from the change log.
+   * `blocked`: has no credit.
    */
   state: 'ahead' | 'live' | 'behind' | 'blocked' = 'ahead'
 
@@ -45,11 +44,11 @@ export interface WatchGroup {
   readonly exact: boolean
   readonly topic: Uint8Array
   readonly live: Set<Watch>
-  /** All its watchers. */
+  /** The number of watchers in the group. */
   members: number
-  /** What its live ones are to be told. */
+  /** The changes to send to the group's live watchers. */
   batch: Writer | undefined
-  /** The same, of one large change, where it lies. */
+  /** Like `batch`, for one large change that is sent without a copy. */
   large: Ops | undefined
 }
 
@@ -57,7 +56,7 @@ export interface WatchGroup {
 interface StreamGroups {
   readonly exact: Map<string, WatchGroup>
   readonly prefixes: Map<string, WatchGroup>
-  /** How many prefixes there are of each length, shortest first. */
+  /** The number of prefixes of each length, shortest first. */
   lengths: { readonly length: number; count: number }[]
 }
 
@@ -77,14 +76,14 @@ export class WatchGroups {
   readonly #byStream = new Map<number, StreamGroups>()
   #touched: WatchGroup[] = []
   readonly #matched: WatchGroup[] = []
-  /** A large change goes alone. */
+  /** A large change is sent on its own. */
   #full = false
 
   constructor(bytes: BytesPort) {
     this.#bytes = bytes
   }
 
-  /** The group of those who watch this; the bytes of the topic are copied. */
+  /** Returns the group for this topic or prefix. The topic's bytes are copied. */
   join(stream: number, exact: boolean, topic: Uint8Array): WatchGroup {
     let groups = this.#byStream.get(stream)
     if (groups === undefined) {
@@ -112,7 +111,7 @@ export class WatchGroups {
     return group
   }
 
-  /** One of its watchers is gone. */
+  /** Removes one watcher from its group. */
   leave(group: WatchGroup): void {
     if (--group.members > 0) return
     const groups = this.#byStream.get(group.stream)!
@@ -126,8 +125,8 @@ export class WatchGroups {
   }
 
   /**
-   * Adds the change in [start, end) to what its live watchers are to be told; false: what was
-   * gathered must be taken before.
+   * Adds the change in [start, end) to the batches of its live watchers. Returns false if the current batches must be
+   * taken first.
    */
   add(b: Uint8Array, start: number, end: number): boolean {
     if (this.#full) return false
@@ -145,7 +144,7 @@ export class WatchGroups {
     return true
   }
 
-  /** The groups that have something to be told; what it is comes from `takeBatch`. */
+  /** Returns the groups that have changes to send. `takeBatch` returns those changes. */
   takeTouched(): readonly WatchGroup[] {
     const touched = this.#touched
     this.#touched = []
@@ -170,7 +169,7 @@ export class WatchGroups {
   }
 }
 
-/** What a group is to be told; the bytes are the receiver's. */
+/** Returns a group's batch of changes. The caller owns the bytes. */
 export function takeBatch(group: WatchGroup): Ops {
   const { batch, large } = group
   group.batch = group.large = undefined

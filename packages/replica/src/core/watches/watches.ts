@@ -1,6 +1,6 @@
-// Watches at this replica: everybody who asked for a topic is told every committed change of it
-// once, in order (I7). A watcher that falls behind or begins in the past catches up in bounded
-// pieces, and one that does not read costs no memory.
+// The watches at this replica. Every watcher of a topic receives each committed change of it once, in order (I7). A
+// watcher that lags or starts in the past catches up in bounded pieces, and one that does not read uses no memory
+// (backpressure).
 import {
   CHANGE_LOG_BYTES,
   FRAGMENT_BYTES,
@@ -32,25 +32,25 @@ import { WatchLeaseGuard } from './lease-guard.js'
 import { isOf, takeBatch, Watch, WatchGroups } from './watch-groups.js'
 import type { WatchGroup } from './watch-groups.js'
 
-/** Changes looked at in one go; then other inputs have their turn. */
+/** The bytes of changes that are scanned in one step, before other inputs get their turn. */
 const SCAN_BYTES = 1024 * 1024
-/** Watchers that catch up, served in one go. */
+/** The number of lagging watchers that are served in one step. */
 const SERVED_AT_ONCE = 256
-/** A watcher nobody wrote for is told how far it has come so seldom, ms, … */
+/** A watcher without changes gets a progress notification at this interval, in milliseconds, … */
 const PROGRESS_EVERY_MS = 10_000
-/** … or after so many bytes of others' changes: it must not fall behind what is kept. */
+/** … or after this many bytes of other changes, so that its position stays within the retained changes. */
 const PROGRESS_EVERY_BYTES = CHANGE_LOG_BYTES / 8
-/** Reports without an answer after which a replica without a lease may be cut off. */
+/** After this many unanswered reports, a replica without a lease may be partitioned. */
 const MAX_UNANSWERED = 8
 /**
- * A replica that is in no running epoch, or may be cut off, for so long sends its watchers
- * elsewhere, ms.
+ * A replica that has been outside a running epoch, or possibly partitioned, for this many milliseconds redirects its
+ * watchers.
  */
 const TIMEOUT_MS = 3_000
 
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 
-/** What was read for one watcher that catches up, for the next one that wants the same. */
+/** Changes that were read for one lagging watcher, cached for the next one that needs the same. */
 interface Piece {
   readonly group: WatchGroup
   readonly from: Position
@@ -69,26 +69,26 @@ export class Watches {
   readonly #right: WatchLeaseGuard
   readonly #byConnection = new Map<ConnectionId, Map<number, Watch>>()
   #count = 0
-  /** Watchers that are told of new changes as these are committed. */
+  /** The number of watchers that receive new changes as they are committed. */
   #live = 0
-  /** All changes below were looked at for the live ones … */
+  /** All changes below this position have been scanned for the live watchers … */
   #head: Position = 0
   /** … and all entries below this index. */
   #headIndex: Index = 0
-  /** More is committed than was looked at in one go. */
+  /** True if more changes are committed than the last step has scanned. */
   #stoppedEarly = false
-  /** Somebody began to watch since the last telling. */
+  /** True if a watch has started since the last delivery. */
   #hasNew = false
   /** Watchers that may be served changes below the head, in turn. */
   readonly #behind = new Set<Watch>()
   /** Watchers that begin above the head. */
   readonly #ahead = new Set<Watch>()
-  /** Behind with credit, but too much is under way to all. */
+  /** Lagging watchers that have credit, but wait because too many bytes are in flight overall. */
   readonly #held = new Set<Watch>()
   #underWay = 0
   #progressAt: Millis = 0
   #progressFrom: Position = 0
-  /** When this replica last was in a running epoch and not cut off. */
+  /** The last time at which this replica was in a running epoch and not partitioned. */
   #fineAt: Millis = 0
 
   constructor(shared: Shared, lease: Lease, reporter: Reporter, ping: Ping) {
@@ -105,12 +105,12 @@ export class Watches {
     return this.#count
   }
 
-  /** Those that have not taken what there is for them. */
+  /** The number of watchers with undelivered changes. */
   get slow(): number {
     return this.#count - this.#live - this.#ahead.size
   }
 
-  /** How many watches the connection with the most of them has. */
+  /** The highest number of watches on one connection. */
   get mostOfOne(): number {
     let most = 0
     for (const own of this.#byConnection.values()) most = Math.max(most, own.size)
@@ -129,36 +129,36 @@ export class Watches {
     this.#byConnection.set(connection, own.set(m.watchId, watch))
     this.#count++
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)
-    // "Now" is asked as a read is, and so is what a token allows: by a lease that is valid after the
-    // question arrived, or else by a round of pings.
+    // Like a read, determining the current position and the token's permissions needs a lease that is valid after the
+    // request arrived, or a ping round.
     else if (this.#lease.valid(s.now)) this.#begin(watch)
     else this.#ping.join((outcome) => this.#onRound(watch, outcome))
   }
 
   #onRound(watch: Watch, outcome: PingOutcome): void {
-    // It may have ended meanwhile.
+    // The watch may have ended in the meantime.
     if (this.#byConnection.get(watch.connection)?.get(watch.watchId) !== watch) return
     if (outcome === 'confirmed') this.#begin(watch)
     else this.#end(watch, 'moved', 0)
   }
 
   /**
-   * This replica is current. Every acknowledged operation is below the end of any member's log, while
-   * its epoch is the running one.
+   * Called when this replica is known to be current. While its epoch is the running one, every acknowledged operation
+   * is below the end of every member's log.
    */
   #begin(watch: Watch): void {
     if (this.#endIfDenied(watch)) return
     this.#beginAt(watch, watch.next > 0 ? watch.next : this.#s.log.nextIndex)
   }
 
-  /** Some tokens are over, and with them their watches. */
+  /** Ends the watches whose tokens are no longer valid. */
   recheck(): void {
     const { access } = this.#s
     const over = [...this.#byConnection.keys()].filter((each) => access.permitOf(each).refusal !== undefined)
     for (const connection of over) this.recheckOf(connection)
   }
 
-  /** The same for one caller, who may show another token than before. */
+  /** Like `recheck`, for one caller that may have presented a different token. */
   recheckOf(connection: ConnectionId): void {
     for (const watch of [...(this.#byConnection.get(connection)?.values() ?? [])]) this.#endIfDenied(watch)
   }
@@ -169,7 +169,7 @@ export class Watches {
     const { refusal, allowed, dep } = access.permitOf(watch.connection)
     const denied = refusal ?? (allowed === undefined ? undefined : refusalOfWatch(rules, stream, exact, topic, allowed))
     if (denied === undefined) return false
-    // What is not committed may be undone: whoever watches asks again, and hears what came of it.
+    // A denial that depends on an uncommitted entry may be undone, so the watcher is told to ask again.
     this.#end(watch, dep > commitIndex ? 'moved' : 'denied', 0)
     return true
   }
@@ -186,7 +186,7 @@ export class Watches {
 
   onCredit(connection: ConnectionId, m: CreditMessage): void {
     const watch = this.#byConnection.get(connection)?.get(m.watchId)
-    // It ended meanwhile.
+    // The watch has ended in the meantime.
     if (watch === undefined) return
     watch.credit = Math.min(watch.credit + m.bytes, MAX_WATCH_WINDOW_BYTES)
     const consumed = Math.min(m.bytes, watch.underWay)
@@ -205,14 +205,14 @@ export class Watches {
     for (const watch of own.values()) this.#forget(watch)
   }
 
-  /** There is something to tell, once what this turn made has left. */
+  /** Whether there are changes to deliver after this turn's messages have been sent. */
   get wantsTelling(): boolean {
     if (this.#count === 0 || this.#right.waits) return false
     if (this.#behind.size > 0 || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
     return this.#s.commitIndex > this.#headIndex
   }
 
-  /** Tells what is committed, a bounded part of it. What is due was applied. */
+  /** Delivers a bounded part of the committed changes. All pending entries must have been applied. */
   tell(): void {
     if (!this.wantsTelling || !this.#right.take()) return
     this.#hasNew = false
@@ -243,8 +243,8 @@ export class Watches {
   }
 
   /**
-   * After each step: a state that is replaced, and a replica that the group goes on without, tell
-   * nobody anything.
+   * Called after each step. A replica whose state is being replaced, or that has been removed from the group, delivers
+   * nothing.
    */
   settle(): void {
     if (this.#count > 0 && (this.#s.reloading || this.#s.stateless || this.#isLeftOut())) this.#endAll()
@@ -267,7 +267,7 @@ export class Watches {
     return this.#held.size > 0 && this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
-  /** Moves the head over what was committed, and tells the live ones. */
+  /** Moves the head over the committed changes, and notifies the live watchers. */
   #advance(): void {
     const s = this.#s
     const log = this.#log
@@ -279,7 +279,7 @@ export class Watches {
       this.#progressFrom = this.#head
       return
     }
-    // More came in one go than is kept.
+    // More changes arrived at once than the change log retains.
     if (this.#head < log.start) {
       for (const watch of this.#all()) if (watch.state === 'live') this.#compacted(watch)
       this.#head = log.start
@@ -289,13 +289,13 @@ export class Watches {
       const from = this.#head
       let full = false
       const to = log.scan(from, log.end, left, (chunk, start, end, index) => {
-        if (index >= commitIndex) return false // I7: only what is committed leaves
+        if (index >= commitIndex) return false // I7: only committed changes are sent.
         full = !this.#groups.add(chunk, start, end)
         return !full
       })
       this.#head = to
       left -= to - from
-      // It stopped at a change that is not committed, or behind the last one.
+      // The scan has stopped at an uncommitted change, or after the last change.
       const done = to === log.end || (!full && log.indexAt(to) >= commitIndex)
       this.#headIndex = done ? commitIndex : log.indexAt(to)
       this.#stoppedEarly = !done
@@ -315,7 +315,7 @@ export class Watches {
     }
   }
 
-  /** Those whose beginning the head has reached. */
+  /** Activates the watches whose start the head has reached. */
   #meet(): void {
     for (const watch of this.#ahead) {
       if (this.#headIndex < watch.next) continue
@@ -330,7 +330,7 @@ export class Watches {
     }
   }
 
-  /** Serves those who are behind, each one message in turn. */
+  /** Serves the lagging watchers in turn, one message each. */
   #catchUp(): void {
     let left = SCAN_BYTES
     let served = 0
@@ -356,7 +356,7 @@ export class Watches {
     }
   }
 
-  /** The next changes of a group, about one message of them. */
+  /** Reads about one message of a group's next changes. */
   #read(group: WatchGroup, from: Position, maxBytes: number): Piece {
     const out = new Writer(256)
     let large: Ops | undefined
@@ -376,8 +376,7 @@ export class Watches {
 
   #maySend(watch: Watch): boolean {
     if (watch.credit <= 0) return false
-    // Less than a portion may have been consumed and not told yet: who waited for that would wait
-    // for ever.
+    // A watcher reports consumed bytes only in whole portions, so waiting for a smaller remainder would never end.
     return watch.underWay < WATCH_CREDIT_BYTES || this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
@@ -392,7 +391,7 @@ export class Watches {
     this.#s.reply(connection, { kind: 'changes', watchId, epoch: this.#s.meta.epoch, next, changes })
   }
 
-  /** It has caught up, and hears so. */
+  /** The watcher has caught up, and is notified of that. */
   #goLive(watch: Watch): void {
     watch.state = 'live'
     watch.group.live.add(watch)
@@ -412,7 +411,7 @@ export class Watches {
     this.#behind.add(watch)
   }
 
-  /** It waits until it has consumed something, or others have. */
+  /** The watcher waits until it, or other watchers, have consumed some bytes. */
   #block(watch: Watch, at: Position): void {
     this.#leaveLive(watch)
     watch.at = at
@@ -420,7 +419,7 @@ export class Watches {
     if (watch.credit > 0) this.#held.add(watch)
   }
 
-  /** Tells those for whom nothing was lately how far they are. */
+  /** Sends progress notifications to the watchers that have had no recent changes. */
   #tellProgress(): void {
     for (const watch of this.#all())
       if (watch.state === 'live' && watch.at < this.#head) this.#send(watch, NOTHING, this.#headIndex, this.#head)

@@ -12,7 +12,7 @@ import type { AppendMessage, CommitMessage, Index, Millis, NodeId, RecordHeader,
 import type { Shared } from '../shared.js'
 import type { StateHash } from './state-hash.js'
 
-/** Ranges that an ack tells of; what is above them is sent again. */
+/** The maximum number of ranges in an ack. Entries above them are sent again. */
 const MAX_TOLD_RANGES = 64
 
 interface Early {
@@ -30,11 +30,9 @@ export class Backup {
   /** Entries in the log, and above them those of `#early` (R1: only holes are sent again). */
   readonly #received: RangeCounter
   #ackDue = false
-  /**
-   * Primary named by the ENTER of an epoch whose activation is not learned yet; its appends wait.
-   */
+  /** The primary named by the ENTER of an epoch that is not known to be active yet. Its appends are buffered. */
   #expected: NodeId | '' = ''
-  /** When the primary of the own epoch was heard last. */
+  /** The time of the last message from this epoch's primary. */
   heardAt: Millis = -Infinity
   /** A loss is reported once. */
   #alarmed = false
@@ -58,8 +56,8 @@ export class Backup {
   }
 
   /**
-   * The own epoch's activation was learned: what waited for it is appended, and the primary is told
-   * where this log ends.
+   * Called when this epoch is known to be active. Appends the buffered records, and tells the primary where this log
+   * ends.
    */
   activated(): void {
     const s = this.#s
@@ -71,7 +69,7 @@ export class Backup {
 
   onAppend(from: Sender, m: AppendMessage): void {
     const s = this.#s
-    // R2: of another epoch, or promised to a newer one: neither appended nor acknowledged.
+    // R2: a record of another epoch, or one that arrives after a newer promise, is neither appended nor acknowledged.
     if (m.epoch !== s.meta.epoch || s.sealed) return
     // Only the epoch's primary assigns indexes.
     if (s.activated ? from.id !== s.primary || !s.isMember(from) : from.id !== this.#expected) return
@@ -93,8 +91,7 @@ export class Backup {
     } else if (header.firstIndex >= s.log.nextIndex) {
       this.#keep(header, m)
       if (s.activated) this.#drain()
-      // A large one is long on its way to the disk: that it is here is said at once, lest it be
-      // sent again.
+      // A large record takes long to write, so its arrival is acknowledged immediately to prevent a retransmission.
       if (m.record.length > FRAGMENT_BYTES) this.#ackDue = true
     } else {
       // Records are never split, so half a record in the log means that two logs were mixed.
@@ -116,7 +113,7 @@ export class Backup {
       s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
     this.#follow(m.commitIndex)
-    // The primary does not know what is here, or has what is not: tell it.
+    // The primary does not know this log's end, or has entries that are missing here, so it needs an ack.
     if (m.nextIndex > s.log.nextIndex || m.commitIndex < s.disk.durableIndex) this.#ackDue = true
   }
 
@@ -136,7 +133,7 @@ export class Backup {
   #keep(header: RecordHeader, m: AppendMessage): void {
     const { firstIndex, entries } = header
     const early = firstIndex !== this.#s.log.nextIndex
-    // Above the bound it is dropped and sent again later; the next in order is always taken.
+    // Above the limit, an early record is dropped and later retransmitted. The next record in order is always accepted.
     const full = early && this.#earlyBytes + m.record.length > MAX_OUT_OF_ORDER_BYTES
     if (!full && this.#received.add(firstIndex, firstIndex + entries)) {
       this.#early.set(firstIndex, { header, bytes: ownBytes(m.record), prevEntryEpoch: m.prevEntryEpoch })
@@ -160,14 +157,14 @@ export class Backup {
       const { header, bytes } = next
       this.#early.delete(header.firstIndex)
       this.#earlyBytes -= bytes.length
-      // R1: the entry before must be of the epoch that the primary says; else two logs share a
-      // number for different entries.
+      // R1: the preceding entry must have the epoch that the primary states. Otherwise two logs use the same index for
+      // different entries.
       if (next.prevEntryEpoch !== s.epochAt(header.firstIndex - 1)) {
         s.event('dataLossSuspected', {
           index: header.firstIndex,
           reason: 'the entry before is of another epoch at the primary',
         })
-        // What came with it rests on it.
+        // The buffered records depend on this one.
         return this.#forgetEarly()
       }
       s.due.record(header, bytes)
@@ -179,12 +176,12 @@ export class Backup {
     }
   }
 
-  /** C1: commit follows the primary's, capped by the own log. */
+  /** C1: the commit index follows the primary's, up to the end of this log. */
   #follow(commitIndex: Index): void {
     const s = this.#s
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.meta.epoch && !s.acceptedByPrimary) {
-      // After a restart: the primary committed with this member's ack what is not here. It stays
-      // without leases and is replaced.
+      // After a restart, entries that the primary committed with this member's ack are missing here. The member gets no
+      // lease and is replaced.
       if (!this.#alarmed) s.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
       this.#alarmed = true
       return
@@ -195,8 +192,8 @@ export class Backup {
 }
 
 /**
- * Bytes that keep little else alive. A large record came in a message of its own, and is nearly all
- * of it.
+ * Returns bytes that do not keep a much larger buffer alive. A large record arrives in its own message and makes up
+ * nearly all of it, so it is not copied.
  */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length > FRAGMENT_BYTES && bytes.length * 2 > bytes.buffer.byteLength ? bytes : bytes.slice()

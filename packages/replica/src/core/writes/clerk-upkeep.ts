@@ -1,21 +1,22 @@
-// Clerks that are connected stay, idle ones go (PROTOCOL 6): every third of the TTL the primary
-// logs one Touch for the clerks whose connections it holds, and one Expire for those idle longer
-// than the TTL by the log's time. An outage makes nobody idle: what counts is the time in which a
-// clerk could have been heard.
+// Keeps connected clerks and expires idle ones (PROTOCOL 6). Every third of the TTL, the primary logs one Touch for the
+// clerks that are connected to it, and one Expire for those that have been idle for longer than the TTL in log time. An
+// outage does not count as idle time, because no clerk could have been heard during it.
 import type { ClerkId, ConnectionId, Millis } from '@coppice/protocol'
 import type { Primary } from './primary.js'
 import type { Shared } from '../shared.js'
 
-/** Clerks named by one entry. */
+/** The maximum number of clerks in one entry. */
 const MAX_CLERKS_IN_ENTRY = 8_192
 
 export class ClerkUpkeep {
   readonly #s: Shared
   readonly #primary: Primary
   readonly #connected = new Set<ConnectionId>()
-  /** When this primary looked last, or began; Infinity: it does not lead. */
+  /** When this primary last checked the clerks, or took office. Infinity if this replica is not the primary. */
   #lookedAt: Millis = Infinity
-  /** The log's time when it began: nobody could be heard before, and time went on. */
+  /**
+   * The log time at which this primary took office. It could not hear any clerk before that, although time advanced.
+   */
   #begunAt: Millis = 0
 
   constructor(shared: Shared, primary: Primary) {
@@ -27,7 +28,7 @@ export class ClerkUpkeep {
     this.#connected.add(connection)
   }
 
-  /** Connections of which anything was heard. */
+  /** The connections that have sent any message. */
   get connections(): ReadonlySet<ConnectionId> {
     return this.#connected
   }
@@ -43,7 +44,7 @@ export class ClerkUpkeep {
       this.#lookedAt = s.now
       this.#begunAt = this.#primary.elapsed()
     }
-    // Nothing more enters the log of this epoch; the next primary looks by itself.
+    // No more entries enter the log in this epoch. The next primary does its own check.
     if (!s.running || s.draining) return Infinity
     return this.#lookedAt + s.params.clerkTtlMs / 3
   }

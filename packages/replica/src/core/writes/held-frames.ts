@@ -1,12 +1,9 @@
-// Large requests that wait for their turn at the primary (PROTOCOL 5 R6). Everything behind a large
-// record waits for its commit, so about one at a time enters the log. The others wait here without
-// an index, in their order.
+// Large requests that wait their turn at the primary (PROTOCOL 5 R6). Every entry after a large record waits for its
+// commit, so only about one enters the log at a time. The others wait here in order, without an index.
 import { MAX_RECORD_BYTES, MAX_UNCOMMITTED_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { ClerkId, ConnectionId, RequestsMessage } from '@coppice/protocol'
 
-/**
- * Uncommitted bytes above which a large request waits: one of the largest values, or some of 1 MiB.
- */
+/** A large request waits while more than this is uncommitted: one value of the maximum size, or several of 1 MiB. */
 const LARGE_WINDOW_BYTES = MAX_VALUE_BYTES + 4 * MAX_RECORD_BYTES
 
 export interface HeldFrame {
@@ -23,21 +20,21 @@ export class HeldFrames {
   }
 
   /**
-   * Whether a large request fits beside what is uncommitted; one larger than the window goes when
-   * little else is under way.
+   * Whether a large request fits in addition to the uncommitted bytes. A request larger than the window is admitted
+   * when little else is in flight.
    */
   fits(bytes: number, uncommittedBytes: number): boolean {
     return uncommittedBytes + Math.min(bytes, MAX_VALUE_BYTES) <= LARGE_WINDOW_BYTES
   }
 
   /**
-   * Takes a frame that must wait: a large one that does not fit, or that others wait before. False:
-   * it need not or cannot wait here.
+   * Holds a large frame that does not fit, or that must queue after others. Returns false if it need not or cannot wait
+   * here.
    */
   hold(connection: ConnectionId, message: RequestsMessage, uncommittedBytes: number): boolean {
     const bytes = sizeOf(message)
     if (bytes <= MAX_RECORD_BYTES || (this.#frames.length === 0 && this.fits(bytes, uncommittedBytes))) return false
-    // Sent again by a clerk that became impatient: the newest connection gets the answer.
+    // If the clerk has sent the frame again, the newest connection gets the reply.
     const same = this.#frames.findIndex(
       (f) => f.message.clerkId === message.clerkId && f.message.firstRequestId === message.firstRequestId,
     )
@@ -46,14 +43,14 @@ export class HeldFrames {
       this.#frames[same] = { connection, message }
       return true
     }
-    // R4: memory is bounded; what is above is refused as overloaded.
+    // R4: memory is bounded, and anything above the limit is rejected as overloaded.
     if (this.#bytes + bytes > MAX_UNCOMMITTED_BYTES) return false
     this.#frames.push({ connection, message })
     this.#bytes += bytes
     return true
   }
 
-  /** The next frame, if it fits or `any` may go. */
+  /** Returns the next frame if it fits, or regardless of its size if `any` is true. */
   next(uncommittedBytes: number, any: boolean): HeldFrame | undefined {
     const first = this.#frames[0]
     if (first === undefined || !(any || this.fits(sizeOf(first.message), uncommittedBytes))) return undefined
@@ -62,7 +59,7 @@ export class HeldFrames {
     return first
   }
 
-  /** Takes out all of a session: what it sent later must not be considered before them. */
+  /** Removes and returns all frames of a clerk, so that its later requests cannot overtake them. */
   takeOf(clerkId: ClerkId): HeldFrame[] {
     return this.#take((frame) => frame.message.clerkId === clerkId)
   }

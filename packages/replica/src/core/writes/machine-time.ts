@@ -1,16 +1,15 @@
-// The log's time for the state machine (PROTOCOL 6). When something in the state is due to end, the
-// primary writes a tick, so that it ends at the same index at every replica. An idle machine costs
-// no entries.
+// Passes the log's time to the state machine (PROTOCOL 6). When something in the state is due to expire, the primary
+// writes a tick, so that it expires at the same index on every replica. An idle state machine causes no entries.
 import type { Millis } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
 /**
- * Between two ticks; what ends by time ends so much late at the most, by the log's time: no
- * operation finds it later.
+ * The minimum interval between two ticks. An expiry is at most this late in log time, and no operation sees the expired
+ * data after that.
  */
 const TICK_MS = 10
 
-/** The log, as a primary writes it. */
+/** The primary's access to the log. */
 export interface LogTime {
   /** The log's time now. */
   elapsed(): Millis
@@ -21,9 +20,9 @@ export interface LogTime {
 export class MachineTime {
   readonly #s: Shared
   readonly #log: LogTime
-  /** Of the last tick, by the log: a new epoch may begin much later than the last one ended. */
+  /** The log time of the last tick. A new epoch may start long after the previous one ended. */
   #lastElapsed: Millis = -Infinity
-  /** The log's time before which nothing that is not applied yet was admitted. */
+  /** No unapplied entry was admitted before this log time. */
   #dueSince: Millis = -Infinity
 
   constructor(shared: Shared, log: LogTime) {
@@ -33,7 +32,7 @@ export class MachineTime {
 
   get wakeAt(): Millis {
     const s = this.#s
-    // Nothing more enters the log of this epoch; the next primary looks by itself.
+    // No more entries enter the log in this epoch. The next primary does its own check.
     if (!s.leading || !s.running || s.draining) return Infinity
     if (s.meta.diverged !== undefined) return Infinity
     const { machineDueAt } = s
@@ -49,15 +48,15 @@ export class MachineTime {
   }
 
   /**
-   * Operations are about to enter: after a stall their frame may come before the timer, and what
-   * has ended ends before them.
+   * Called before operations are admitted. After a stall their frame may arrive before the timer fires, and anything
+   * that has expired must expire before them.
    */
   beforeOperations(): void {
     const { due } = this.#s
     const elapsed = this.#log.elapsed()
     if (!due.any) this.#dueSince = elapsed
     else if (elapsed >= this.#dueSince + TICK_MS) {
-      // What was admitted so long ago may have ended, too.
+      // Entries that were admitted that long ago may have created something that has expired, too.
       due.settle()
       this.#dueSince = elapsed
     }

@@ -1,10 +1,10 @@
-// Replies that wait for their entries to be committed (R3, PROTOCOL 6). They outlive a change of
-// epoch that keeps the log: the entry then commits in the new epoch.
+// Replies that wait for their entries to be committed (R3, PROTOCOL 6). They survive a change of epoch that keeps the
+// log, because the entry then commits in the new epoch.
 import type { ConnectionId, Index, ReplicaToClient } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
 interface Pending {
-  /** Index of the entry that decides it. */
+  /** The index of the entry that the reply depends on. */
   readonly index: Index
   readonly connection: ConnectionId
   readonly message: ReplicaToClient
@@ -12,7 +12,7 @@ interface Pending {
 
 export class PendingReplies {
   readonly #s: Shared
-  /** By rising index: replies to new entries. */
+  /** The replies to new entries, by ascending index. */
   #queue: Pending[] = []
   #head = 0
   /** Replies to duplicates of entries that are not committed yet. */
@@ -34,13 +34,13 @@ export class PendingReplies {
     else this.#duplicates.push({ index, connection, message })
   }
 
-  /** The commit index rose. */
+  /** Called when the commit index has advanced. */
   release(): void {
     const s = this.#s
     const queue = this.#queue
     while (this.#head < queue.length) {
       const p = queue[this.#head]!
-      if (p.index >= s.commitIndex) break // R3: the reply leaves only when its index < commitIndex
+      if (p.index >= s.commitIndex) break // R3: the reply is sent only when its index < commitIndex.
       this.#head++
       this.#answer(p.connection, p.message)
     }
@@ -65,7 +65,7 @@ export class PendingReplies {
     for (const d of waiting) this.addDuplicate(d.index, d.connection, d.message)
   }
 
-  /** Connections that wait for something, once each. */
+  /** The connections that wait for a reply. */
   connections(): Set<ConnectionId> {
     this.#s.due.settle()
     const all = new Set<ConnectionId>()

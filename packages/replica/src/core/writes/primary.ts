@@ -69,13 +69,13 @@ export class Primary {
   begin(): void {
     const s = this.#s
     const epoch = s.meta.epoch
-    // Another incarnation proposed in this epoch: its records may be anywhere. Reports say so
-    // (cannotLead).
+    // An earlier process of this store has proposed in this epoch, and its records may be on any member. The reports
+    // say so (cannotLead).
     if (s.recovered.meta.claim === epoch) return
-    // Claim durable before the first proposal (PROTOCOL 2.7): it came with ENTER, which must be
-    // durable before an activation is taken.
+    // The claim must be durable before the first proposal (PROTOCOL 2.7). It was written with ENTER, which is durable
+    // before an activation is accepted.
     if (s.meta.claim === epoch) return this.#lead(epoch)
-    // The store entered before ENTER claimed.
+    // The store entered the epoch under an older release, whose ENTER did not write the claim.
     s.writeMeta({ claim: epoch }, () => {
       if (s.meta.epoch === epoch && s.running) this.#lead(epoch)
     })
@@ -85,9 +85,9 @@ export class Primary {
     const s = this.#s
     s.becomePrimary()
     this.#writes.begin()
-    // What was under way in another epoch may never be committed.
+    // Entries that were in flight in another epoch may never be committed.
     this.#shares = new WindowShares()
-    // PROTOCOL 6: time went on while nobody led.
+    // PROTOCOL 6: time has advanced while there was no primary.
     s.clock.lead(epoch, s.logEnd, s.now, s.params.drift)
     s.trueTime.lead(epoch, s.now, s.params.drift)
     this.#replication.begin(s.meta.start)
@@ -97,8 +97,8 @@ export class Primary {
   }
 
   /**
-   * A clerk's run of requests: what is known is answered, what is new is admitted, the rest refused
-   * with the reason.
+   * Handles a clerk's run of requests. Known requests get their stored replies, new ones are admitted, and the rest are
+   * rejected with a reason.
    */
   onRequests(connection: ConnectionId, m: RequestsMessage): void {
     const mayWait = m.ops.end - m.ops.start > MAX_RECORD_BYTES && this.#mayPropose()
@@ -108,12 +108,9 @@ export class Primary {
     this.#onRequests(connection, m)
   }
 
-  /**
-   * Something changed: large requests that waited are admitted as far as they fit now, or all are
-   * answered by one that may not propose.
-   */
+  /** Admits the held large requests that fit now. If this replica may no longer propose, it answers all of them. */
   admitHeld(): void {
-    // This server will lead the next epoch, too: they wait for that.
+    // This server will also be the primary of the next epoch, so the requests keep waiting.
     if (this.#s.draining && this.#s.drain?.target === this.#s.options.id) return
     while (this.#held.size > 0) {
       const frame = this.#held.next(this.#uncommittedBytes, !this.#mayPropose())
@@ -164,9 +161,7 @@ export class Primary {
     if (newTo < end) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, newTo, end - newTo, 'window'))
   }
 
-  /**
-   * Skip(from..to): never refused for load, for it is how a clerk learns what became of a request.
-   */
+  /** Skip(from..to) is never rejected because of load, since it is how a clerk learns the outcome of a request. */
   onSkip(connection: ConnectionId, m: SkipMessage): void {
     this.#admitHeldOf(m.clerkId)
     const s = this.#s
@@ -225,8 +220,8 @@ export class Primary {
   }
 
   /**
-   * Appends a barrier and returns its index; undefined when this server may not propose. It is how
-   * a read goes through the log.
+   * Appends a barrier and returns its index, or undefined if this server may not propose. A read goes through the log
+   * this way.
    */
   barrier(): Index | undefined {
     if (!this.#mayPropose()) return undefined
@@ -238,10 +233,10 @@ export class Primary {
     return index
   }
 
-  /** Appends a tick: the machine learns the log's time now. */
+  /** Appends a tick, which passes the log's current time to the state machine. */
   machineTick(): void {
     const s = this.#s
-    // The entries of a record have one time, and the machine asked for a later one.
+    // All entries of a record share one time, and the state machine needs a later one.
     if (this.#open.entries > 0 && this.#open.elapsedMs < this.elapsed()) this.#replication.close()
     this.#room(0)
     const index = s.log.nextIndex
@@ -256,7 +251,7 @@ export class Primary {
     }
   }
 
-  /** Appends a switch: what follows it is checked and applied by that version. */
+  /** Appends a version switch. All later entries are validated and applied by that version. */
   switchTo(version: string): void {
     const s = this.#s
     this.#room(0)
@@ -266,16 +261,16 @@ export class Primary {
     s.versions.use(version, index)
   }
 
-  /** Appends a change of the tokens; nobody serves by the old ones once it is committed. */
+  /** Appends a token change. Once it is committed, no member serves by the old tokens. */
   changeTokens(change: TokenChange): { readonly index: Index; readonly result: TokenResult } {
     const s = this.#s
-    // Whoever takes the record sees by its first run that tokens change.
+    // The change must be the first run of its record, where every receiver looks for it.
     this.#replication.close()
     this.#room(0)
     const index = s.log.nextIndex
     this.#open.tokens(JSON.stringify(change))
     s.log.nextIndex = index + 1
-    // What is due was admitted by the old ones.
+    // The pending entries were admitted under the old tokens.
     s.due.settle()
     return { index, result: s.tokens.apply(change, index, this.#open.elapsedMs) }
   }
@@ -297,7 +292,7 @@ export class Primary {
     return this.#s.elapsedMs
   }
 
-  /** Whether what is proposed now enters the log. */
+  /** Whether a proposal would enter the log now. */
   get leads(): boolean {
     return this.#mayPropose()
   }
@@ -347,7 +342,7 @@ export class Primary {
       let doubtful = 0
       while (id < to && id - runFirst < maxEntries && doubtful === 0) {
         const next = at + 4 + readU32(buffer, at)
-        // An operation larger than a record makes a record of its own.
+        // An operation that exceeds the record size gets its own record.
         if (next - runStart > room && id > runFirst) break
         problem = s.rules.validateOperation(buffer, at + 4, next) // R5: what fails validation never enters the log
         if (isOlder) problem ??= s.refusalInWords(buffer, at + 4, next)
@@ -375,7 +370,8 @@ export class Primary {
         return
       }
       if (problem !== undefined) {
-        // There is no way back from it, so only a writer brings it about, or a token for locks whose scope covers it.
+        // A switch is irreversible, so only a caller that may write can trigger it, or a token for locks whose scope
+        // covers the operation.
         const end = at + 4 + readU32(buffer, at)
         const needsNewer = s.rules.needsNewer?.(buffer, at + 4, end) === true
         const mayChange =
@@ -388,8 +384,8 @@ export class Primary {
       }
       if (refusal !== undefined) return this.#refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
       if (noRoom) return this.#refuseFull(connection, m, at, id, to)
-      // The record was begun before this operation arrived, which asks for a time no earlier than
-      // that.
+      // The record was opened before this operation arrived, and the operation needs a time no earlier than its
+      // arrival.
       if (late) this.#replication.close()
     }
   }
@@ -411,7 +407,7 @@ export class Primary {
     const opsStart = open.requests(clerkId, first, firstIncomplete, count, m.ops.buffer, start, end)
     s.log.nextIndex = index + count
     if (s.supervision !== undefined) s.recovered.applier.expect(session, index, elapsedMs, count, m.ops.buffer, start)
-    // The record leaves first, unless the machine is supervised.
+    // The record is sent before it is applied, unless the state machine is supervised.
     s.due.run(clerkId, (applier) => {
       const bytes = contents.closed ?? open.buffer
       const segment = applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart)
@@ -429,8 +425,9 @@ export class Primary {
   }
 
   /**
-   * This request needs room. While another member may have some, and lead in a moment, the clerk tries
-   * again. Else it learns why, of this and all that follow it and need room, and sends the rest again.
+   * Rejects a request that needs free space. If another member may have space and become the primary shortly, the clerk
+   * retries. Otherwise it gets the reason for this request and the following ones that need space, and sends the rest
+   * again.
    */
   #refuseFull(connection: ConnectionId, m: RequestsMessage, at: number, id: RequestId, to: RequestId): void {
     const s = this.#s
@@ -444,7 +441,7 @@ export class Primary {
     for (let next = at; id + count < to; count++) {
       const start = next + 4
       next = start + readU32(buffer, next)
-      // What is wrong with it is said when it comes again.
+      // An invalid operation is rejected as such when the clerk sends it again.
       if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#needsNoRoom(buffer, start, next)) break
     }
     this.#refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
@@ -468,7 +465,7 @@ export class Primary {
     this.#refuseSome(connection, m, id, 1, to, 'unsupported', problem)
   }
 
-  /** The clerk learns why, skips so many ids, and sends the rest again. */
+  /** Rejects `count` requests with a reason. The clerk skips their ids and sends the rest again. */
   #refuseSome(
     connection: ConnectionId,
     m: RequestsMessage,
@@ -500,15 +497,18 @@ export class Primary {
   }
 
   /**
-   * What must be committed before this caller is told again what it was answered: another epoch may
-   * have revoked its token, so this one must still run (PROTOCOL 10).
+   * Returns the index that must be committed before this caller gets a stored reply again. Another epoch may have
+   * revoked its token, so this epoch must be known to be still running (PROTOCOL 10).
    */
   #proofFor(connection: ConnectionId): Index {
     const { access, now } = this.#s
     return access.asks(connection) && !this.#lease.valid(now) ? this.#proof() : 0
   }
 
-  /** Whoever does not is refused at once, and takes no room from the clerk itself. */
+  /**
+   * Whether the caller may act for the clerk. One that may not is rejected immediately, and uses none of the clerk's
+   * space.
+   */
   #speaksFor(connection: ConnectionId, clerkId: ClerkId): boolean {
     const s = this.#s
     const { refusal, token } = s.access.permitOf(connection)
@@ -516,8 +516,8 @@ export class Primary {
   }
 
   /**
-   * Whether this caller may speak for the clerk; if not, it is told why. Clerk ids are easy to guess,
-   * and what a clerk was answered is for its token alone.
+   * Whether this caller may act for the clerk. If not, it is sent the reason. Clerk ids are easy to guess, and a
+   * clerk's replies are meant only for its token.
    */
   #isServed(
     connection: ConnectionId,
@@ -551,12 +551,12 @@ export class Primary {
   ): void {
     const s = this.#s
     const message = refusedMessage(s, of, clerkId, first, count, 'denied', refusal.message)
-    // Whoever has no token at all costs no entry of the log.
+    // A caller without any token causes no log entry.
     if (refusal.why === 'missing') s.reply(connection, message)
     else this.answerWhenSure(connection, message)
   }
 
-  /** The log knows whose requests follow. */
+  /** Records in the log which token owns the clerk's later requests. */
   #bind(session: ClerkSession, token: Index): void {
     const s = this.#s
     this.#room(0)
@@ -566,8 +566,8 @@ export class Primary {
   }
 
   /**
-   * What rests on the whole state, an unknown clerk for instance, is told only by a primary that is
-   * current, and only when what made it so (or a newer primary's log) cannot be undone.
+   * Sends a reply that depends on the whole state, such as the rejection of an unknown clerk. Only a current primary
+   * may send it, and only once the entries that it depends on cannot be undone, even by a newer primary's log.
    */
   answerWhenSure(connection: ConnectionId, message: ReplicaToClient): void {
     const s = this.#s
@@ -578,15 +578,15 @@ export class Primary {
   }
 
   /**
-   * Once this entry is committed, all that the log holds now is, and this epoch ran until now: with a
-   * lease it is the last one, else one that has not left yet.
+   * Returns an index whose commit proves that the whole current log is committed and that this epoch was still running
+   * now. With a lease it is the last entry; otherwise it is an entry that has not been sent yet.
    */
   #proof(): Index {
     const s = this.#s
     return this.#lease.valid(s.now) || this.#open.entries > 0 ? s.log.nextIndex - 1 : this.barrier()!
   }
 
-  /** Makes sure that a record is open and that `bytes` more fit beside what it holds. */
+  /** Ensures that a record is open and has space for `bytes` more. */
   #room(bytes: number): void {
     const s = this.#s
     const open = this.#open
@@ -600,7 +600,7 @@ export class Primary {
     const s = this.#s
     const uncommitted = s.log.nextIndex - s.commitIndex
     if (uncommitted + operations > MAX_UNCOMMITTED_OPERATIONS) return false
-    // An operation larger than the window goes alone.
+    // An operation larger than the window is admitted only on its own.
     return uncommitted === 0 || this.#uncommittedBytes + bytes <= MAX_UNCOMMITTED_BYTES
   }
 }

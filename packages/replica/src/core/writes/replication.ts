@@ -1,6 +1,5 @@
-// The primary's side of replication (PROTOCOL 5 R1–R3). A closed record goes to the own disk and to
-// every backup at once, and is sent again where it is lost. The commit index is the least durable
-// index over all members.
+// The primary's side of replication (PROTOCOL 5 R1–R3). A closed record goes to the local disk and to every backup at
+// once, and is retransmitted if it is lost. The commit index is the lowest durable index of all members.
 import { backoffMs, FRAGMENT_BYTES, RangeCounter, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { AppendAckMessage, AppendMessage, Index, Millis, NodeId, Sender } from '@coppice/protocol'
 import { Tail } from '../log/log.js'
@@ -10,45 +9,43 @@ import type { Shared } from '../shared.js'
 import type { Supervision } from '../state/supervision.js'
 
 /**
- * Records not committed yet before the open one waits and grows: what a batch costs everybody is
- * paid for more operations.
+ * With this many uncommitted records, the open record waits and grows, which spreads the cost of a batch over more
+ * operations.
  */
 const RECORDS_IN_FLIGHT = 2
 /**
- * A smaller record waits for all before it: alone it would cost three disks and five wake-ups for
- * next to nothing.
+ * A record with fewer entries waits for all earlier ones. On its own it would cost three disk writes and five wake-ups
+ * for very little work.
  */
 const WORTHY_ENTRIES = 24
-/** A record that has grown so far waits for nobody. */
+/** A record of this size is sent without waiting. */
 const FULL_RECORD_BYTES = 128 * 1024
-/** Without progress of a backup for so long its holes are sent again, ms. */
+/** If a backup makes no progress for this many milliseconds, its missing records are retransmitted. */
 const RESEND_AFTER_MS = 200
 /**
- * A link takes so many bytes in a millisecond unless something holds it up; what is on its way is
- * not sent again before that.
+ * The assumed throughput of an uncongested link. Data in flight is not retransmitted before it could have arrived at
+ * this rate.
  */
 const RESEND_BYTES_PER_MS = 16 * 1024
-/** Without any progress the pause doubles so often: a slow link must not be filled with copies. */
+/** Caps the exponential backoff of retransmissions, which keeps duplicates from saturating a slow link. */
 const MAX_DOUBLINGS = 3
-/** Bytes sent again at a time to one backup. */
+/** The bytes that are retransmitted to one backup at a time. */
 const RESEND_BYTES = 4 * 1024 * 1024
-/** An idle primary says so every so often, ms. */
+/** The heartbeat interval of an idle primary, in milliseconds. */
 const HEARTBEAT_MS = 75
 /** The same for a quiescent primary. Its heartbeat carries the log's time, and accepts a backup that has restarted. */
 const QUIESCENT_HEARTBEAT_MS = 2_000
 
 interface Backup {
   readonly id: NodeId
-  /** On its disk, as it acked. */
+  /** The end of the backup's durable log, as acknowledged. */
   durable: Index
-  /** In its log, and out of order above it, as it acked. */
+  /** The entries in the backup's log and its out-of-order buffer, as acknowledged. */
   readonly received: RangeCounter
   resendAt: Millis
   /** Resends since its last progress. */
   resends: number
-  /**
-   * When its log or its disk last came nearer to ours, or when there was nothing to come nearer to.
-   */
+  /** The last time at which the backup's log or disk made progress, or had nothing to catch up on. */
   progressAt: Millis
   sentAt: Millis
   sentCommit: Index
@@ -59,7 +56,7 @@ export class Replication {
   readonly #s: Shared
   readonly #open: OpenRecord
   #backups: Backup[] = []
-  /** End of what was closed and sent. */
+  /** The end of the records that have been closed and sent. */
   #closedTo: Index = 0
 
   constructor(shared: Shared, open: OpenRecord) {
@@ -67,10 +64,7 @@ export class Replication {
     this.#open = open
   }
 
-  /**
-   * The epoch begins to run under this primary: all members hold exactly [0, start), durably, by
-   * their ENTER.
-   */
+  /** The epoch starts under this primary. By their ENTER, all members hold exactly [0, start) durably. */
   begin(start: Index): void {
     const s = this.#s
     this.stop()
@@ -93,8 +87,8 @@ export class Replication {
   }
 
   /**
-   * End of turn: the batch is closed unless enough is under way; a commit that nothing will carry
-   * soon goes alone (C1).
+   * Called at the end of a turn. Closes the batch unless enough records are in flight. A commit index that no append
+   * will carry soon is sent on its own (C1).
    */
   flush(): void {
     const s = this.#s
@@ -111,8 +105,8 @@ export class Replication {
   }
 
   /**
-   * The pipeline is empty: no append will carry the commit. While it is not, one will, or what is
-   * under way commits and this is asked again.
+   * True if the pipeline is empty, so that no append will carry the commit index. Otherwise an append will carry it, or
+   * the records in flight commit and this is checked again.
    */
   get #owesCommit(): boolean {
     if (this.tail.count > 0 || this.#open.entries > 0) return false
@@ -120,14 +114,14 @@ export class Replication {
     return false
   }
 
-  /** Every member has all there is, and knows that it is committed. */
+  /** Whether every member has the whole log and knows that it is committed. */
   get isIdle(): boolean {
     const { nextIndex } = this.#s.log
     const has = (b: Backup): boolean => b.durable >= nextIndex && b.sentCommit >= nextIndex
     return this.tail.count === 0 && this.#open.entries === 0 && this.#backups.every(has)
   }
 
-  /** Closes the open record: to the own disk and, unless sealed, to every backup. */
+  /** Closes the open record, and sends it to the local disk and, unless sealed, to every backup. */
   close(): void {
     const s = this.#s
     const { entries, firstIndex, elapsedMs, openedAt } = this.#open
@@ -163,8 +157,8 @@ export class Replication {
     if (b === undefined) return
     const progress = m.nextIndex > b.received.low || m.durableIndex > b.durable
     b.durable = Math.max(b.durable, m.durableIndex)
-    // R1: it may end lower than it said before, for a restart takes what only memory held; that is
-    // sent again. An ack that is merely late costs a repetition at the most.
+    // R1: a backup's log may end lower than it reported before, because a restart loses entries that were only in
+    // memory. Those are retransmitted. A merely delayed ack costs at most one retransmission.
     b.received.reset(Math.max(m.nextIndex, b.durable), m.holds)
     if (progress) {
       b.progressAt = s.now
@@ -222,16 +216,15 @@ export class Replication {
   }
 
   /**
-   * Members whose disks the oldest uncommitted operation waits for beyond all patience, and since
-   * when it waits.
+   * Returns the members that the oldest uncommitted operation has waited for beyond its timeout, and since when it has
+   * waited.
    */
   waiting(): { since: Millis; waitingFor: NodeId[] } | undefined {
     const s = this.#s
     const oldest = this.tail.oldest
     if (!s.leading || oldest === undefined) return undefined
-    // Bytes that still travel to a disk at an honest rate are no trouble: what was uncommitted
-    // before it, and itself, may take their time; a member that does not move at all may take the
-    // time of this one record only.
+    // Bytes that reach a disk at a plausible rate are not a fault, so the timeout allows for this record and those that
+    // were uncommitted before it. A member that makes no progress at all gets the time for this record only.
     const { failMs } = s.params
     const late = s.now - oldest.closedAt > failMs + (oldest.bytesBefore + oldest.bytes.length) / SLOWEST_BYTES_PER_MS
     const stuckMs = failMs + oldest.bytes.length / SLOWEST_BYTES_PER_MS
@@ -271,7 +264,7 @@ export class Replication {
     s.send(b.id, { kind: 'commit', epoch: s.meta.epoch, commitIndex, nextIndex: this.#closedTo, time })
   }
 
-  /** R1: sends the holes of a backup, a bounded piece at a time. */
+  /** R1: retransmits a backup's missing records, a bounded amount at a time. */
   #resend(b: Backup): void {
     let bytes = 0
     for (const record of this.tail.from(b.received.low)) {
@@ -284,7 +277,7 @@ export class Replication {
     this.#resendLater(b)
   }
 
-  /** What it lacks may need as long as its bytes do. */
+  /** The retransmission timeout grows with the size of the missing data. */
   #resendLater(b: Backup): void {
     const bytes = this.tail.bytesFrom(b.received.low)
     const doublings = bytes <= FRAGMENT_BYTES ? 0 : Math.min(b.resends, MAX_DOUBLINGS)

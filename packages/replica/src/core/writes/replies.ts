@@ -19,7 +19,7 @@ export function refusedMessage(
   return { kind: 'refused', of, clerkId, firstId, count, reason, expected: 0, epoch, primary, message }
 }
 
-/** Not the primary of an epoch known to run: try the one named. */
+/** Redirects a client, because this replica is not the primary of an epoch that is known to be running. */
 export function movedMessage(
   s: Shared,
   of: RefusedMessage['of'],
@@ -30,7 +30,7 @@ export function movedMessage(
   return refusedMessage(s, of, clerkId, firstId, count, 'moved')
 }
 
-/** The newest active epoch known here, and its primary, or who will be that in a moment. */
+/** The newest active epoch known here, and its primary or the server that is about to become that. */
 function whoLeads(s: Shared): { epoch: number; primary: string } {
   const known = s.configuration
   const { drain } = s
@@ -40,8 +40,8 @@ function whoLeads(s: Shared): { epoch: number; primary: string } {
 }
 
 /**
- * The replies of one run, in messages that any connection takes; `bytes` are all of them, in the
- * layout of the message.
+ * Splits the replies of one run into messages that fit any connection. `bytes` holds all of them in the message's
+ * layout.
  */
 export function* storedReplies(
   s: Shared,

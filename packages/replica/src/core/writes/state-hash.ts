@@ -1,6 +1,5 @@
-// Compares the states of all members at one index (I9). The primary chooses the end of a record and
-// tells the others before anything behind it. Each takes its hash there, in slices, while it
-// serves.
+// Compares the states of all members at one index (I9). The primary chooses the end of a record, and announces it
+// before any later entry. Each member hashes its state at that index, in slices, while it keeps serving.
 import type { ClientToReplica, ConnectionId, Epoch, Index, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { hashOfTokens } from '../access/token-image.js'
 import type { Replication } from './replication.js'
@@ -10,13 +9,13 @@ import type { StateHashing } from '../state/state-machine.js'
 type HashRequest = Extract<ClientToReplica, { kind: 'hash' }>
 type HashAt = Extract<ReplicaToReplicaControl, { kind: 'hashAt' }>
 
-/** Hash of everything replicated, taken at once: slow when there is much of it. */
+/** Hashes the whole replicated state in one step, which is slow for a large state. */
 export function stateHash(s: Shared): string {
   if (s.stateless) return 'rebuilding'
   return `${s.machine.hash()}-${clerksHash(s)}`
 }
 
-/** Of the clerks and whose they are. */
+/** Hashes the clerks and their tokens. */
 function clerksHash(s: Shared): string {
   return `${s.table.hash()}${hashOfTokens(s.tokens, s.table, s.bytes)}`
 }
@@ -24,11 +23,14 @@ function clerksHash(s: Shared): string {
 export class StateHash {
   readonly #s: Shared
   readonly #replication: Replication
-  /** Of the newest hash, which is wanted, taken or done: the state before this entry. */
+  /**
+   * The index of the newest hash, whether requested, in progress or complete. The hash covers the state before this
+   * entry.
+   */
   #index: Index = 0
   #epoch: Epoch = 0
   #machine: StateHashing | undefined
-  /** Of the exactly-once table, while that of the machine is taken. */
+  /** The hash of the exactly-once table, kept while the state machine is being hashed. */
   #clerks = ''
   #hash = ''
 
@@ -44,12 +46,12 @@ export class StateHash {
       s.reply(connection, { kind: 'hashAnswer', requestId, index, state, hash })
     if (m.index === 0) {
       if (!s.leading || !s.running) return answer(0, 'notPrimary')
-      // One that another asks for at this time serves both.
+      // A hash that is already in progress serves both requests.
       if (this.#machine === undefined) this.#choose()
       return answer(this.#index, 'running')
     }
     if (m.index !== this.#index || this.#neverBegins) return answer(m.index, 'missed')
-    // What is not committed may be cut off, and another history put in its place.
+    // Uncommitted entries may still be truncated and replaced by a different history.
     if (this.#hash === '' || s.commitIndex < m.index) return answer(m.index, 'running')
     answer(m.index, 'done', this.#hash)
   }
@@ -69,7 +71,10 @@ export class StateHash {
     this.#begin()
   }
 
-  /** It was wanted in an epoch that has ended, and the log goes on by another way. */
+  /**
+   * True if the hash was requested in an epoch that has ended, so that the log will not reach its index in the same
+   * way.
+   */
   get #neverBegins(): boolean {
     return this.#machine === undefined && this.#hash === '' && this.#epoch !== this.#s.meta.epoch
   }
@@ -78,7 +83,7 @@ export class StateHash {
     return this.#machine !== undefined && !this.#s.reloading
   }
 
-  /** Idle time: takes one slice. */
+  /** Uses idle time to hash one slice. */
   slice(): void {
     const machine = this.#machine
     if (machine === undefined || machine.next()) return
@@ -86,7 +91,7 @@ export class StateHash {
     this.#machine = undefined
   }
 
-  /** The state is given up, or replaced: nothing of it is held any more. */
+  /** Releases everything held from the state, because it is being discarded or replaced. */
   drop(): void {
     this.#machine?.release()
     this.#machine = undefined
@@ -102,7 +107,7 @@ export class StateHash {
 
   #choose(): void {
     const s = this.#s
-    this.#replication.close() // the other members apply whole records
+    this.#replication.close() // The other members apply whole records.
     this.#want(s.log.nextIndex)
     const { group, epoch } = s.meta
     for (const id of s.members) {

@@ -1,20 +1,19 @@
-// When a group changes to a newer version of its machine or its log: the primary asks all members
-// what their programs have, and once every one has something newer, one entry makes it the rule
-// from there on. A member with an older program does not answer, or names less: then nothing
-// changes, and the primary tells whom the group waits for. Before the entry every member may go
-// back to its older program.
+// Switches a group to a newer version of its state machine or log format. The primary asks all members which versions
+// they support, and once all support a newer one, a single log entry makes it current. A member with an older program
+// does not answer, or names fewer versions; nothing changes then, and the primary logs which members the group waits
+// for. Before that entry, any member can be downgraded.
 import type { Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
 type Ask = Extract<ReplicaToReplicaControl, { kind: 'askVersions' }>
 type Answer = Extract<ReplicaToReplicaControl, { kind: 'versions' }>
 
-/** Between two questions: nobody waits for a newer version. */
+/** The interval between two rounds of questions. A switch is not urgent. */
 const ASK_EVERY_MS = 1_000
 
-/** The log, as a primary writes it. */
+/** The primary's access to the log. */
 export interface SwitchLog {
-  /** Appends the entry; the group goes by this version from the next one on. */
+  /** Appends the switch entry. The group uses this version from the next entry on. */
   switchTo(version: string): void
 }
 
@@ -24,13 +23,13 @@ export class VersionSwitch {
   #askAt: Millis = -Infinity
   #round = 0
   #askedIn = 0
-  /** What members said in this round. */
+  /** The members' answers in this round. */
   readonly #said = new Map<NodeId, readonly string[]>()
-  /** Whom the group waited for when that was told last. */
+  /** The members that the group was waiting for when that was last logged. */
   #told = ''
   /**
-   * The leader of the config service compares versions as this program does; an older one would
-   * keep new members out after a switch.
+   * Whether the config leader compares versions as this program does. An older one would reject new members after a
+   * switch.
    */
   configKnows = false
 
@@ -39,7 +38,7 @@ export class VersionSwitch {
     this.#log = log
   }
 
-  /** Something waits for this format of the log: members are asked at once. */
+  /** Requests this log format, and asks the members immediately. */
   need(logFormat: number): void {
     const { versions } = this.#s
     const before = versions.next
@@ -49,7 +48,7 @@ export class VersionSwitch {
     this.tick()
   }
 
-  /** Why the group still goes by an older version than something needs, in plain words. */
+  /** A message that explains why the group still uses an older version than is needed. */
   get whyNot(): string {
     const { next } = this.#s.versions
     if (next === undefined) return 'this program, or the digest of its state machine, does not support tokens'
@@ -124,8 +123,8 @@ export class VersionSwitch {
   }
 
   /**
-   * After each step. A program that lacks the version must not open this store any more, and the
-   * mark tells it so.
+   * Called after each step. Records the version in the durable metadata, so that a program without it refuses to open
+   * this store.
    */
   mark(): void {
     const s = this.#s

@@ -3,7 +3,7 @@
 import type { ConnectionId, Millis, ZoneWrites } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
-/** The config leader is told so often in the window over which it judges. */
+/** The number of reports to the config leader within the window that it evaluates. */
 const TOLD_PER_WINDOW = 15
 
 interface Tally {
@@ -14,7 +14,7 @@ interface Tally {
 export class WritesByZone {
   readonly #s: Shared
   readonly #tallyByConnection = new Map<ConnectionId, Tally>()
-  /** Of connections that are gone, or that said another zone before. */
+  /** The counts of connections that have closed or have changed their zone. */
   readonly #past = new Map<string, number>()
   #toldAt: Millis = -Infinity
 
@@ -22,7 +22,7 @@ export class WritesByZone {
     this.#s = shared
   }
 
-  /** The clerk of this connection says where it stands. */
+  /** Records the zone that this connection's clerk has declared. */
   said(connection: ConnectionId, zone: string): void {
     const tally = this.#tallyByConnection.get(connection)
     if (tally?.zone === zone) return
@@ -30,7 +30,7 @@ export class WritesByZone {
     this.#tallyByConnection.set(connection, { zone, operations: 0 })
   }
 
-  /** Of a clerk that says no zone nothing is counted. */
+  /** Operations of a clerk without a zone are not counted. */
   admitted(connection: ConnectionId, operations: number): void {
     const tally = this.#tallyByConnection.get(connection)
     if (tally !== undefined) tally.operations += operations
@@ -43,14 +43,14 @@ export class WritesByZone {
     this.#keep(tally)
   }
 
-  /** This server leads a new epoch: counts begin with it. */
+  /** Resets the counts when this server becomes the primary of a new epoch. */
   begin(): void {
     this.#past.clear()
     for (const tally of this.#tallyByConnection.values()) tally.operations = 0
     this.#toldAt = -Infinity
   }
 
-  /** What the next report tells; undefined: nothing now. */
+  /** Returns the counts for the next report, or undefined if none are due. */
   due(): ZoneWrites[] | undefined {
     const s = this.#s
     const { mode, windowMs } = s.params.affinity
@@ -59,7 +59,7 @@ export class WritesByZone {
     return this.counted
   }
 
-  /** Since this replica leads; of each zone that a member has. */
+  /** The counts since this replica became the primary, for each zone that has a member. */
   get counted(): ZoneWrites[] {
     const operationsByZone = new Map<string, number>()
     for (const zone of this.#zones()) operationsByZone.set(zone, this.#past.get(zone) ?? 0)
@@ -70,7 +70,7 @@ export class WritesByZone {
     return [...operationsByZone].map(([zone, operations]) => ({ zone, operations }))
   }
 
-  // Bounded by the zones that members have, whatever clerks say.
+  // Only members' zones are kept, so that clerks cannot make the map grow without bound.
   #keep({ zone, operations }: Tally): void {
     if (operations > 0 && this.#zones().has(zone)) this.#past.set(zone, (this.#past.get(zone) ?? 0) + operations)
   }
