@@ -1,4 +1,4 @@
-// The clerk as portable code over ports: what the simulator runs and other packages build on.
+// The clerk as portable code over injected ports. The simulator runs it, and other packages build on it.
 export type * from './client/api.js'
 export { Clerk } from './client/clerk.js'
 export { ToldChanges, type Told, type ToldOptions } from './client/told-changes.js'

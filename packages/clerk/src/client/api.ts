@@ -1,4 +1,4 @@
-// What the layers above see of a clerk, and what a clerk needs from its surroundings (PROTOCOL 6).
+// The clerk's interface to the layers above, and its I/O dependencies (PROTOCOL 6).
 import type {
   AbortSignalLike,
   Change,
@@ -20,14 +20,14 @@ import type {
   RequestId,
 } from '@coppice/protocol'
 
-/** Of any one call. */
+/** Options of one call. */
 export interface CallOptions {
   /**
-   * Aborting it ends the call with an AbortError; what was sent already is skipped in the
+   * Aborting this signal fails the call with an AbortError. A request that was already sent is skipped in the
    * background.
    */
   readonly signal?: AbortSignalLike | undefined
-  /** Covers the whole call: waiting, connecting, retries. Default: the clerk's. */
+  /** The timeout of the whole call in ms, including queueing, connecting and retries. Default: the clerk's timeout. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -57,49 +57,46 @@ export interface WritePause {
   resume(): void
 }
 
-/** Of one read. */
+/** Options of one read. */
 export interface ReadOptions extends CallOptions {
-  /** `primary`: only there. `any` (default): the clerk's read replica, equally linearizable. */
+  /**
+   * `primary`: read at the primary. `any` (default): read at the clerk's preferred replica, which is equally
+   * linearizable.
+   */
   readonly from?: 'any' | 'primary' | undefined
   /**
-   * True: whatever the replica has at hand, without lease or commit wait, also below this clerk's
+   * True: the replica answers from its local state without checking its lease. The answer may miss even this clerk's
    * own writes.
    */
   readonly stale?: boolean | undefined
 }
 
-/** An answer with what is known about its place in time. */
+/** The reply to a read, with its age and its position in the log. */
 export interface ReadAnswer {
   readonly bytes: Uint8Array
-  /** For stale reads: how long ago the replica last knew itself current, ms; 0 otherwise. */
+  /** For stale reads, the time in ms since the replica last knew that it was up to date. Otherwise 0. */
   readonly ageMs: number
   readonly epoch: Epoch
-  /** Index below which everything that the answer depends on lies. */
+  /** All entries that the answer depends on are below this index. */
   readonly minIndex: Index
 }
 
-/** Names one request; a CoppiceError is one. */
+/** Identifies one request. A CoppiceError has these fields. */
 export interface RequestName {
   readonly requestId: RequestId | undefined
   readonly clerkId: ClerkId | undefined
 }
 
-/**
- * True time, ms since 1970 as `Date.now()` counts: it was no earlier than `earliest` and no later
- * than `latest` when this was answered.
- */
+/** Bounds on the true time at which the call was answered, in ms since 1970 like `Date.now()`. */
 export interface TimeRange {
-  /** Never goes back, whoever asks. */
+  /** The lower bound. It never decreases, even across clients. */
   readonly earliest: number
-  /**
-   * Infinity while nothing vouches for it: no server of the group was told how wrong its clock can
-   * be.
-   */
+  /** The upper bound. Infinity if no server of the group was configured with a bound on its clock error. */
   readonly latest: number
 }
 
 /**
- * What became of a request. `reply` is there if it was applied and its reply is small and was kept.
+ * The outcome of a request. `reply` is present if the request was applied and its reply was small enough to be kept.
  */
 export interface Resolution {
   readonly outcome: Outcome
@@ -107,8 +104,8 @@ export interface Resolution {
 }
 
 /**
- * Makes a value of an answer: [start, end) of `buffer`, which is valid during this call only. What
- * it throws fails the user's call; a promise settles the call as it settles itself.
+ * Decodes the reply in [start, end) of `buffer`, which is valid only during this call. An exception fails the user's
+ * call. If a promise is returned, the call settles with it.
  */
 export type Decode<T, C = undefined> = (
   buffer: Uint8Array,
@@ -117,21 +114,18 @@ export type Decode<T, C = undefined> = (
   context: C,
 ) => T | PromiseLike<T>
 
-/** Memory in which the next operation is written. */
+/** The buffer into which the next operation is encoded. */
 export interface Space {
-  /**
-   * Makes room for so many bytes; they begin at the answered place of `buffer` and are nobody's
-   * until a call takes them.
-   */
+  /** Reserves `bytes` bytes and returns their offset in `buffer`. They are reused unless a call takes them. */
   begin(bytes: number): number
-  /** Where `begin` has made room; another one after each `begin`. */
+  /** The buffer in which `begin` has reserved space. Each `begin` may replace it. */
   readonly buffer: Uint8Array
 }
 
 /**
- * The hot path of portable clients: operations are written where they are sent from, answers are
- * read where they arrived. What was written into `operations` (`queries`) from its last `begin` up
- * to `end` becomes the operation (query). Otherwise the same as `submit` and `read`.
+ * The zero-copy hot path of portable clients: operations are encoded into the send buffer, and replies are decoded in
+ * the receive buffer. The bytes written to `operations` (or `queries`) from its last `begin` up to `end` become the
+ * operation (or query). Otherwise the same as `submit` and `read`.
  */
 export interface DirectCalls {
   readonly operations: Space
@@ -140,75 +134,75 @@ export interface DirectCalls {
   read<T, C>(end: number, decode: Decode<T, C>, context: C, options?: ReadOptions): Promise<T>
 }
 
-/** Which changes: those of `stream` whose topic is `topic`, or begins with it. */
+/** Selects the changes of `stream` whose topic equals `topic` (if `exact`) or starts with it. */
 export interface WatchFilter {
   readonly stream: number
   readonly topic: Uint8Array
   readonly exact: boolean
-  /** First index of interest; 0 (default): from now on, which is told by the first `synced`. */
+  /** The first index to deliver. Default 0: start now, at the index that the first `synced` reports. */
   readonly from?: Index | undefined
   /**
-   * Bytes that are sent before any are consumed; one larger change goes alone. Default 1 MiB, at
-   * most 16 MiB.
+   * The flow control window: the number of unconsumed bytes that may be sent. A larger change is sent alone. Default 1
+   * MiB, at most 16 MiB.
    */
   readonly windowBytes?: number | undefined
 }
 
-/** Who is told of changes, in their order, each once. It must not throw. */
+/** Receives the changes of a watch, in order and exactly once. Its methods must not throw. */
 export interface WatchHandler {
   /**
-   * Changes; their bytes are the handler's. All of the watch's changes below `next` were told by
-   * then, and of entry `next` itself, perhaps, the first ones.
+   * Delivers changes, whose bytes the handler may keep. All changes below `next` have then been delivered, and possibly
+   * the first ones of entry `next`.
    */
   changes(batch: readonly Change[], next: Index): void
   /**
-   * It has caught up with everything committed below `next`; told seldom, and first when it has
-   * caught up for the first time.
+   * Reports that all committed changes below `next` have been delivered. Called when the watch first catches up, and
+   * rarely after that.
    */
   synced?(next: Index): void
   /**
-   * It is over: COMPACTED (a CompactedError: changes it wanted are kept no more), CLOSED,
-   * OVERLOADED (there are too many watches), or another permanent error (see `isPermanent`).
-   * Nothing else ends a watch: replicas and epochs come and go, it goes on.
+   * Reports that the watch has ended: COMPACTED (a CompactedError: the changes that it needs are no longer kept),
+   * CLOSED, OVERLOADED (too many watches), or another permanent error (see `isPermanent`). Nothing else ends a watch;
+   * it continues through failovers and reconfigurations.
    */
   end(error: CoppiceError): void
 }
 
-/** A watch that is open. */
+/** An open watch. */
 export interface WatchHandle {
-  /** Ends it; nothing is told afterwards, not even `end`. Idempotent. */
+  /** Closes the watch. The handler is not called again, not even its `end`. Idempotent. */
   close(): void
   /**
-   * So many bytes (the sum of `size`) of what was told are done with. Who never says so is told the
-   * window's bytes and then nothing more.
+   * Acknowledges this many delivered bytes (the sum of `size`). Without acknowledgements, delivery stops after one
+   * window.
    */
   consumed(bytes: number): void
 }
 
 /**
- * The clerk as portable clients (kv, locks, cache, bank) take it. Every failure is a CoppiceError.
- * Bytes given in must not be changed until the call has settled; bytes given out are the caller's.
+ * The clerk's interface for portable clients (kv, locks, cache, bank). Every failure is a CoppiceError. Input bytes
+ * must not be changed until the call has settled. Returned bytes belong to the caller.
  */
 export interface ClerkLike {
   readonly clock: Clock
   readonly random: Random
-  /** Timeout of calls that name none, ms. */
+  /** The default timeout of a call, in ms. */
   readonly timeoutMs: number
   /** clerkId of the session that carries this clerk's writes by default; 0 until it is registered. */
   readonly clerkId: ClerkId
   /** The newest configuration this clerk has learned. */
   readonly configuration: Configuration | undefined
-  /** Only clerks for users in a hurry have it; see `directOf`. */
+  /** The zero-copy hot path, if this clerk has one. See `directOf`. */
   readonly direct?: DirectCalls
   /** Same as clock.now(). */
   now(): Millis
   /**
-   * Applies `operation` exactly once and resolves with the machine's reply. Calls of one turn
-   * travel together, and are applied in the order of the calls whatever their size. When more than maxInFlight are under way the call waits its turn; it does not
-   * throw. The bytes must not change before that: they may be sent again. Errors: TIMEOUT,
-   * UNAVAILABLE, OVERLOADED, ABORTED, CLOSED, SESSION_EXPIRED, INVALID_ARGUMENT, UNAUTHORIZED; TOO_LARGE with
-   * outcome `applied` when it was applied but its reply was too large to be kept for the repetition
-   * that asked for it.
+   * Applies `operation` exactly once and resolves with the state machine's reply. Calls of one event loop turn are
+   * batched, and are applied in the order of the calls whatever their size. If maxInFlight calls are already in flight,
+   * the call waits; it does not throw. The bytes must not change until the call settles, because they may be
+   * retransmitted. Errors: TIMEOUT, UNAVAILABLE, OVERLOADED, ABORTED, CLOSED, SESSION_EXPIRED, INVALID_ARGUMENT,
+   * UNAUTHORIZED; and TOO_LARGE with the outcome `applied`, if the reply was lost and was too large to be stored for
+   * the retry.
    */
   submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array>
   /**
@@ -219,18 +213,16 @@ export interface ClerkLike {
   pauseWrites?(ordered: boolean | undefined): WritePause | undefined
   /** A linearizable read (unless `stale`): sees everything this clerk wrote. */
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array>
-  /** The same with age and index of the answer. */
+  /** Like `read`, but also returns the age and index of the answer. */
   readAnswer(query: Uint8Array, options?: ReadOptions): Promise<ReadAnswer>
   /**
-   * What became of a request of this clerk that ended with outcome `unknown`: give the error, or
-   * its requestId. Waits for the Skip's reply. The newest 1,024 fates are remembered; an older one
-   * is `unknown`.
+   * Returns the outcome of a request of this clerk that failed with the outcome `unknown`. Pass the error or its
+   * requestId. Waits for the reply to the Skip. The newest 1,024 outcomes are remembered; an older one is `unknown`.
    */
   resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution>
   /**
-   * Tells `handler` of every committed change of a topic or a prefix, once and in order, through
-   * crashes and reconfigurations. Throws CLOSED, TOO_LARGE (the topic) and OVERLOADED (more than
-   * 10,000 watches of one clerk).
+   * Delivers every committed change of a topic or a prefix to `handler`, once and in order, through crashes and
+   * reconfigurations. Throws CLOSED, TOO_LARGE (for the topic) or OVERLOADED (above 10,000 watches per clerk).
    */
   watch(filter: WatchFilter, handler: WatchHandler): WatchHandle
   /**
@@ -240,18 +232,15 @@ export interface ClerkLike {
    */
   onPermanentError?(listener: (error: CoppiceError) => void): () => void
   /**
-   * What time it is, by the clocks of the group's servers. Who must not act before a time waits
-   * until `earliest` has reached it; who must not act after it acts only while `latest` is below
-   * it.
+   * Returns the current time by the clocks of the group's servers. To act no earlier than a given time, wait until
+   * `earliest` has reached it. To act no later, act only while `latest` is below it.
    */
   time?(options?: CallOptions): Promise<TimeRange>
-  /**
-   * Fails open calls and watches with CLOSED; afterwards no link, timer or listener of it is left.
-   */
+  /** Fails pending calls and open watches with CLOSED, and releases all links, timers and listeners. */
   close(): Promise<void>
 }
 
-/** What the store's clients need from their surroundings. The simulator passes its own. */
+/** The I/O dependencies of a clerk. The simulator passes its own. */
 export interface ClerkPorts {
   readonly clock: Clock
   readonly random: Random
@@ -264,29 +253,24 @@ export interface ClerkPorts {
   readonly hold?: ((busy: boolean) => void) | undefined
 }
 
-/** Of a clerk over any ports. */
+/** Options of a clerk, independent of its transport. */
 export interface ClerkOptions {
-  /** Addresses (host:port) of some config servers; more are learned. */
+  /** Addresses (host:port) of some config servers. The clerk discovers the others. */
   readonly configServers: readonly string[]
   /** Default `main`. */
   readonly group?: GroupName | undefined
-  /** False: calls fail with NOT_FOUND as soon as the config servers say that there is no such group. */
+  /** False: calls fail with NOT_FOUND as soon as the config servers report that there is no such group. */
   readonly awaitGroup?: boolean | undefined
-  /** Default 10,000. */
+  /** The default timeout of a call, in ms. Default 10,000. */
   readonly timeoutMs?: number | undefined
   /** False: writes are unordered unless a call says otherwise. Default true. */
   readonly ordered?: boolean | undefined
-  /** Requests under way at once, per session; default 1,024, at most CLERK_WINDOW. */
+  /** The most requests in flight per session. Default 1,024, at most CLERK_WINDOW. */
   readonly maxInFlight?: number | undefined
-  /** Bytes of them; a larger operation goes alone. Default 16 MiB. */
+  /** The most bytes in flight per session. A larger operation is sent alone. Default 16 MiB. */
   readonly maxInFlightBytes?: number | undefined
-  /**
-   * Where this clerk stands: it reads at a replica of this zone while it can. Default: nowhere in
-   * particular.
-   */
+  /** The clerk's zone. Reads prefer a replica in this zone. Default: none. */
   readonly zone?: string | undefined
-  /**
-   * Silence of a server that owes answers after which the clerk looks elsewhere, ms. Default 1,000.
-   */
+  /** The time to wait for a server's reply before trying other servers, in ms. Default 1,000. */
   readonly silenceMs?: number | undefined
 }

@@ -1,5 +1,5 @@
-// The clerk: one user's way to a replicated state machine (PROTOCOL 6). It begins and ends calls,
-// hands messages to the session or the reads they belong to, and sends at the end of each turn.
+// The clerk is the client of a replicated state machine (PROTOCOL 6). It starts and ends calls, dispatches messages to
+// sessions, reads and watches, and sends at the end of each event loop turn.
 import { DecodeError, EMPTY_BYTES, isPermanent } from '@coppice/protocol'
 import type {
   AbortSignalLike,
@@ -51,8 +51,8 @@ import { Watches } from './watches.js'
 const TICKS_PER_SILENCE = 4
 
 /**
- * A client whose operations are applied exactly once, through failovers and reconfigurations;
- * `connectClerk` makes one over real sockets.
+ * A client whose operations are applied exactly once, through failovers and reconfigurations. `connectClerk` creates
+ * one over real sockets.
  */
 export class Clerk implements ClerkLike {
   readonly clock: Clock
@@ -160,7 +160,7 @@ export class Clerk implements ClerkLike {
     return this.clock.now()
   }
 
-  /** Resolves once a configuration is known; the way to learn early that nobody can be reached. */
+  /** Resolves once a configuration is known. Use it to detect early that no server is reachable. */
   ready(options?: CallOptions): Promise<void> {
     const { promise, call } = newCall<void>(this.#readiness, EMPTY_BYTES)
     if (this.#begin(call, options)) this.#readiness.add(call, this.configuration !== undefined)
@@ -215,7 +215,7 @@ export class Clerk implements ClerkLike {
 
   async resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution> {
     const { requestId, clerkId } = typeof request === 'number' ? { requestId: request, clerkId: undefined } : request
-    // Without an id it was never put into a frame.
+    // A request without an id was never sent.
     if (requestId === undefined) return { outcome: 'not-applied' }
     const known = this.#fates.find(requestId, clerkId)
     const open: Call[] = []
@@ -233,7 +233,7 @@ export class Clerk implements ClerkLike {
 
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve()
-    // Whoever is told of the end and calls again is refused.
+    // Set first, so that calls made from error handlers are rejected.
     this.#closed = true
     this.#failAll('CLOSED', 'the clerk was closed')
     this.#cancelTick?.()
@@ -248,7 +248,7 @@ export class Clerk implements ClerkLike {
     return Promise.resolve()
   }
 
-  /** False: the call was refused before it began, its promise is rejected. */
+  /** Returns false, and rejects the call's promise, if the call cannot start. */
   #begin(call: Call, options: CallOptions | undefined): boolean {
     const timeoutMs = options?.timeoutMs ?? this.timeoutMs
     const signal = options?.signal
@@ -302,7 +302,7 @@ export class Clerk implements ClerkLike {
     try {
       this.#take(member, message)
     } catch (error) {
-      // A malformed answer ends the connection it came on, nothing else.
+      // A malformed reply closes only the connection on which it arrived.
       if (!(error instanceof DecodeError)) throw error
       this.#routing.members.restart(member, `sent a malformed answer: ${error.message}`)
     }
@@ -344,7 +344,7 @@ export class Clerk implements ClerkLike {
       case 'announced':
         return this.#routing.onAnnounced(message.members)
       default:
-        // Answers to the command's other questions; a clerk asks none of them.
+        // The remaining kinds answer admin requests, which a clerk never sends.
         return
     }
   }
@@ -380,7 +380,7 @@ export class Clerk implements ClerkLike {
     this.#calls.endTurn()
   }
 
-  // Runs while anything is owed: by the cluster to the clerk, or by the clerk to its users.
+  // The tick timer runs only while a call, a request or the start of a watch is pending.
   #maybeTick(): void {
     if (this.#cancelTick !== undefined || this.#closed) return
     this.#cancelTick = this.clock.after(this.#silenceMs / TICKS_PER_SILENCE, () => {

@@ -1,7 +1,9 @@
-// Durations of connections and of an operator's calls: none of them can be zero.
+// Durations for connections and admin calls, which must be above zero.
 import { positiveDuration, type Duration } from '@coppice/protocol'
 
-/** Milliseconds, or undefined when it is no positive duration, whatever its type says. */
+/**
+ * Returns milliseconds, or undefined if the value is not a valid positive duration. The type is checked at run time.
+ */
 export function durationMs(duration: Duration): number | undefined {
   return positiveDuration(duration)
 }

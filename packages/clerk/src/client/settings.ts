@@ -14,7 +14,7 @@ export interface Settings {
   readonly maxInFlight: number
   readonly maxInFlightBytes: number
   readonly silenceMs: number
-  /** '': nowhere in particular. */
+  /** The clerk's zone; '' for none. */
   readonly zone: string
 }
 
@@ -22,7 +22,7 @@ export function settingsOf(options: ClerkOptions): Settings {
   return {
     group: options.group ?? DEFAULT_GROUP,
     timeoutMs: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-    // More than the window could never be under way.
+    // No more requests than the window holds can be in flight.
     maxInFlight: Math.min(options.maxInFlight ?? DEFAULT_IN_FLIGHT, CLERK_WINDOW),
     maxInFlightBytes: options.maxInFlightBytes ?? DEFAULT_IN_FLIGHT_BYTES,
     silenceMs: options.silenceMs ?? DEFAULT_SILENCE_MS,

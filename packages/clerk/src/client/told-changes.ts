@@ -1,38 +1,38 @@
-// What a watch is told, given to those who ask for it one after the other: the iterator behind every
-// `for await (const event of …watch(…))`. A slow reader holds up nobody else.
+// Buffers the changes of a watch and hands them out one at a time. This is the iterator that implements every `for
+// await (const event of …watch(…))`. A slow reader delays no other.
 import { CoppiceError, whenAborted, type AbortSignalLike, type Change, type Index } from '@coppice/protocol'
 import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
 
 /**
- * What is given next: a change, or that all below `next` was told.
+ * The next item of a watch: a change, or a notification that all changes below `next` have been delivered.
  * @internal
  */
 export interface Told {
   readonly change: Change | undefined
-  /** Where another watch goes on behind this. */
+  /** The index from which another watch can resume after this item. */
   readonly next: Index
 }
 
 /**
- * Of one watch.
+ * Options of one watch.
  * @internal
  */
 export interface ToldOptions {
   readonly signal?: AbortSignalLike | undefined
-  /** Until it has begun at some replica; from then on it goes on for as long as it takes. */
+  /** The time for a replica to accept the watch, in ms. After that the watch has no timeout. */
   readonly timeoutMs: number
-  /** Keeps the process alive while somebody waits for what is told next. */
+  /** Keeps the process alive while a reader waits for the next item. */
   readonly hold?: (() => () => void) | undefined
 }
 
-/** Changes that were told and not taken. */
+/** Changes that were received and not yet read. */
 interface Batch {
   readonly changes: readonly Change[]
   readonly next: Index
   at: number
 }
 interface Waiter {
-  /** undefined: the watch is over. */
+  /** Called with undefined when the watch has ended. */
   readonly resolve: (told: Told | undefined) => void
   readonly reject: (error: unknown) => void
 }
@@ -40,7 +40,7 @@ interface Waiter {
 const ENDED = { code: 'ABORTED', outcome: 'not-applied', retryable: false } as const
 
 /**
- * Begins to watch when it is made.
+ * Starts watching as soon as it is constructed.
  * @internal
  */
 export class ToldChanges<Event> {
@@ -48,14 +48,14 @@ export class ToldChanges<Event> {
   readonly #hold: ToldOptions['hold']
   readonly #waiters: Waiter[] = []
   #batches: Batch[] = []
-  /** Told behind everything in `#batches`. */
+  /** A progress notification, to be delivered after everything in `#batches`. */
   #synced: Index | undefined = undefined
   #error: CoppiceError | undefined = undefined
   #over = false
-  /** `eventOf` has refused something: nothing is given behind it. */
+  /** `eventOf` has thrown, so nothing more is delivered. */
   #unfit = false
   #begun = false
-  /** Why it ended before it had begun. */
+  /** The error that ended the watch before it started. */
   #failure: CoppiceError | undefined = undefined
   #ready: Promise<void> | undefined = undefined
   #settleReady: () => void = () => undefined
@@ -63,7 +63,7 @@ export class ToldChanges<Event> {
   #release: (() => void) | undefined = undefined
   #end: () => void = () => undefined
 
-  /** `eventOf` runs in the async context of whoever asks; what it throws ends the watch. */
+  /** `eventOf` runs in the async context of the reader. If it throws, the watch ends. */
   constructor(
     clerk: ClerkLike,
     filter: WatchFilter,
@@ -98,8 +98,8 @@ export class ToldChanges<Event> {
   }
 
   /**
-   * Settles when the watch has begun: whatever anybody begins from then on is told. (What this
-   * client itself begins is told from the call on.) Rejects with what ended the watch before that.
+   * Resolves when the watch has started: every write that any client begins afterwards is delivered. (This client's own
+   * writes are delivered from the `watch` call on.) Rejects with the error that ended the watch before that.
    */
   get ready(): Promise<void> {
     this.#ready ??= new Promise((resolve, reject) => {
@@ -136,7 +136,7 @@ export class ToldChanges<Event> {
     try {
       this.#handle = clerk.watch(filter, handler)
     } catch (error) {
-      // It is closed, or has too many watches: whoever asks for the first event hears so.
+      // The clerk is closed or has too many watches. The first `next` rejects with that error.
       this.#finish(error as CoppiceError)
     }
   }
@@ -162,13 +162,13 @@ export class ToldChanges<Event> {
   }
 
   #told(changes: readonly Change[], next: Index): void {
-    // What was synced is overtaken: it comes again.
+    // The new changes supersede a pending progress notification. Another one will follow.
     this.#synced = undefined
     this.#batches.push({ changes, next, at: 0 })
     this.#give()
   }
 
-  /** It is over: nothing told before is given any more, the next who asks gets the error. */
+  /** Ends the watch. Buffered changes are dropped, and the next reader gets the error. */
   #finish(error: CoppiceError | undefined): void {
     if (this.#over) return
     this.#over = true
@@ -207,7 +207,7 @@ export class ToldChanges<Event> {
     }
   }
 
-  /** The next of what was told; undefined: nothing was. */
+  /** Takes the next buffered item, if there is one. */
   #take(): Told | undefined {
     const batch = this.#batches[0]
     if (batch === undefined) {

@@ -1,7 +1,6 @@
-// Where a watch begins whose user named no index: "now". The replica that is asked begins at the
-// end of its log, and by then this client may have written something that its user expects to be
-// told. So nothing is handed out before the first entry that this client made since is known; the
-// watch begins there if that is earlier.
+// Determines the first index of a watch that starts "now". The replica starts at the end of its log, but by then this
+// client may have written something that its user expects to see. Delivery therefore waits until the index of the
+// client's first write since the call is known, and the watch starts there if that is earlier.
 import type { Change, Index } from '@coppice/protocol'
 import type { Moment } from './writes/moments.js'
 
@@ -9,14 +8,14 @@ import type { Moment } from './writes/moments.js'
 export interface Told {
   readonly changes: readonly Change[]
   readonly next: Index
-  /** Bytes of the window that it took. */
+  /** The bytes of the flow control window that the message used. */
   readonly bytes: number
 }
 
 export class WatchStart {
-  /** When the watch was asked for, in each session. */
+  /** The position of each session at the time when the watch was opened. */
   readonly moments: readonly Moment[]
-  /** What the replica told since it was asked. */
+  /** The messages received from the replica so far. */
   told: Told[] = []
 
   constructor(moments: readonly Moment[]) {
@@ -24,8 +23,8 @@ export class WatchStart {
   }
 
   /**
-   * The first entry that this client made since, Infinity without any; undefined while that is not
-   * known.
+   * The index of this client's first write since the watch was opened: Infinity if there is none, undefined while it is
+   * not known.
    */
   get own(): Index | undefined {
     let own = Infinity
@@ -36,7 +35,7 @@ export class WatchStart {
     return own
   }
 
-  /** The replica began at this index or before; undefined: it has told nothing. */
+  /** An upper bound on the index at which the replica started; undefined until its first message. */
   get latest(): Index | undefined {
     const first = this.told[0]
     return first === undefined ? undefined : (first.changes[0]?.index ?? first.next)

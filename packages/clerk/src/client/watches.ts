@@ -1,6 +1,6 @@
-// Watches: every committed change of a topic once and in order, through failures of replicas, links
-// and epochs. One replica serves all watches of a clerk. When it is lost, each watch goes on at
-// another from where it was.
+// Watches deliver every committed change of a topic once and in order, through failures of replicas and links and
+// through reconfigurations. One replica serves all watches of a clerk. If it is lost, each watch resumes at another
+// replica.
 import {
   backoffMs,
   CompactedError,
@@ -32,12 +32,12 @@ import type { Routing } from './routing/routing.js'
 import { type Told, WatchStart } from './watch-start.js'
 
 const AVOID_BASE_MS = 10
-/** Consumed bytes are told in portions of this part of the window, or of WATCH_CREDIT_BYTES. */
+/** Credit is returned in portions of this fraction of the window, at most WATCH_CREDIT_BYTES. */
 const CREDIT_PART = 1 / 4
 const DENIED = 'the token does not allow this watch, or does not any more'
-/** A watch that every member refused so often will not be served. */
+/** A watch fails after this many consecutive rejections per member. */
 const MAX_REFUSALS_PER_MEMBER = 3
-/** A replica that does not answer is waited for so often twice as long as the one before. */
+/** The timeout for a replica's first reply doubles at most this many times. */
 const MAX_SILENCE_DOUBLINGS = 3
 
 export interface WatchesPorts {
@@ -46,42 +46,39 @@ export interface WatchesPorts {
   readonly routing: Routing
   readonly schedule: () => void
   readonly zone: string
-  /** Without an answer for so long, another replica is asked. */
+  /** The time to wait for a reply before trying another replica, in ms. */
   readonly silenceMs: number
-  /** This moment, in every session that writes. */
+  /** Captures the current position of every session. */
   readonly takeMoments: () => readonly Moment[]
   readonly releaseMoments: (moments: readonly Moment[]) => void
 }
 
 interface OpenWatch {
-  /**
-   * Another one each time that it is begun: what is still under way to an earlier one is not
-   * mistaken.
-   */
+  /** Changes with every restart of the watch, so that late messages for an earlier attempt are ignored. */
   id: number
   readonly filter: WatchFilter
   readonly handler: WatchHandler
   readonly windowBytes: number
-  /** While its first index is not settled: only of a watch that begins now. */
+  /** Set while the first index of a watch that starts "now" is not determined. */
   start: WatchStart | undefined
-  /** Where it goes on at another replica; 0: from now on. Everything below was handed out, */
+  /** The index at which to resume at another replica, or 0 for "now". All changes below it have been delivered. */
   next: Index
-  /** and so many changes of entry `next` itself. */
+  /** The number of changes of entry `next` that have been delivered. */
   partial: number
-  /** Changes of entry `next` that come again after it was begun anew. */
+  /** The number of duplicate changes of entry `next` to drop after a restart. */
   skip: number
-  /** Where it is served; undefined: it waits for a replica. */
+  /** The link on which the watch is served; undefined while it waits for a replica. */
   link: ReplicaLink | undefined
-  /** Whose link that is, and since when it owes the first answer. */
+  /** The member at that link, and the time at which the watch was sent to it. */
   member: Member | undefined
   askedAt: Millis
-  /** How often in a row a replica did not answer. */
+  /** The number of consecutive timeouts. */
   silences: number
-  /** Bytes handed out and not consumed. */
+  /** Bytes that were delivered and not yet consumed. */
   outstanding: number
-  /** Consumed bytes that the replica was not told of. */
+  /** Consumed bytes that have not yet been returned to the replica as credit. */
   consumed: number
-  /** Refusals in a row for load. */
+  /** The number of consecutive rejections for overload. */
   refusals: number
 }
 
@@ -91,9 +88,9 @@ export class Watches {
   readonly #choice: ReplicaChoice
   readonly #byId = new Map<number, OpenWatch>()
   readonly #waiting = new Set<OpenWatch>()
-  /** Asked for, and not answered at all. */
+  /** Watches that were sent and have had no reply yet. */
   readonly #asked = new Set<OpenWatch>()
-  /** Answered, and held until the first index is settled. */
+  /** Watches whose replies are held until their first index is determined. */
   readonly #held = new Set<OpenWatch>()
   #nextId = 1
   #cancelRetry: (() => void) | undefined = undefined
@@ -104,7 +101,7 @@ export class Watches {
     this.#choice = new ReplicaChoice(ports, this.#avoided)
   }
 
-  /** None waits for anything but changes. */
+  /** Whether all watches are established and only wait for changes. */
   get idle(): boolean {
     return this.#waiting.size === 0 && this.#asked.size === 0 && this.#held.size === 0
   }
@@ -141,7 +138,7 @@ export class Watches {
     return { close: () => this.#close(watch), consumed: (bytes) => this.#onConsumed(watch, bytes) }
   }
 
-  /** Begins what waits at a replica that can be asked. */
+  /** Starts the waiting watches at an available replica. */
   flush(): void {
     for (const watch of this.#held) this.#maybeSettle(watch, watch.start!)
     if (this.#waiting.size === 0) return
@@ -151,12 +148,12 @@ export class Watches {
     this.#waiting.clear()
   }
 
-  /** A session was answered: that may settle where watches begin. */
+  /** Called when a session has received replies, which may determine where watches start. */
   onOwnReplies(): void {
     if (this.#held.size > 0) this.#ports.schedule()
   }
 
-  /** Who does not answer is passed over; a few times per silenceMs, unless this is idle. */
+  /** Moves watches away from replicas that do not reply. Called a few times per silenceMs unless `idle`. */
   tick(now: Millis): void {
     if (this.#held.size > 0) this.#ports.schedule()
     for (const watch of this.#asked) {
@@ -197,18 +194,18 @@ export class Watches {
     if (reason === 'overloaded' && ++watch.refusals > this.#mostRefusals)
       return this.#end(watch, refusedCall('OVERLOADED', 'every replica has reached its limit of watches'))
     this.#avoided.add(member.id, AVOID_BASE_MS)
-    // It may know of nobody else: there may be a newer configuration.
+    // The replica may have left the group, so look for a newer configuration.
     if (reason === 'moved') this.#ports.routing.onSilent(member, false)
     this.#wait(watch)
   }
 
-  /** Links have changed: who was served on one that is gone goes on elsewhere. */
+  /** Called when links have changed. Watches on a closed link resume elsewhere. */
   onChange(): void {
     for (const watch of this.#byId.values()) if (watch.link?.open === false) this.#wait(watch)
     if (this.#waiting.size > 0) this.#ports.schedule()
   }
 
-  /** No replica will ever serve this client, or the clerk is closed. */
+  /** Ends all watches after a permanent error. */
   endAll(error: () => CoppiceError): void {
     for (const watch of [...this.#byId.values()]) this.#end(watch, error())
   }
@@ -238,18 +235,18 @@ export class Watches {
     watch.skip = watch.partial
     watch.consumed = 0
     const credit = Math.max(0, watch.windowBytes - watch.outstanding)
-    // Without credit there may be nothing to hear.
+    // Without credit the replica may send nothing, so no reply is expected.
     if (credit > 0) this.#asked.add(watch)
     link.send({ kind: 'watch', watchId: watch.id, stream, exact, topic, from: watch.next, credit })
   }
 
-  /** Settles where a watch begins, as soon as that can be known. */
+  /** Determines the first index of a watch as soon as it can be known. */
   #maybeSettle(watch: OpenWatch, start: WatchStart): void {
     const { own, latest } = start
     if (own === undefined || latest === undefined) return
     this.#forgetStart(watch)
     if (own < latest) {
-      // The replica may have begun behind it.
+      // The replica may have started after the client's own write.
       this.#leave(watch)
       watch.next = own
       this.#wait(watch)
@@ -298,7 +295,7 @@ export class Watches {
     watch.member = undefined
     this.#asked.delete(watch)
     this.#held.delete(watch)
-    // Another replica begins at its own end of the log.
+    // The next replica will start at the end of its own log.
     if (watch.start !== undefined) watch.start.told = []
     this.#waiting.add(watch)
     this.#ports.schedule()
@@ -308,7 +305,7 @@ export class Watches {
     if (this.#forget(watch)) this.#leave(watch)
   }
 
-  /** Tells the replica that it need not serve it. */
+  /** Cancels the watch at its replica. */
   #leave(watch: OpenWatch): void {
     if (watch.link?.open === true) watch.link.send({ kind: 'unwatch', watchId: watch.id })
   }
@@ -331,7 +328,7 @@ export class Watches {
     return this.#byId.delete(watch.id)
   }
 
-  // What waits because replicas are avoided goes when the first of these may be asked again.
+  // If watches wait because all replicas are avoided, schedules a flush for when the first backoff expires.
   #maybeRetryLater(): void {
     if (this.#cancelRetry !== undefined) return
     const waitMs = this.#avoided.untilNextMs()

@@ -25,9 +25,9 @@ import type { ConnectOptions } from './options.js'
 import { type ClusterUrl, targetOf } from './target.js'
 
 /**
- * Connects a clerk; resolves once a configuration is known. Fails like a call: UNAVAILABLE,
- * UNAUTHORIZED, WRONG_CLUSTER, PROTOCOL_VERSION, … `url`: default COPPICE_URL of the environment.
- * `dial`: how servers are reached; by default over TCP, or by TLS where the address names a CA.
+ * Connects a clerk and resolves once a configuration is known. Fails like a call: UNAVAILABLE, UNAUTHORIZED,
+ * WRONG_CLUSTER, PROTOCOL_VERSION, … `url` defaults to the environment variable COPPICE_URL. `dial` opens connections;
+ * the default uses TCP, or TLS if the URL names a CA.
  */
 export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Promise<Clerk> {
   const clerk = openClerk(url, options, dial)
@@ -41,8 +41,8 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 }
 
 /**
- * A clerk that connects by itself: its first calls wait for that. Takes what `connectClerk` takes, and
- * throws INVALID_ARGUMENT at once.
+ * Like `connectClerk`, but returns at once and connects in the background; early calls wait for the connection. Throws
+ * INVALID_ARGUMENT synchronously.
  */
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
@@ -65,7 +65,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
   )
 }
 
-/** An operator's client; connects when it is asked something. Takes what `connectClerk` takes. */
+/** Creates an admin client, which connects on demand. Takes the same arguments as `connectClerk`. */
 export function connectAdmin(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): AdminClient {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
@@ -82,10 +82,7 @@ export interface ClientDialers {
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
 }
 
-/**
- * Dialers that learn the cluster's name from the first server and refuse servers of any other from
- * then on.
- */
+/** Dialers that learn the cluster id from the first server and then reject servers of any other cluster. */
 export function clientDialers(group: GroupName, token: string | undefined, dial?: Dial): ClientDialers {
   return dialersFor(group, token, dial, false)
 }

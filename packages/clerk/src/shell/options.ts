@@ -1,4 +1,4 @@
-// Options as users give them, checked once at the edge; a mistake names the field.
+// The user's connection options, validated once at the API boundary. An error names the invalid field.
 import {
   CLERK_WINDOW,
   CoppiceError,
@@ -34,44 +34,40 @@ const optionsSchema = z.strictObject({
   signal: z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal').optional(),
 })
 
-/**
- * Of a client over real sockets. What is wrong with them is thrown as INVALID_ARGUMENT, naming each
- * field.
- */
+/** Options of a client over real sockets. Invalid options throw INVALID_ARGUMENT, which names each invalid field. */
 export interface ConnectOptions {
   /** Overrides the group of the URL. Default `main`. */
   readonly group?: string | undefined
   /**
-   * False: connecting fails with NOT_FOUND as soon as the config servers say that there is no such group.
-   * Default: it is waited for, since it may be about to be formed.
+   * False: connecting fails with NOT_FOUND as soon as the config servers report that there is no such group. By default
+   * the client waits, because the group may be about to be formed.
    */
   readonly awaitGroup?: boolean | undefined
-  /** Of each call, and of connecting. A number is milliseconds; default '10s'. */
+  /** The timeout of each call and of connecting. A number is milliseconds. Default '10s'. */
   readonly timeout?: Duration | undefined
   /**
    * False: concurrent writes may take effect in any order, so that none waits for a large or a delayed
    * one. Suits a connection that many independent callers share. Default true.
    */
   readonly ordered?: boolean | undefined
-  /** Requests under way at once; the next call waits. Default 1,024, at most 4,096. */
+  /** The most requests in flight; further calls wait. Default 1,024, at most 4,096. */
   readonly maxInFlight?: number | undefined
-  /** Bytes of them. Default 16 MiB. */
+  /** The most bytes of requests in flight. Default 16 MiB. */
   readonly maxInFlightBytes?: number | undefined
-  /** How long a server that owes answers may be silent before others are asked. Default '1s'. */
+  /** The time to wait for a server's reply before trying other servers. Default '1s'. */
   readonly silence?: Duration | undefined
   /**
-   * Where this client stands, as servers are told by `--zone`: it reads at a replica there while
-   * one can answer.
+   * The client's zone, as given to servers with `--zone`. Reads go to a replica in this zone while one is available.
    */
   readonly zone?: string | undefined
   /**
-   * Presented to every server; a closed cluster asks for one. Default: COPPICE_TOKEN of the
-   * environment, if the cluster is that of its COPPICE_URL.
+   * The access token, which a secured cluster requires. Default: the environment variable COPPICE_TOKEN, if the client
+   * connects to COPPICE_URL.
    */
   readonly token?: string | undefined
   /**
-   * The cluster's CA: its fingerprint `sha256:…` (or several), or its certificate as PEM. Then it is
-   * reached by TLS. Overrides `ca` of the URL.
+   * The cluster's CA: its fingerprint `sha256:…` (or several), or its certificate as PEM. Enables TLS. Overrides `ca`
+   * of the URL.
    */
   readonly ca?: string | readonly string[] | undefined
   /**
@@ -84,9 +80,7 @@ export interface ConnectOptions {
    * are verified by host name, against `ca` (PEM) or else the CAs that Node trusts.
    */
   readonly proxy?: boolean | undefined
-  /**
-   * Ends the attempt to connect with an AbortError; afterwards it says nothing to the connection.
-   */
+  /** Aborts the attempt to connect with an AbortError. Has no effect on an established connection. */
   readonly signal?: AbortSignalLike | undefined
 }
 

@@ -1,5 +1,4 @@
-// Which cluster a client means, how it is reached, and what it shows there: from the address, the
-// options, and the two variables of the environment.
+// Determines a client's cluster, transport and credentials from the URL, the options, COPPICE_URL and COPPICE_TOKEN.
 import {
   parseAddresses,
   parseAddressMap,
@@ -13,10 +12,9 @@ import { refusedCall } from '../client/calls/failures.js'
 import { type ConnectOptions, checkOptions } from './options.js'
 
 /**
- * `coppice://host:port,host:port[/group][?ca=sha256:…]`, or addresses of config servers. With `ca`
- * the cluster is reached by TLS, and only servers whose certificates come from that CA are believed.
- * One address of any server is enough, also a forwarded one. `coppice+wss://host[:port][/group]` names a proxy
- * that terminates TLS.
+ * `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of addresses of config servers. With `ca`, the
+ * client uses TLS and trusts only servers whose certificates that CA has issued. One address of any server is enough,
+ * also a forwarded one. `coppice+wss://host[:port][/group]` names a proxy that terminates TLS.
  */
 export type ClusterUrl = string | readonly string[]
 
@@ -24,13 +22,13 @@ export interface Target {
   readonly configServers: readonly string[]
   readonly group: GroupName
   readonly token: string | undefined
-  /** Undefined: over TCP. */
+  /** Undefined for plain TCP. */
   readonly dial: Dial | undefined
-  /** With a `dial` of the caller's own, they know the address map only. */
+  /** With a custom `dial`, the routes contain only the address map. */
   readonly routes: Routes
 }
 
-/** Throws INVALID_ARGUMENT for whatever is wrong with them. */
+/** Throws INVALID_ARGUMENT if the URL or an option is invalid. */
 export function targetOf(
   url: ClusterUrl | undefined,
   options: ConnectOptions,
@@ -46,7 +44,7 @@ export function targetOf(
   const { configServers, group, ca, join } = address
   if (join !== undefined)
     throw wrong('this URL is a join line for "coppice join"; for a client, remove "#" and everything after it')
-  // The environment's token is for the environment's cluster: no other one is to see it.
+  // COPPICE_TOKEN belongs to the cluster of COPPICE_URL and must not be sent to any other.
   const token = options.token ?? (meant === named ? env['COPPICE_TOKEN'] : undefined)
   if (token !== options.token) checkOptions({ token })
   const proxy = options.proxy ?? address.proxy ?? false
@@ -79,7 +77,7 @@ function dialByPem(ca: string): Dial {
   try {
     if (certificatesIn(ca).length > 0) return secureDial({ ca })
   } catch {
-    // Said below: what is wrong inside a certificate helps nobody.
+    // Reported below. The parser's details would not help the user.
   }
   throw wrong('ca: this PEM contains no readable certificate')
 }

@@ -1,4 +1,4 @@
-// One call of an operator's client: its time, its signal, what was sent, and how it fails.
+// One call of the admin client: its deadline, its abort signal, the requests that it has sent, and its error.
 import { asKnownBy, CoppiceError, positiveDuration, whenAborted } from '@coppice/protocol'
 import type {
   AbortSignalLike,
@@ -18,39 +18,38 @@ import type {
 import { isSignal, refusedCall } from '../calls/failures.js'
 import { lastingRefusal } from '../routing/refusal.js'
 
-/** Of any one call of an operator's client. */
+/** Options of one call of the admin client. */
 export interface AdminCallOptions {
   /**
    * Aborting it ends the call at once with an AbortError; a change that was sent may still happen.
    */
   readonly signal?: AbortSignalLike | undefined
   /**
-   * Covers the whole call, all its questions included. A number is milliseconds; default: the
-   * client's.
+   * The timeout of the whole call, including all its requests. A number is milliseconds. Default: the client's timeout.
    */
   readonly timeout?: Duration | undefined
 }
 
-/** What a call needs of its client. */
+/** The parts of the admin client that a call uses. */
 export interface AdminCallHost {
   readonly clock: Clock
-  /** Timeout of calls that name none, ms. */
+  /** The default timeout of a call, in ms. */
   readonly timeoutMs: number
   readonly closed: () => boolean
-  /** Newest epoch that the client was told of. */
+  /** The newest epoch that the client has seen. */
   readonly epoch: () => Epoch | undefined
 }
 
 /** Why a server gave no answer. */
 export interface Silence {
   readonly said: string
-  /** It will not answer this client, ever. */
+  /** Set if the server rejects this client permanently. */
   readonly refused: ErrorCode | undefined
-  /** It has judged the client's token: so would any other server. */
+  /** The server has rejected the client's token, as every other server would. */
   readonly denied?: true
-  /** The server has no room for another client now. */
+  /** The server has reached its limit of clients. */
   readonly overloaded?: boolean
-  /** It was reached, and owed the answer when the time was up. */
+  /** The server was reached, but had not replied when the timeout expired. */
   readonly owed: boolean
 }
 
@@ -60,19 +59,17 @@ export class AdminCall {
   readonly #host: AdminCallHost
   readonly #signal: AbortSignalLike | undefined
   readonly #deadline: Millis
-  /** Questions that went out on an open link. */
+  /** The number of requests that were sent on an open link. */
   #attempts = 0
-  /** Those of them that ask for a change. */
+  /** The number of sent requests that ask for a change. */
   #changes = 0
-  /** The deadline's timer has run, which may be early by the clock. */
+  /** The deadline's timer has fired. It may fire slightly before the clock reaches the deadline. */
   #late = false
-  /** Ends what this call waits for. */
+  /** Interrupts the current wait of this call. */
   #wake: () => void = () => undefined
   readonly #stopListening: () => void
 
-  /**
-   * Throws INVALID_ARGUMENT, and CLOSED, ABORTED or TIMEOUT when it is over before it began.
-   */
+  /** Throws INVALID_ARGUMENT for invalid options, and CLOSED, ABORTED or TIMEOUT if the call cannot start. */
   constructor(host: AdminCallHost, options: AdminCallOptions) {
     const epoch = host.epoch()
     if (typeof options !== 'object' || Array.isArray(options))
@@ -82,7 +79,7 @@ export class AdminCall {
     if (unknown !== undefined)
       throw refusedCall('INVALID_ARGUMENT', `unknown option "${unknown}"; the options are signal and timeout`, epoch)
     if (host.closed()) throw refusedCall('CLOSED', 'the client is closed', epoch)
-    // A call whose signal cannot be heard could not be ended by it.
+    // A signal without `addEventListener` could never abort the call.
     if (signal !== undefined && !isSignal(signal))
       throw refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal?.aborted === true) throw refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
@@ -92,30 +89,29 @@ export class AdminCall {
     this.#stopListening = whenAborted(signal, () => this.#wake())
   }
 
-  /** Until its deadline, ms; may be negative. */
+  /** The time until the deadline, in ms. May be negative. */
   get leftMs(): Millis {
     return this.#deadline - this.#host.clock.now()
   }
 
-  /** Nobody waits for it any more. */
+  /** The call was aborted or its client was closed. */
   get abandoned(): boolean {
     return this.#host.closed() || this.#signal?.aborted === true
   }
 
-  /** That, or its time is up. */
+  /** The call was abandoned or has timed out. */
   get over(): boolean {
     return this.abandoned || this.#late || this.leftMs <= 0
   }
 
-  /** Nothing of it stays: no listener, and whatever it waits for ends. */
+  /** Removes the abort listener and interrupts the current wait. */
   end(): void {
     this.#stopListening()
     this.#wake()
   }
 
   /**
-   * One question on a link of its own: operators ask rarely, and a fresh link tells at once whether
-   * the server is there.
+   * Sends one request on a new link. Admin requests are rare, and a new link shows at once whether the server is up.
    */
   ask<Q extends ClientToConfig | ClientToReplica, A extends ConfigToClient | ReplicaToClient>(
     dialer: Dialer<Q, A>,
@@ -152,7 +148,7 @@ export class AdminCall {
     })
   }
 
-  /** Waits so long, or until the call is over. */
+  /** Waits for `ms`, or until the call ends. */
   pause(ms: number): Promise<void> {
     if (this.over) return Promise.resolve()
     return new Promise((resolve) => {
@@ -166,7 +162,7 @@ export class AdminCall {
     })
   }
 
-  /** Runs `then` after so long, or at the deadline. */
+  /** Runs `then` after `ms` or at the deadline, whichever comes first. */
   #after(ms: Millis, then: () => void): () => void {
     const { leftMs } = this
     return this.#host.clock.after(Math.max(0, Math.min(ms, leftMs)), () => {
@@ -176,8 +172,7 @@ export class AdminCall {
   }
 
   /**
-   * How it ends without an answer. `words`: what the servers said last; `silences`: why each of
-   * them gave no answer.
+   * The error of a call that got no answer. `words` describes the last responses; `silences` has each server's reason.
    */
   failure(words: string, silences: readonly Silence[]): CoppiceError {
     if (this.#signal?.aborted === true)
@@ -185,7 +180,7 @@ export class AdminCall {
     if (this.#host.closed()) return this.#error('CLOSED', 'the client was closed', false)
     const denied = silences.find((silence) => silence.denied === true)
     if (denied !== undefined) {
-      // What was asked for once, and refused, did not happen.
+      // A change that was sent only once and was rejected has not been applied.
       if (this.#changes === 1) this.#changes = 0
       return this.#error('UNAUTHORIZED', denied.said, false)
     }
@@ -195,8 +190,8 @@ export class AdminCall {
     return this.#error(code, `no answer: ${words}`, refused === undefined, full && refusedCall('OVERLOADED', full.said))
   }
 
-  // Retryable only if it certainly had no effect, as the errors of any call. A change can always be
-  // asked for again under its adminId.
+  // As for any call, the error is retryable only if the call certainly had no effect. A change can always be repeated
+  // under its adminId.
   #error(code: ErrorCode, message: string, passing: boolean, cause?: unknown): CoppiceError {
     const outcome: Outcome = this.#changes === 0 ? 'not-applied' : 'unknown'
     const retryable = passing && outcome === 'not-applied'

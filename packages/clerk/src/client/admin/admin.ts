@@ -1,6 +1,5 @@
-// The operator's client: asks config servers and replicas questions, and asks for changes of
-// members. It follows the leader. A repeated change keeps its adminId and gets the first one's
-// answer.
+// The admin client queries config servers and replicas, and requests reconfigurations. It follows the config leader. A
+// retried change keeps its adminId and gets the result of the first attempt.
 import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   AdminResult,
@@ -26,56 +25,55 @@ import { AdminCall, type AdminCallHost, type AdminCallOptions, type Silence } fr
 import { refusedCall } from '../calls/failures.js'
 import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 
-/** A config server that has not answered by then is passed over for the next, ms. */
+/** The time to wait for one config server before trying the next, in ms. */
 const TIMEOUT_MS = 1_000
 /**
- * A change takes its time; after this long without a result it is asked for again, elsewhere first:
- * its server may be stuck.
+ * A change that has no result after this many ms is retried, first at another server, in case its server has stalled.
  */
 const ADMIN_TIMEOUT_MS = 5_000
 const POLL_BASE_MS = 50
-/** As the servers take it, characters. */
+/** The longest adminId that servers accept, in characters. */
 const MAX_ADMIN_ID = 64
 const POLL_MAX_MS = 500
 const DEFAULT_TIMEOUT_MS = 10_000
 
-/** What the store's clients need from their surroundings. The simulator passes its own. */
+/** The I/O dependencies of the admin client. The simulator passes its own. */
 export interface AdminPorts {
   readonly clock: Clock
   readonly random: Random
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
-  /** Told when questions begin and end to be open; the shell keeps the process alive meanwhile. */
+  /**
+   * Called with true when the first call starts and with false when the last one ends. The shell keeps the process
+   * alive in between.
+   */
   readonly hold?: ((busy: boolean) => void) | undefined
-  /** Needed to make tokens. */
+  /** Required for creating and rotating tokens. */
   readonly secrets?: SecretPort | undefined
 }
-/** Whom an operator's client asks, and for how long. */
+/** The servers, group and timeout of an admin client. */
 export interface AdminOptions {
-  /** Addresses (host:port) of some config servers; more are learned. */
+  /** Addresses (host:port) of some config servers. The client discovers the others. */
   readonly configServers: readonly string[]
   readonly group: GroupName
-  /** Of calls that name no timeout, ms. Default 10,000. */
+  /** The default timeout of a call, in ms. Default 10,000. */
   readonly timeoutMs?: number | undefined
 }
 /** A group as the config service knows it. */
 export interface GroupView {
-  /** Who leads the config service, as far as the answering server knows. */
+  /** The config leader, as far as the answering server knows. */
   readonly leader: NodeId | ''
   readonly state: ConfigState
 }
-/**
- * The state of one member as a hash, with the place in the log it belongs to: the state before
- * entry `index`.
- */
+/** The hash of one member's state before entry `index`. */
 export interface ReplicaHash {
   readonly index: number
   /**
-   * `running`: ask again. `missed`: this replica took none there, since it was not a member then or
-   * has restarted. `notPrimary`: it cannot choose an index.
+   * `running`: ask again. `missed`: this replica has no hash at that index, because it was not a member then or has
+   * restarted. `notPrimary`: only the primary can choose an index.
    */
   readonly state: 'running' | 'done' | 'missed' | 'notPrimary'
-  /** Once `done`, when everything before `index` is committed. */
+  /** The hash. Valid once the state is `done`, which requires all entries before `index` to be committed. */
   readonly hash: string
 }
 
@@ -84,17 +82,17 @@ type ReplicaQuestion = Extract<ClientToReplica, { requestId: number }>
 type ConfigReply = Extract<ConfigToClient, { requestId: number }>
 type ReplicaReply = Extract<ReplicaToClient, { requestId: number }>
 
-/** What an answer is worth: the value, or who may know more. */
+/** An interpreted answer: either the value, or the leader to try next. */
 type Taken<T> = { readonly value: T } | { readonly tryLeader: NodeId | ''; readonly said: string }
 
 /**
- * An operator's client: asks servers how they are and the config service for changes. Every failure
- * is a CoppiceError: UNAVAILABLE when nobody answers, TIMEOUT when somebody owes the answer,
- * ABORTED, CLOSED, WRONG_CLUSTER, PROTOCOL_VERSION, INVALID_ARGUMENT. The outcome of a failed
- * question is `not-applied`; that of a change is `unknown` once it was sent.
+ * The admin client queries the status of servers and requests changes from the config service. Every failure is a
+ * CoppiceError: UNAVAILABLE if no server can be reached, TIMEOUT if a server was reached but did not reply, ABORTED,
+ * CLOSED, WRONG_CLUSTER, PROTOCOL_VERSION or INVALID_ARGUMENT. The outcome of a failed query is `not-applied`; that of
+ * a change is `unknown` once it has been sent.
  */
 export class AdminClient {
-  /** The tokens with which programs reach a closed cluster. */
+  /** Manages the access tokens of a secured cluster. */
   readonly tokens: Tokens
   readonly #ports: AdminPorts
   readonly #options: AdminOptions
@@ -103,7 +101,7 @@ export class AdminClient {
   #requestId = 0
   readonly #open = new Set<AdminCall>()
   readonly #addressById = new Map<NodeId, string>()
-  /** Newest of the group that a config server has told of. */
+  /** The newest epoch of the group that a config server has reported. */
   #epoch: Epoch | undefined
   #closed = false
 
@@ -121,7 +119,7 @@ export class AdminClient {
     this.tokens = new Tokens({ random, secrets, ask: (change, of) => this.#askTokens(change, of) })
   }
 
-  /** What replicas and clerks know of the group, as the first server that answers knows it. */
+  /** Returns the group's configuration, as known to the first server that answers. */
   async getConfig(options?: AdminCallOptions): Promise<Configuration> {
     return this.#calling(options, (call) => this.#configOf(call))
   }
@@ -138,7 +136,7 @@ export class AdminClient {
     })
   }
 
-  // The same change said again is the same change: it goes on until a primary has answered.
+  // Token changes are idempotent, so the request is retried until a primary answers.
   #askTokens(change: TokenChange | null, options: AdminCallOptions | undefined): Promise<TokensResult> {
     return this.#calling(options, async (call) => {
       for (let tries = 0; ; tries++) {
@@ -163,8 +161,8 @@ export class AdminClient {
   }
 
   /**
-   * The whole register of the group: the leader's if it answers at once, or else what the first
-   * server that answers knows.
+   * Returns the group's whole register: from the leader if it answers promptly, otherwise from the first server that
+   * answers.
    */
   async getGroup(options?: AdminCallOptions): Promise<GroupView> {
     return this.#calling(options, (call) => this.#groupOf(call))
@@ -192,30 +190,27 @@ export class AdminClient {
   }
 
   /**
-   * Moves the group to these members, primary first, and waits for the result; a result with `ok:
-   * false` says why not. `adminId` names the request across retries. A failure may leave the
-   * outcome `unknown`: ask again with the same adminId.
+   * Reconfigures the group to these members, primary first, and waits for the result. A result with `ok: false` gives
+   * the reason. `adminId` identifies the request across retries: after a failure with the outcome `unknown`, call again
+   * with the same adminId.
    */
   async reconfigure(to: readonly NodeId[], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [...to] }, options)
   }
 
-  /** Makes a member the primary; the members stay. Otherwise the same as `reconfigure`. */
+  /** Makes a member the primary without changing the members. Otherwise the same as `reconfigure`. */
   async handover(to: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [to], handover: true }, options)
   }
 
-  /**
-   * Whether the primary follows the zone most writes come from. Otherwise the same as
-   * `reconfigure`.
-   */
+  /** Sets whether the primary moves to the zone from which most writes come. Otherwise the same as `reconfigure`. */
   async setAffinity(affinity: Affinity['mode'], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], affinity }, options)
   }
 
   /**
-   * Ends the group: nobody is told of it any more, and its name is not used again. The servers that host it are
-   * to be told, too. Otherwise the same as `reconfigure`.
+   * Removes the group permanently; its name is never reused. The caller must also notify the servers that host it.
+   * Otherwise the same as `reconfigure`.
    */
   async endGroup(adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], remove: true }, options)
@@ -246,9 +241,9 @@ export class AdminClient {
   }
 
   /**
-   * Adds one config server, removes one, or adds one and then removes one, and waits for the
-   * result; a result with `ok: false` says why not and how far it came. `adminId` names the request
-   * across retries, as for `reconfigure`.
+   * Adds one config server, removes one, or adds one and then removes one, and waits for the result. A result with `ok:
+   * false` gives the reason and the steps that were completed. `adminId` identifies the request across retries, as for
+   * `reconfigure`.
    */
   async changeConfigServers(
     change: ConfigServerChange,
@@ -258,7 +253,7 @@ export class AdminClient {
     return this.#ofLeader((requestId) => ({ kind: 'changeConfigServers', requestId, adminId, change }), options)
   }
 
-  // A change is answered when it is done; whoever does not lead says so at once.
+  // The leader replies when the change is complete. Any other server replies at once that it is not the leader.
   #ofLeader(
     question: (requestId: number) => Extract<ConfigQuestion, { adminId: string }>,
     options: AdminCallOptions | undefined,
@@ -292,9 +287,8 @@ export class AdminClient {
   }
 
   /**
-   * The state hash of one replica at `index`; 0: the replica, if it is the primary, chooses one, at
-   * which every member takes its hash from then on, in its idle time. Asked again until it is
-   * `done`.
+   * Returns the state hash of one replica at `index`. With `index` 0, the primary chooses an index, at which every
+   * member then computes its hash in idle time. Poll until the state is `done`.
    */
   async hash(address: string, index: number, options?: AdminCallOptions): Promise<ReplicaHash> {
     const question: ReplicaQuestion = { kind: 'hash', requestId: ++this.#requestId, index }
@@ -305,7 +299,7 @@ export class AdminClient {
     })
   }
 
-  /** Ends open calls with CLOSED, and their links. */
+  /** Fails pending calls with CLOSED and closes their links. */
   close(): void {
     this.#closed = true
     for (const call of this.#open) call.end()
@@ -324,8 +318,7 @@ export class AdminClient {
     }
   }
 
-  // Asks one config server after the other, the named leader first, until `read` makes a value of
-  // an answer.
+  // Tries the config servers in turn, preferring the reported leader, until `read` extracts a value from an answer.
   async #askConfig<T>(
     call: AdminCall,
     patienceMs: number,
@@ -370,7 +363,7 @@ export class AdminClient {
   }
 }
 
-/** Of a server that answered, and not with what was asked for. */
+/** Describes a server that replied, but not with the requested value. */
 const ANSWERED = { refused: undefined, owed: false } as const
 
 function silenceOf(answer: ConfigReply | ReplicaReply | Silence): Silence {

@@ -1,5 +1,5 @@
-// The tokens of a group, as an operator changes them (PROTOCOL 10). Secrets are made here, and only
-// their hashes leave: no server could tell one.
+// Manages the access tokens of a group (PROTOCOL 10). Secrets are generated here and only their hashes are sent, so no
+// server can reveal one.
 import {
   CoppiceError,
   listedScopesOf,
@@ -13,54 +13,57 @@ import type { Duration, Random, ReplicaToClient, Scope, TokenChange, TokenInfo }
 import { refusedCall } from '../calls/failures.js'
 import type { AdminCallOptions } from './admin-call.js'
 
-/** What a token is to allow. */
+/** The name, permissions and lifetime of a new access token. */
 export interface NewToken {
-  /** Its public name. Default: a random one. */
+  /** The token's public name. Default: a random name. */
   readonly id?: string | undefined
-  /** `read`, `write`, `lock`, `admin`; `metrics` for monitoring without access to data; or `join` alone, for a secret with which machines join. */
+  /**
+   * `read`, `write`, `lock`, `admin`; `metrics` for monitoring without access to data; or `join` alone, for a secret
+   * with which hosts join the cluster.
+   */
   readonly scopes: readonly Scope[]
-  /** What its keys, locks and elections begin with. Default: all are allowed. */
+  /** The allowed prefixes of keys, locks and elections. Default: no restriction. */
   readonly prefixes?: readonly string[] | undefined
-  /** Default: never. */
+  /** The token's lifetime. Default: it never expires. */
   readonly expiresIn?: Duration | undefined
-  /** How often a secret for joining may be used. Default: always. */
+  /** The number of times that a join secret may be used. Default: unlimited. */
   readonly uses?: number | undefined
   /** A secret that `create` returned for another group, so that one secret covers several groups. Default: a new one. */
   readonly secret?: string | undefined
 }
 
-/** A token's new secret, which is told this once. */
+/** A token's new secret, which cannot be retrieved again. */
 export interface TokenSecret {
   /** `cop_…`, or `join-…` for joining. */
   readonly secret: string
   readonly token: TokenInfo
 }
 
-/** What a use of a secret for joining came to. */
+/** The result of using a join secret. */
 export interface TokenUse {
   readonly ok: boolean
-  /** Why not. */
+  /** The reason for a rejection. */
   readonly message: string
-  /** Which one it was of all uses in this group, from 1 on. */
+  /** The number of this use among all uses in the group, starting at 1. */
   readonly ordinal: number
 }
 
-/** Makes secrets, and what servers may know of them. */
+/** Generates secrets and the hashes that servers store. */
 export interface SecretPort {
-  /** 256 random bits as text. */
+  /** Returns 256 random bits as a string. */
   create(): string
-  /** SHA-256 of a text, as hex. */
+  /** Returns the SHA-256 of a string, in hex. */
   hash(text: string): string
 }
 
-/** What a primary answers. */
+/** The primary's answer to a token request. */
 export type TokensResult = NonNullable<Extract<ReplicaToClient, { kind: 'tokensAnswer' }>['result']>
 
-/** What the tokens need of their client. */
+/** The parts of the admin client that `Tokens` uses. */
 export interface TokensPorts {
   readonly random: Random
   readonly secrets: SecretPort | undefined
-  /** Asks the group's primary; `change` undefined: for the list. */
+  /** Sends a change to the group's primary. If `change` is null, only lists the tokens. */
   readonly ask: (change: TokenChange | null, options: AdminCallOptions | undefined) => Promise<TokensResult>
 }
 
@@ -68,9 +71,8 @@ const ID_CHARS = 'abcdefghijkmnpqrstuvwxyz23456789'
 const ID_LENGTH = 8
 
 /**
- * The tokens with which programs reach a closed cluster. What the cluster refuses is a CoppiceError
- * with its words: CONFLICT, or UNAUTHORIZED without the scope `admin`. A change whose outcome is
- * unknown can be looked up in the list.
+ * Manages the access tokens of a secured cluster. A rejection is a CoppiceError with the server's message: CONFLICT, or
+ * UNAUTHORIZED without the scope `admin`. If the outcome of a change is unknown, look it up with `list`.
  */
 export class Tokens {
   readonly #ports: TokensPorts
@@ -80,12 +82,12 @@ export class Tokens {
     this.#ports = ports
   }
 
-  /** All that the group remembers, also those that are over. */
+  /** Lists all tokens that the group remembers, including expired and revoked ones. */
   async list(options?: AdminCallOptions): Promise<readonly TokenInfo[]> {
     return (await this.#ports.ask(null, options)).tokens.map(listed)
   }
 
-  /** Makes a token and its first secret. */
+  /** Creates a token and its first secret. */
   async create(wanted: NewToken, options?: AdminCallOptions): Promise<TokenSecret> {
     const { id = this.#newId(), scopes, prefixes = [], expiresIn, uses = null } = wanted
     const ttlMs = expiresIn === undefined ? null : ttlOf(expiresIn)
@@ -96,8 +98,8 @@ export class Tokens {
   }
 
   /**
-   * Gives a token one more secret. The one before goes on until the next rotation, so that programs
-   * can change over one by one. `options.secret` reuses the secret that `rotate` returned for another group.
+   * Adds a new secret to a token. The previous secret stays valid until the next rotation, so that programs can switch
+   * one by one. `options.secret` reuses the secret that `rotate` returned for another group.
    */
   async rotate(id: string, options?: AdminCallOptions & Pick<NewToken, 'secret'>): Promise<TokenSecret> {
     const { secret: given, ...call } = options ?? {}
@@ -108,14 +110,14 @@ export class Tokens {
     return { secret, token: await this.#change({ kind: 'rotate', id, hash: this.#secrets.hash(secret) }, call) }
   }
 
-  /** Ends a token. Once this has resolved, no server accepts anything of it. */
+  /** Revokes a token. Once this has resolved, no server accepts a request with that token. */
   async revoke(id: string, options?: AdminCallOptions): Promise<TokenInfo> {
     return this.#change({ kind: 'revoke', id }, options)
   }
 
   /**
-   * For servers: takes one use of the secret for joining that has this hash. `use` names it, so that
-   * it counts once however often it is said.
+   * For servers: consumes one use of the join secret with this hash. `use` identifies the request, so that a retry is
+   * counted only once.
    */
   async use(hash: string, use: string, options?: AdminCallOptions): Promise<TokenUse> {
     const { ok, message, ordinal } = await this.#ports.ask({ kind: 'use', hash, use }, options)
@@ -164,7 +166,7 @@ const WANTED: Readonly<Record<string, string>> = {
   scopes: `must be one or more of ${SCOPES.join(', ')}`,
 }
 
-/** A server would not say which part is wrong. */
+/** Validates locally, because a server would not report which field is invalid. */
 function checkChange(change: TokenChange): void {
   const { success, error } = tokenChangeSchema.safeParse(change)
   if (success) return

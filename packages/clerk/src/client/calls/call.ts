@@ -1,21 +1,21 @@
-// One call of a user, and the queue it waits in. On the hot path a call is one object, linked into
-// its queue and its deadline by its own fields, so that leaving either costs nothing.
+// A user's call and the queue in which it waits. A call is a single object with intrusive links for its queue and its
+// deadline list, so it is removed from either in constant time.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, Millis, Outcome, RequestId } from '@coppice/protocol'
 import type { Decode } from '../api.js'
 import type { DeadlineBucket } from './deadlines.js'
 import { copyOut } from './run-builder.js'
 
-/** Whoever works on a call: the session, the reads, a resolution. */
+/** The component that processes a call: a session, the reads, or the request outcomes. */
 export interface CallOwner {
   /**
-   * The user no longer waits. Forget the call, or keep its id until its fate is known; say what is
-   * known of its outcome.
+   * Called when the user stops waiting. Forgets the call, or keeps its id until its outcome is known. Returns the
+   * outcome as known now.
    */
   withdraw(call: Call): Outcome
-  /** What the servers said last about such calls, for the error's message; '' when nothing. */
+  /** The latest rejection of such calls, for the error message; '' if there was none. */
   lastWord(call: Call): string
-  /** Whether the last refusal of such calls, with no progress since, was for load. */
+  /** Whether the latest rejection of such calls was for overload, with no progress since. */
   readonly overloaded?: boolean
 }
 
@@ -26,13 +26,13 @@ const nothing = (): void => undefined
 
 export class Call {
   readonly owner: CallOwner
-  /** The operation or query is [start, end) of it; dropped once no transmission can need it. */
+  /** Holds the operation or query in [start, end). Released once no transmission can need it. */
   buffer: Uint8Array
   start: number
   end: number
-  /** The operation's length stands in front of it, as in a frame. */
+  /** The operation is preceded by its length, as in a frame. */
   framed = false
-  /** Makes of the answer's bytes, where they lie, what the user gets. */
+  /** Decodes the reply in place into the call's result. */
   decode: Decode<unknown, never> = copyOut
   /** The last argument of `decode`. */
   context: unknown = undefined
@@ -40,38 +40,35 @@ export class Call {
   reject: Reject
   /** requestId or readId; 0 until the call was put into a frame. */
   id: RequestId = 0
-  /** Ids of earlier transmissions whose answers are still welcome (reads only). */
+  /** The ids of earlier transmissions whose replies are still accepted (reads only). */
   earlierIds: number[] | undefined = undefined
-  /** How often it was put into a frame. */
+  /** The number of times that the call was put into a frame. */
   attempts = 0
-  /** Its promise is settled. */
+  /** Whether the call's promise is settled. */
   settled = false
   /**
-   * Why there is no room for it; '': nobody has said so. It is skipped, and its user is told what the
-   * Skip finds: another copy of it may have been taken elsewhere.
+   * The message of a `noSpace` rejection, or ''. Such a call is skipped, and its outcome is that of the Skip, because
+   * another server may have accepted another copy of the request.
    */
   noSpace = ''
-  /** Its reader wants a ReadAnswer instead of bytes. */
+  /** The caller wants a ReadAnswer instead of bytes. */
   detailed = false
-  /** Which of its owner's lanes it waits in (reads only). */
+  /** The owner's lane in which the call waits (reads only). */
   lane = 0
-  /** When and on which link it was sent last. */
+  /** The time and the link of the latest transmission. */
   sentAt: Millis = 0
   link: unknown = undefined
   timeoutMs = 0
   signal: AbortSignalLike | undefined = undefined
-  /** Resolutions that wait for this request's fate. */
+  /** The `resolve` calls that wait for this request's outcome. */
   waiters: Call[] | undefined = undefined
 
   queue: CallQueue | undefined = undefined
   queueNext: Call | undefined = undefined
   queuePrevious: Call | undefined = undefined
-  /**
-   * When it times out; known from the end of the turn in which it began (calls with the usual
-   * timeout only).
-   */
+  /** The deadline, set at the end of the turn in which the call started (only for calls with the default timeout). */
   due: Millis = Infinity
-  /** Where calls with another timeout wait for theirs. */
+  /** The deadline bucket of a call with a custom timeout. */
   bucket: DeadlineBucket | undefined = undefined
   dueNext: Call | undefined = undefined
   duePrevious: Call | undefined = undefined
@@ -85,7 +82,7 @@ export class Call {
     this.reject = reject
   }
 
-  /** A Skip is sent in its place. */
+  /** Whether a Skip is sent instead of the request. */
   get skipped(): boolean {
     return this.settled || this.noSpace !== ''
   }
@@ -95,7 +92,7 @@ export class Call {
     return this.end - this.start
   }
 
-  /** Lets go of all that only its user needed. */
+  /** Releases the buffer and the callbacks, which only the caller needed. */
   release(): void {
     this.buffer = EMPTY_BYTES
     this.start = 0
@@ -106,7 +103,7 @@ export class Call {
   }
 }
 
-// The executor is shared: making a promise costs no closure of ours.
+// All promises share one executor, which saves a closure per call.
 let takenResolve: Resolve = nothing
 let takenReject: Reject = nothing
 function take(resolve: Resolve, reject: Reject): void {
@@ -141,7 +138,7 @@ export function observeEnd(call: Call, observer: (result: unknown) => void): voi
   }
 }
 
-/** First in, first out; a call in the middle leaves at no cost. */
+/** A FIFO queue from which any call can be removed in constant time. */
 export class CallQueue {
   head: Call | undefined = undefined
   size = 0

@@ -3,7 +3,7 @@
 import type { Clock, Millis } from '@coppice/protocol'
 import type { Call } from './call.js'
 
-/** Width of a slice, ms: so much later than asked a call may time out; wider for long timeouts. */
+/** The width of a slice, in ms. A call may time out this much later than requested. Long timeouts use wider slices. */
 const SLICE_MS = 10
 const LONG_TIMEOUT_MS = 20_000
 const LONG_SLICE_MS = 500
@@ -14,12 +14,12 @@ export interface DeadlineBucket {
 }
 
 export class Deadlines {
-  /** Open calls. */
+  /** The number of open calls. */
   size = 0
   readonly #clock: Clock
   readonly #onDue: (call: Call) => void
   readonly #bucketByDue = new Map<Millis, DeadlineBucket>()
-  /** Binary heap by `due`; a bucket that emptied stays until its time or until no call is open. */
+  /** A binary heap ordered by `due`. An empty bucket stays until it is due or no call is open. */
   readonly #heap: DeadlineBucket[] = []
   #armedFor: Millis = Infinity
   #disarm: (() => void) | undefined = undefined
@@ -91,7 +91,7 @@ export class Deadlines {
     while (this.#heap.length > 0 && this.#heap[0]!.due <= now) {
       const bucket = this.#pop()
       this.#bucketByDue.delete(bucket.due)
-      // The receiver removes each call it is given.
+      // The callback removes each call that it is given.
       while (bucket.head !== undefined) this.#onDue(bucket.head)
     }
     if (this.#heap.length > 0) this.#arm(this.#heap[0]!.due)

@@ -1,5 +1,5 @@
-// The hot path: operations are written where they are sent from, and answers are read where they
-// arrived. Clerks without this way get one over bytes.
+// The zero-copy hot path: operations are encoded into the send buffer, and replies are decoded in the receive buffer.
+// Other clerks get an adapter that copies.
 import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions, SubmitOptions } from '../api.js'
 import type { Sessions } from '../writes/sessions.js'
 import type { Call, CallOwner } from './call.js'
@@ -8,7 +8,7 @@ import { CallSpace } from './space.js'
 export interface DirectPorts {
   readonly sessions: Sessions
   readonly reads: CallOwner & { submit(call: Call, options: ReadOptions | undefined): void }
-  /** False: the call was refused before it began. */
+  /** Returns false if the call was rejected before it started. */
   readonly begin: (call: Call, options: CallOptions | undefined) => boolean
 }
 
@@ -37,7 +37,7 @@ export class DirectPath implements DirectCalls {
   }
 }
 
-/** Bytes taken out of the clerk's memory; for clerks without a hot path. */
+/** An adapter that copies the bytes, for clerks without a hot path. */
 class OverBytes implements DirectCalls {
   readonly operations = new CallSpace()
   readonly queries = new CallSpace()
@@ -60,7 +60,7 @@ class OverBytes implements DirectCalls {
   }
 }
 
-/** The hot path of a clerk, or what does the same over its other methods. */
+/** Returns the clerk's hot path, or an equivalent adapter over its other methods. */
 export function directOf(clerk: ClerkLike): DirectCalls {
   return clerk.direct ?? new OverBytes(clerk)
 }

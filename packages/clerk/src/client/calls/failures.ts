@@ -1,4 +1,4 @@
-// The errors of calls: code, outcome, and words that name what happened.
+// Builds the errors of calls, with their code, outcome and message.
 import { CoppiceError, MAX_OPERATION_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, ClerkId, Epoch, ErrorCode, Outcome } from '@coppice/protocol'
 import type { Call } from './call.js'
@@ -11,12 +11,12 @@ export interface FailureDetails {
   readonly unsupported?: boolean
 }
 
-/** Codes of conditions that pass: the same call may succeed later. */
+/** The codes of transient errors: the same call may succeed later. */
 const PASSING: ReadonlySet<ErrorCode> = new Set(['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED', 'NO_SPACE', 'SESSION_EXPIRED'])
 
 /**
- * An error for `call`. Retryable only if the operation certainly had no effect: else a retry could
- * be a second one.
+ * An error for `call`. It is retryable only if the operation certainly had no effect; otherwise a retry could apply it
+ * twice.
  */
 export function failure(call: Call, code: ErrorCode, message: string, details: FailureDetails): CoppiceError {
   return new CoppiceError(message, {
@@ -32,7 +32,7 @@ export function failure(call: Call, code: ErrorCode, message: string, details: F
   })
 }
 
-/** Why a call cannot even begin; undefined: it can. */
+/** Returns the error that prevents a call from starting, if there is one. */
 export function refusalAtOnce(
   call: Call,
   closed: boolean,
@@ -42,7 +42,7 @@ export function refusalAtOnce(
 ): CoppiceError | undefined {
   if (closed) return refusedCall('CLOSED', 'the clerk is closed', epoch)
   if (signal !== undefined) {
-    // A call whose signal cannot be heard could not be ended by it.
+    // A signal without `addEventListener` could never abort the call.
     if (!isSignal(signal)) return refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal.aborted) return refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
   }
@@ -54,7 +54,7 @@ export function refusalAtOnce(
   return refusedCall('INVALID_ARGUMENT', `timeoutMs must be a positive number, not ${timeoutMs}`, epoch)
 }
 
-/** Whether it can be listened to, whatever its type says. */
+/** Checks at run time that a value can be used as an AbortSignal. */
 export function isSignal(signal: unknown): signal is AbortSignalLike {
   return typeof (signal as AbortSignalLike | null)?.addEventListener === 'function'
 }
@@ -65,8 +65,7 @@ export function refusedCall(code: ErrorCode, message: string, epoch?: Epoch, cau
 }
 
 /**
- * What a call that found no answer in time tells: how often it was sent, what was refused, and what
- * every server said last.
+ * The message of a timeout: the number of transmissions, the latest rejection, and the last response of every server.
  */
 export function timeoutMessage(call: Call, lastWord: string, servers: string): string {
   const { attempts, timeoutMs } = call

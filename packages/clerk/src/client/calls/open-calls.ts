@@ -13,16 +13,16 @@ interface SignalCalls {
 
 export interface OpenCallsPorts {
   readonly clock: Clock
-  /** Timeout of calls that name none, ms. */
+  /** The default timeout of a call, in ms. */
   readonly timeoutMs: number
-  /** Asks for `endTurn`. */
+  /** Schedules a call of `endTurn`. */
   readonly schedule: () => void
   /** The call's deadline passed or its signal was aborted: it must be failed now. */
   readonly giveUp: (call: Call, why: 'timeout' | 'aborted') => void
 }
 
 export class OpenCalls {
-  /** Calls that are open. */
+  /** The number of open calls. */
   size = 0
   readonly #ports: OpenCallsPorts
   readonly #usual: UsualDeadlines
@@ -58,14 +58,11 @@ export class OpenCalls {
     resolve(value as never)
   }
 
-  /**
-   * Succeeds with what the call makes of [start, end) of `buffer`, or fails with what it throws at
-   * it.
-   */
+  /** Resolves the call with the decoded value of [start, end) of `buffer`, or rejects it if decoding throws. */
   answer(call: Call, buffer: Uint8Array, start: number, end: number): void {
     if (call.settled) return
     const { resolve, reject, decode, context } = call
-    // Ended first: a user's own codec may do anything, even abort this very call.
+    // End the call first, because a user's codec may do anything, even abort this call.
     this.#end(call)
     let value: never
     try {
@@ -102,7 +99,7 @@ export class OpenCalls {
     if (call.bucket === undefined) this.#usual.remove(call)
     else this.#deadlines.remove(call)
     if (call.signal !== undefined) this.#unwatch(call, call.signal)
-    // Most callers call again in this very turn: only at its end it shows whether anybody is left.
+    // Most callers call again in the same turn, so check for idleness only at the end of the turn.
     if (--this.size === 0) this.#ports.schedule()
   }
 

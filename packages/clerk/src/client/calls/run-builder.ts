@@ -1,23 +1,20 @@
-// Puts the operations of calls into one frame: count × (u32 length · operation). Operations that
-// were written one behind the other (space.ts) already have this form and leave as they are.
+// Puts the operations of calls into one frame: count × (u32 length · operation). Operations that were encoded
+// consecutively (space.ts) already have this layout and are sent without a copy.
 import { writeU32 } from '@coppice/protocol'
 import type { Ops } from '@coppice/protocol'
 import type { Call } from './call.js'
 
-/** Up to here a loop is cheaper than a call into the engine. */
+/** Below this length, a loop copies faster than a native call. */
 const SHORT = 48
 
-/**
- * `bytes` is the sum over the calls of 4 + size. The link has read the answer's bytes when its
- * `send` returns.
- */
+/** `bytes` is the sum of 4 + size over the calls. The link has consumed the returned bytes when its `send` returns. */
 export function buildOps(calls: readonly Call[], bytes: number): Ops {
   return liesInPlace(calls) ? inPlace(calls, bytes) : copied(calls, bytes)
 }
 
 function liesInPlace(calls: readonly Call[]): boolean {
   const { buffer, start } = calls[0]!
-  // Only what was written into a space has its length in front of it.
+  // Only operations that were encoded into a `CallSpace` are preceded by their length.
   let at = start
   for (let i = 0; i < calls.length; i++) {
     const call = calls[i]!
@@ -51,7 +48,7 @@ function copyInto(target: Uint8Array, at: number, source: Uint8Array, start: num
   else target.set(n === source.length ? source : source.subarray(start, start + n), at)
 }
 
-/** A copy for the user out of a frame that is valid for this step only. */
+/** Copies a reply for the user out of a frame that is valid only during this step. */
 export function copyOut(buffer: Uint8Array, start: number, end: number): Uint8Array {
   const copy = new Uint8Array(end - start)
   copyInto(copy, 0, buffer, start, end - start)

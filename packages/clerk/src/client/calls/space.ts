@@ -1,21 +1,20 @@
-// The memory in which operations are written and from which they are sent: chunk after chunk, each
-// operation behind its length, so that operations written one after the other form the body of a
-// frame. A chunk lives as long as a call that lies in it.
+// The chunked buffer into which operations are encoded and from which they are sent. Each operation follows its length,
+// so consecutive operations form the body of a frame. A chunk lives as long as any call that refers to it.
 import { EMPTY_BYTES, writeU32 } from '@coppice/protocol'
 import type { Decode, Space } from '../api.js'
 import { type Call, type CallOwner, newCall } from './call.js'
 
 const CHUNK_BYTES = 64 * 1024
-/** What is larger gets memory of its own: it would end most chunks half empty. */
+/** A larger operation gets its own buffer, because it would leave chunks half empty. */
 const LARGE_BYTES = 8 * 1024
 const LENGTH_BYTES = 4
 
 export class CallSpace implements Space {
   buffer: Uint8Array = EMPTY_BYTES
-  /** Where the operation being written begins. */
+  /** The offset of the operation that is being encoded. */
   start = 0
   #chunk: Uint8Array = EMPTY_BYTES
-  /** First free place of the chunk. */
+  /** The first free offset in the chunk. */
   #free = 0
 
   begin(bytes: number): number {
@@ -32,7 +31,7 @@ export class CallSpace implements Space {
     return (this.start = this.#free + LENGTH_BYTES)
   }
 
-  /** A call of the operation that was begun, which ends at `end`. */
+  /** Creates a call for the operation that `begin` started and that ends at `end`. */
   take<T, C>(owner: CallOwner, end: number, decode: Decode<T, C>, context: C): { promise: Promise<T>; call: Call } {
     const { buffer, start } = this
     writeU32(buffer, start - LENGTH_BYTES, end - start)

@@ -1,5 +1,5 @@
-// The deadlines of calls with the clerk's own timeout, which is nearly all of them. They fall due
-// in the order in which they began, so a list and one timer are enough.
+// The deadlines of calls with the default timeout, which are nearly all calls. They expire in the order in which they
+// started, so a list and one timer are enough.
 import type { Clock, Millis } from '@coppice/protocol'
 import type { Call } from './call.js'
 
@@ -9,7 +9,7 @@ export class UsualDeadlines {
   readonly #onDue: (call: Call) => void
   #head: Call | undefined = undefined
   #tail: Call | undefined = undefined
-  /** First of those that began in this turn; they and all behind it have no deadline yet. */
+  /** The first call that started in this turn. It and all later calls have no deadline yet. */
   #undated: Call | undefined = undefined
   #disarm: (() => void) | undefined = undefined
 
@@ -20,7 +20,7 @@ export class UsualDeadlines {
     this.#onDue = onDue
   }
 
-  /** Whether `endTurn` has to follow. */
+  /** Whether `endTurn` needs to be called. */
   get undated(): boolean {
     return this.#undated !== undefined
   }
@@ -45,7 +45,7 @@ export class UsualDeadlines {
     call.dueNext = undefined
   }
 
-  /** Time of this turn's calls begins to run. */
+  /** Sets the deadlines of the calls that started in this turn. */
   endTurn(): void {
     const first = this.#undated
     if (first === undefined) return
@@ -74,7 +74,7 @@ export class UsualDeadlines {
     this.#disarm = undefined
     const now = this.#clock.now()
     for (let call = this.#head; call !== undefined && call.due <= now; call = this.#head) this.#onDue(call)
-    // Those without a deadline arm the timer when they get one.
+    // Calls without a deadline arm the timer when they get one.
     if (this.#head !== undefined && this.#head.due < Infinity) this.#arm(this.#head.due)
   }
 }

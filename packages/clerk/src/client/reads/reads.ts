@@ -1,6 +1,5 @@
-// Reads (PROTOCOL 4). They are batched like requests but need no lasting ids, because a read may be
-// asked again anywhere. One replica answers them: chosen at random, in the clerk's zone if
-// possible, and kept.
+// Reads (PROTOCOL 4). They are batched like requests but need no stable ids, because a read can be retried at any
+// replica. All reads go to one randomly chosen replica, in the clerk's zone if possible.
 import { backoffMs, DecodeError, FRAGMENT_BYTES, MAX_RUN_REQUESTS, readU32 } from '@coppice/protocol'
 import type {
   Clock,
@@ -26,10 +25,7 @@ import { SentReads } from './sent-reads.js'
 
 const FRAME_BYTES = FRAGMENT_BYTES - 64
 const AVOID_BASE_MS = 10
-/**
- * A read is asked again elsewhere after so many times silenceMs, even if its replica talks of other
- * things.
- */
+/** A read is retried elsewhere after this multiple of silenceMs, even if its replica sends other messages. */
 const OVERDUE_SILENCES = 2
 
 export interface ReadsPorts {
@@ -40,7 +36,7 @@ export interface ReadsPorts {
   readonly schedule: () => void
   readonly maxInFlight: number
   readonly silenceMs: number
-  /** Replicas of it come first; '': all are alike. */
+  /** Replicas in this zone are preferred; '' for no preference. */
   readonly zone: string
 }
 
@@ -61,9 +57,9 @@ export class Reads implements CallOwner {
     { queue: new CallQueue(), primary: false, stale: true },
     { queue: new CallQueue(), primary: true, stale: true },
   ]
-  /** Every transmission whose answer is welcome. */
+  /** All transmissions whose replies are still accepted. */
   readonly #sent = new SentReads()
-  /** Calls with a transmission under way, repetitions not counted. */
+  /** The number of calls in flight. Retransmissions are not counted. */
   #underWay = 0
   #nextId = 1
   readonly #avoided: Avoided
@@ -108,7 +104,7 @@ export class Reads implements CallOwner {
     return this.#lastRefusal === 'overloaded'
   }
 
-  /** What this clerk has seen of the log; later reads see at least that. */
+  /** Records a log position that this clerk has seen. Later reads see at least that position. */
   saw(epoch: Epoch, index: Index): void {
     if (epoch > this.minEpoch) this.minEpoch = epoch
     if (index > this.minIndex) this.minIndex = index
@@ -140,7 +136,7 @@ export class Reads implements CallOwner {
       const call = this.#sent.get(id)
       if (call === undefined) continue
       this.#forget(call)
-      // What a stale read shows may still be undone: it binds no later read.
+      // A stale read does not raise the minimum position of later reads.
       if (!this.#lanes[call.lane]!.stale) this.saw(epoch, minIndex)
       if (call.detailed) calls.succeed(call, { bytes: copyOut(buffer, start, at), ageMs, epoch, minIndex })
       else calls.answer(call, buffer, start, at)
@@ -159,7 +155,7 @@ export class Reads implements CallOwner {
     for (let id = firstId; id < firstId + count; id++) {
       const call = this.#sent.get(id)
       if (call === undefined) continue
-      // A later transmission of it is under way, or about to be.
+      // A later transmission of this read is in flight or queued.
       if (call.id !== id || call.queue !== undefined) {
         this.#sent.delete(id)
         continue
@@ -183,7 +179,7 @@ export class Reads implements CallOwner {
     else this.#ports.routing.onSilent(member, false)
   }
 
-  // PROTOCOL 10: a token is the same everywhere, so no other replica would answer.
+  // PROTOCOL 10: every replica judges a token alike, so the read is not retried.
   #onDenied({ firstId, count, epoch, message }: RefusedMessage): void {
     for (let id = firstId; id < firstId + count; id++) {
       const call = this.#sent.get(id)
@@ -194,7 +190,7 @@ export class Reads implements CallOwner {
     if (this.#waiting) this.#ports.schedule()
   }
 
-  /** Links or roles have changed: what was asked on a link that is gone is asked again. */
+  /** Called when links or roles have changed. Retries the reads that were sent on a closed link. */
   onChange(): void {
     for (const [id, call] of this.#sent.entries()) {
       if (call.id !== id || call.queue !== undefined || (call.link as ReplicaLink).open) continue
@@ -204,7 +200,7 @@ export class Reads implements CallOwner {
     this.#ports.schedule()
   }
 
-  /** Looks for silence; called a few times per silenceMs. */
+  /** Retries overdue reads. Called a few times per silenceMs. */
   tick(now: Millis): void {
     const { silenceMs, routing } = this.#ports
     for (const member of routing.members.all()) {
@@ -216,7 +212,7 @@ export class Reads implements CallOwner {
         const since = Math.max(call.sentAt, member.arrivingAt)
         if (now - since < backoffMs(call.attempts - 1, patienceMs)) continue
         silent = true
-        // Asked again elsewhere; the answer that may still come is as good.
+        // Retry elsewhere, but still accept a late reply to this transmission.
         call.earlierIds ??= []
         call.earlierIds.push(id)
         this.#sent.keepEarlier(call)
@@ -233,13 +229,13 @@ export class Reads implements CallOwner {
     this.#cancelRetry = undefined
   }
 
-  // Its transmission is over or given up; it waits for the next.
+  // Queues a read again after its transmission has failed or timed out.
   #again(call: Call): void {
     this.#underWay--
     this.#enqueue(call)
   }
 
-  // Nothing of it is waited for any more.
+  // Stops waiting for any transmission of this read.
   #forget(call: Call): void {
     if (call.queue !== undefined) call.queue.remove(call)
     else if (call.id !== 0) this.#underWay--
@@ -290,7 +286,7 @@ export class Reads implements CallOwner {
     return primary === undefined || this.#avoided.has(primary.id) ? undefined : primary
   }
 
-  // Reads that wait because replicas are avoided go when the first of these may be asked again.
+  // If reads wait because all replicas are avoided, schedules a flush for when the first backoff expires.
   #maybeRetryLater(): void {
     if (this.#cancelRetry !== undefined || !this.#waiting) return
     const waitMs = this.#avoided.untilNextMs()

@@ -1,5 +1,5 @@
-// The reads that were sent and may still be answered, by id. Ids are consecutive and few are under
-// way, so an array serves as a ring; the few that do not fit go to a map.
+// The reads that were sent and may still be answered, by id. Ids are consecutive and few are in flight, so an array
+// serves as a ring buffer. Collisions overflow into a map.
 import { assert } from '@coppice/protocol'
 import type { Call } from '../calls/call.js'
 
@@ -17,7 +17,7 @@ export class SentReads {
     return this.#others.size === 0 ? undefined : this.#others.get(id)
   }
 
-  /** The newest transmission of `call`, under its id. */
+  /** Registers the newest transmission of `call` under its id. */
   add(call: Call): void {
     const place = call.id & (PLACES - 1)
     const before = this.#places[place]
@@ -25,7 +25,7 @@ export class SentReads {
     this.#places[place] = call
   }
 
-  /** `call` will get another id; an answer to its present one is still welcome. */
+  /** Keeps accepting a reply under the current id of `call`, which is about to get a new one. */
   keepEarlier(call: Call): void {
     assert(this.get(call.id) === call, 'only a read that was sent can be resent')
     this.delete(call.id)

@@ -1,6 +1,5 @@
-// What time it is (PROTOCOL 3, timeRange): asked of the primary, which knows how wrong its clock
-// can be. A question serves all calls of one turn and none that begins later, so `earliest` never
-// goes back, whichever client asks next.
+// Time queries (PROTOCOL 3, timeRange). They go to the primary, which knows the error bound of its clock. One request
+// serves all calls of one turn and no later call, so `earliest` never decreases, even across clients.
 import { DEFAULT_PARAMS, latestOf } from '@coppice/protocol'
 import type { Clock, Millis, Outcome, ReplicaToClient } from '@coppice/protocol'
 import type { TimeRange } from '../api.js'
@@ -10,9 +9,9 @@ import type { OpenCalls } from '../calls/open-calls.js'
 import type { ReplicaLink } from '../routing/members.js'
 import type { Routing } from '../routing/routing.js'
 
-/** Servers that speak an older version of the protocol do not know the question. */
+/** Servers with an older protocol version do not support time queries. */
 const SINCE_VERSION = 4
-/** A primary that cannot show yet that it leads is asked again after this, ms. */
+/** The delay before retrying at a primary that cannot yet prove its leadership, in ms. */
 const PAUSE_MS = 30
 
 type TimeAnswer = Extract<ReplicaToClient, { kind: 'timeAnswer' }>
@@ -21,7 +20,7 @@ interface Question {
   readonly calls: readonly Call[]
   readonly link: ReplicaLink
   readonly sentAt: Millis
-  /** The latest that it could be then, in the time of `latestOf`. */
+  /** The value of `latestOf` when the request was sent. */
   readonly latestAt: Millis
 }
 
@@ -30,7 +29,7 @@ export interface TimesPorts {
   readonly routing: Routing
   readonly calls: OpenCalls
   readonly silenceMs: number
-  /** Asks for `flush`. */
+  /** Schedules a call of `flush`. */
   readonly schedule: () => void
 }
 
@@ -39,7 +38,7 @@ export class Times implements CallOwner {
   readonly #asked = new Map<number, Question>()
   #waiting: Call[] = []
   #questions = 0
-  /** The latest `earliest` that was told. */
+  /** The highest `earliest` that was returned. */
   #earliest = 0
   #cancelPause: (() => void) | undefined
 
@@ -73,12 +72,12 @@ export class Times implements CallOwner {
     if (range === null) return this.#askLater(question.calls)
     const { clock, routing } = this.#ports
     const drift = routing.configuration?.params.drift ?? DEFAULT_PARAMS.drift
-    // The primary looked at its clock after this was sent, and time has passed since: more than a slow clock says.
+    // The primary read its clock after the request was sent. Add the time since then, allowing for a slow local clock.
     const passed = (latestOf(clock) - question.latestAt) / (1 - drift)
     this.#settle(question.calls, range.earliestMs, (range.latestMs ?? Infinity) + passed)
   }
 
-  /** The answer to a question that this client's token does not allow. */
+  /** Fails the calls of a request that the client's token does not allow. */
   onDenied(requestId: number, why: string): void {
     const question = this.#asked.get(requestId)
     if (question === undefined) return
@@ -88,7 +87,7 @@ export class Times implements CallOwner {
       this.#ports.calls.fail(call, failure(call, 'UNAUTHORIZED', why, { outcome: 'not-applied', epoch }))
   }
 
-  /** The primary is another, or its link is. */
+  /** Retries requests if the primary or its link has changed. */
   onChange(): void {
     const link = this.#ports.routing.primary()?.link
     this.#askAgain((question) => question.link !== link)
@@ -114,7 +113,7 @@ export class Times implements CallOwner {
 
   #settle(calls: readonly Call[], earliestMs: Millis, latestMs: Millis): void {
     this.#earliest = Math.max(this.#earliest, earliestMs)
-    // What somebody was told is true: an end before it comes from a clock that was set back.
+    // A returned `earliest` is reliable, so an upper bound below it comes from a clock that was set back.
     const latest = latestMs < this.#earliest ? Infinity : Math.ceil(latestMs)
     const range: TimeRange = { earliest: this.#earliest, latest }
     for (const call of calls) this.#ports.calls.succeed(call, range)

@@ -1,4 +1,4 @@
-// Replicas that refused reads or were silent, and for how long each is passed over.
+// Tracks replicas that rejected reads or did not reply, and the backoff during which each is avoided.
 import { backoffMs } from '@coppice/protocol'
 import type { Clock, Millis, NodeId, Random } from '@coppice/protocol'
 
@@ -7,7 +7,7 @@ const AVOID_MAX_MS = 1_000
 export class Avoided {
   readonly #clock: Clock
   readonly #random: Random
-  /** Until when, and how often in a row. */
+  /** The end of each replica's backoff, and its number of consecutive failures. */
   readonly #byId = new Map<NodeId, { until: Millis; times: number }>()
 
   constructor(clock: Clock, random: Random) {
@@ -26,12 +26,12 @@ export class Avoided {
     this.#byId.set(id, { until: this.#clock.now() + ms, times: times + 1 })
   }
 
-  /** It answered. */
+  /** Resets the backoff of a replica that has replied. */
   forgive(id: NodeId): void {
     this.#byId.delete(id)
   }
 
-  /** Time until the first of them may be asked again, ms; Infinity: none is avoided. */
+  /** The time until the first backoff expires, in ms. Infinity if no replica is avoided. */
   untilNextMs(): number {
     const now = this.#clock.now()
     let first = Infinity

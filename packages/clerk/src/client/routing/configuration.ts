@@ -1,5 +1,5 @@
-// Finds the configuration of a group. It asks one config server after the other (P6) until one
-// knows a newer configuration than the clerk, and follows hints to the leader.
+// Finds the configuration of a group. It queries the config servers in turn (P6) until one has a newer configuration
+// than the clerk, and follows hints to the leader.
 import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
@@ -16,10 +16,7 @@ import type {
 } from '@coppice/protocol'
 import { lastingRefusal } from './refusal.js'
 
-/**
- * A server that has not answered by then is passed over for the next, ms; a late answer still
- * counts.
- */
+/** The time to wait for one server before trying the next, in ms. A late reply is still accepted. */
 const ANSWER_WAIT_MS = 300
 const ASK_AGAIN_MS = 1_000
 const POLL_BASE_MS = 40
@@ -32,16 +29,13 @@ export interface FinderPorts {
   readonly group: GroupName
   /** A newer configuration was learned. */
   readonly onConfiguration: (configuration: Configuration) => void
-  /**
-   * All known config servers were asked, and none has anything newer: they may all have been
-   * replaced.
-   */
+  /** No known config server has a newer configuration. They may all have been replaced. */
   readonly onFruitless: () => void
-  /** The client's token allows nothing, in the server's words. */
+  /** The client's token was rejected, with this message. */
   readonly onDenied: (why: string) => void
-  /** The group was removed, in words; nobody will serve it again. */
+  /** The group was removed permanently, as the message explains. */
   readonly onEnded: (why: string) => void
-  /** Every known config server refuses this client for good. */
+  /** Every known config server rejects this client permanently. */
   readonly onRefused: (code: ErrorCode, message: string) => void
   /** A link to a config server has ended, or could not be opened. */
   readonly onLinkFailed: () => void
@@ -52,16 +46,16 @@ type ConfigMessage = Extract<ConfigToClient, { readonly kind: 'config' }>
 interface Server {
   readonly address: string
   link: ClientLink<ClientToConfig, ConfigToClient> | undefined
-  /** When the question that is out on `link` was sent; undefined: none is. */
+  /** The send time of the pending request on `link`, if there is one. */
   askedAt: Millis | undefined
-  /** What it said last, for the error of a call that found nobody. */
+  /** The server's last response, for the error message of a call that reached no server. */
   said: string
   refused: ErrorCode | undefined
   /** The last link ended without having opened, and none has opened since. */
   dialFailed: boolean
-  /** It has no room for one more client. */
+  /** The server has reached its limit of clients. */
   full: boolean
-  /** It has a leader, and this group is none that it knows. */
+  /** The server knows a leader, but not this group. */
   lacksGroup: boolean
 }
 
@@ -84,7 +78,7 @@ export class ConfigurationFinder {
     this.#at = Math.floor(ports.random() * this.#servers.length)
   }
 
-  /** Asks until a newer configuration arrives or `enough` is said. */
+  /** Polls until a newer configuration arrives or `enough` is called. */
   need(): void {
     if (this.#needed || this.#closed) return
     this.#needed = true
@@ -92,14 +86,14 @@ export class ConfigurationFinder {
     this.#ask()
   }
 
-  /** What made it needed has passed. */
+  /** Stops polling, because a newer configuration is no longer needed. */
   enough(): void {
     this.#needed = false
     this.#cancel?.()
     this.#cancel = undefined
   }
 
-  /** A replica tells what it knows: it hears of new config servers by itself. */
+  /** Accepts a configuration from a replica. Replicas learn of new config servers automatically. */
   offer(configuration: Configuration): void {
     const known = this.configuration
     if (this.#closed || known === undefined) return
@@ -112,23 +106,23 @@ export class ConfigurationFinder {
     return this.#servers.every((s) => s.refused !== undefined) ? first : undefined
   }
 
-  /** The lasting refusal of some config server, if the last attempt to connect has failed for all. */
+  /** The permanent rejection by any config server, if the last attempt to connect has failed for all of them. */
   get shutOutBy(): ErrorCode | undefined {
     if (!this.#servers.every(({ dialFailed }) => dialFailed)) return undefined
     return this.#servers.find(({ refused }) => refused !== undefined)?.refused
   }
 
-  /** No configuration is known, for one of those who could tell it had no room for this client. */
+  /** No configuration is known, and at least one config server has reached its limit of clients. */
   get full(): boolean {
     return this.configuration === undefined && this.#servers.some((server) => server.full)
   }
 
-  /** All known config servers say that the cluster has no such group. */
+  /** All known config servers report that the cluster has no such group. */
   get lacksGroup(): boolean {
     return this.configuration === undefined && this.#servers.every((server) => server.lacksGroup)
   }
 
-  /** Every address with what it said. */
+  /** Lists every address with its last response. */
   describe(): string {
     return this.#servers.map((s) => `config server ${s.address}: ${s.said}`).join('; ')
   }
@@ -144,8 +138,7 @@ export class ConfigurationFinder {
     const server = this.#servers[this.#at % this.#servers.length]!
     const link = server.link ?? this.#dial(server)
     const now = this.#ports.clock.now()
-    // Not again while an answer may be under way: questions to a link that is not open yet are
-    // queued.
+    // Do not resend while a reply may be in flight. Requests on a link that is not open yet are queued.
     if (server.askedAt === undefined || now - server.askedAt > ASK_AGAIN_MS) {
       server.askedAt = now
       link.send({ kind: 'getConfig', requestId: ++this.#requestId, group: this.#ports.group })
@@ -198,7 +191,7 @@ export class ConfigurationFinder {
     }
     const known = this.configuration
     if (known !== undefined && configuration.clusterId !== known.clusterId) {
-      // An address was given to another cluster: it must never steer this clerk.
+      // The address now belongs to another cluster, whose configuration this clerk must never use.
       server.said = `belongs to cluster ${configuration.clusterId}, not ${known.clusterId}`
       this.#fruitlessAnswer(server, '')
       return
@@ -217,7 +210,7 @@ export class ConfigurationFinder {
     this.#adopt(configuration)
   }
 
-  // It asked members of the group: the others would hear the same.
+  // The config server has checked the token with the group's members, so the others would reject it too.
   #onDenied(server: Server, why: string): void {
     server.askedAt = undefined
     server.said = why
@@ -232,8 +225,7 @@ export class ConfigurationFinder {
     this.#ports.onConfiguration(configuration)
   }
 
-  // The configuration's own list first, then the addresses the user gave, which may be names that
-  // outlive servers.
+  // Uses the configuration's addresses first, then the user's, which may be DNS names that outlive servers.
   #follow(configuration: Configuration): void {
     const current = this.#servers[this.#at % this.#servers.length]
     const byAddress = new Map(this.#servers.map((s) => [s.address, s]))
@@ -245,7 +237,7 @@ export class ConfigurationFinder {
 
   #fruitlessAnswer(server: Server, leader: NodeId | ''): void {
     if (!this.#needed || this.#closed) return
-    // Another server is being asked by now: this one was passed over before.
+    // This server timed out earlier, and another one is being queried now.
     if (server !== this.#servers[this.#at % this.#servers.length]) return
     if (server.askedAt !== undefined && server.said === 'not asked yet') server.said = 'no answer'
     this.#at = this.#leaderPlace(leader, server) ?? (this.#at + 1) % this.#servers.length
@@ -259,7 +251,7 @@ export class ConfigurationFinder {
   #leaderPlace(leader: NodeId | '', server: Server): number | undefined {
     const address = this.configuration?.configServers.find((s) => s.id === leader)?.address
     if (address === undefined) return undefined
-    // The leader itself has nothing newer now: stay with it, it will be the first to know.
+    // The leader has nothing newer yet. Keep polling it, because it will be the first to know.
     if (address === server.address) return this.#at
     const place = this.#servers.findIndex((s) => s.address === address)
     return place < 0 ? undefined : place

@@ -14,7 +14,9 @@ import type {
 
 const REDIAL_BASE_MS = 50
 const REDIAL_MAX_MS = 1_000
-/** More bytes than heartbeats make between two looks: a large answer is on its way. */
+/**
+ * If this many bytes arrive between two ticks, which is more than heartbeats account for, a large reply is in transit.
+ */
 const ARRIVING_BYTES = 16 * 1024
 
 export type ReplicaLink = ClientLink<ClientToReplica, ReplicaToClient>
@@ -24,16 +26,14 @@ export interface Member {
   readonly address: string
   /** Undefined while waiting to dial again. */
   link: ReplicaLink | undefined
-  /** When it last said anything, or its link opened. */
+  /** The time of the last message from the member, or at which its link opened. */
   heardAt: Millis
-  /**
-   * When pieces of something large were arriving last, and how many bytes had been received then.
-   */
+  /** The last time at which fragments of a large message were arriving, and the byte count at the last tick. */
   arrivingAt: Millis
   receivedBytes: number
-  /** Dials in a row that found nobody. */
+  /** The number of consecutive failed dials. */
   failures: number
-  /** What it said last, in plain words. */
+  /** The state of the link, for error messages. */
   said: string
   /** The last link ended without having opened, and none has opened since. */
   dialFailed: boolean
@@ -46,7 +46,7 @@ export interface MembersPorts {
   readonly dialer: Dialer<ClientToReplica, ReplicaToClient>
   readonly onOpen: (member: Member) => void
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
-  /** `link` is the one that is gone. */
+  /** Called when the member's link has closed. */
   readonly onClose: (member: Member, refusal: string | undefined) => void
 }
 
@@ -95,7 +95,7 @@ export class Members {
     }
   }
 
-  /** Sees on which links something large is arriving; called a few times per silenceMs. */
+  /** Detects the links on which a large message is arriving. Called a few times per silenceMs. */
   tick(now: Millis): void {
     for (const member of this.#byId.values()) {
       const receivedBytes = member.link?.receivedBytes ?? 0
@@ -104,10 +104,7 @@ export class Members {
     }
   }
 
-  /**
-   * Gives up a link that is open and says nothing, and dials anew: what was sent on it is sent
-   * again.
-   */
+  /** Closes an unresponsive link and dials again. Its pending requests are retransmitted. */
   restart(member: Member, why: string): void {
     if (this.#byId.get(member.id) !== member || member.link === undefined) return
     member.dialFailed = !member.link.open

@@ -13,7 +13,7 @@ export function lastingRefusal(refusal: string | undefined): ErrorCode | undefin
   return LASTING.get(refusal)
 }
 
-/** Like `lastingRefusal`, but also OVERLOADED for a server that has no room for a client now. */
+/** Like `lastingRefusal`, but also returns OVERLOADED for a server that has reached its limit of clients. */
 export function codeOfRefusal(refusal: string | undefined): ErrorCode | undefined {
   return refusal === 'OVERLOADED' ? 'OVERLOADED' : lastingRefusal(refusal)
 }

@@ -1,5 +1,5 @@
-// Chooses a replica for reads and watches: one at random, in the clerk's zone if possible, kept as
-// long as it can be asked.
+// Chooses a replica for reads and watches: at random, in the clerk's zone if possible. The choice is kept while that
+// replica is available.
 import type { NodeId, Random } from '@coppice/protocol'
 import type { Avoided } from './avoided.js'
 import type { Member } from './members.js'
@@ -8,7 +8,7 @@ import type { Routing } from './routing.js'
 export interface ReplicaChoicePorts {
   readonly random: Random
   readonly routing: Routing
-  /** Replicas of it come first; '': all are alike. */
+  /** Replicas in this zone are preferred; '' for no preference. */
   readonly zone: string
 }
 
@@ -22,8 +22,8 @@ export class ReplicaChoice {
     this.#avoided = avoided
   }
 
-  // The preferred replica; another open one while that one connects. A lost or avoided one loses
-  // its preference, and so does one elsewhere when one of the clerk's zone can be asked (again).
+  // Returns the preferred replica, or another connected one while it connects. A replica loses the preference when it
+  // is disconnected or avoided, or when it is in another zone and one in the clerk's zone becomes available.
   replica(): Member | undefined {
     const { routing, zone } = this.#ports
     let candidates: Member[] = []

@@ -1,6 +1,5 @@
-// Where requests go: which member is the primary as far as this clerk knows, and when it must ask
-// the config service again. A wrong guess is harmless, because whoever is not the primary says so
-// and every request is executed once.
+// Routes requests to the member that the clerk believes to be the primary, and decides when to query the config service
+// again. A wrong guess is harmless, because other members reject the request and every request is executed once.
 import { backoffMs } from '@coppice/protocol'
 import type {
   Clock,
@@ -26,18 +25,13 @@ import { codeOfRefusal } from './refusal.js'
 
 const MOVED_BASE_MS = 10
 const MOVED_MAX_MS = 300
-/**
- * A hint is followed for so long at the most before the configuration's own word counts again, ms.
- */
+/** The time for which a hint overrides the primary of the configuration, in ms. */
 const HINT_MS = 1_000
-/**
- * Members that were announced are kept connected for so long, if no configuration has them by then,
- * ms.
- */
+/** The time for which announced members stay connected if no configuration includes them, in ms. */
 const ANNOUNCED_MS = 30_000
-/** All clients hear of them at once, and dial them at some time within this, ms. */
+/** All clients receive an announcement at once, so each dials at a random time within this many ms. */
 const ANNOUNCED_DIAL_MS = 500
-/** A link that does not open within so many times silenceMs is dialled anew. */
+/** A link that does not open within this multiple of silenceMs is dialled again. */
 const DIAL_SILENCES = 3
 
 /** The explanation for a client that was served before and is now refused. */
@@ -53,17 +47,14 @@ export interface RoutingPorts {
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   readonly group: GroupName
-  /** A group that the config servers do not know may be about to be formed. */
+  /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
-  /** Where this clerk stands; '': nowhere in particular. */
+  /** The clerk's zone; '' for none. */
   readonly zone: string
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
-  /**
-   * Links or roles have changed: what waits may have somewhere to go, what was sent may have to be
-   * sent elsewhere.
-   */
+  /** Links or roles have changed: queued requests may now have a target, and sent ones may need a new one. */
   readonly onChange: () => void
-  /** Nobody serves this client, and no retry helps. */
+  /** The cluster rejects this client permanently. */
   readonly onRefused: (code: ErrorCode, message: string) => void
 }
 
@@ -71,14 +62,14 @@ export class Routing {
   readonly members: Members
   readonly #ports: RoutingPorts
   readonly #finder: ConfigurationFinder
-  /** Named by a server that is primary no longer; may be ahead of the configuration. */
+  /** The primary according to a former primary. The hint may be newer than the configuration. */
   #hint: { readonly id: NodeId; readonly until: Millis } | undefined = undefined
   /**
    * Members of an epoch that is being prepared: links to them are opened before they are needed.
    */
   #announced: { readonly servers: readonly ServerEntry[]; readonly until: Millis } | undefined = undefined
   #cancelDial: (() => void) | undefined = undefined
-  /** The primary refused lately: nothing is sent to it before then. */
+  /** After a rejection by the primary, nothing is sent to it before this time. */
   #blockedUntil: Millis = 0
   #cancelBlock: (() => void) | undefined = undefined
   #refusals = 0
@@ -118,7 +109,7 @@ export class Routing {
     return this.#finder.configuration
   }
 
-  /** A replica's answer to `#askMembers`. */
+  /** Handles a replica's reply to `#askMembers`. */
   onTold(configuration: Configuration | null): void {
     if (configuration !== null) this.#finder.offer(configuration)
   }
@@ -128,14 +119,14 @@ export class Routing {
     this.#finder.need()
   }
 
-  /** The member requests go to now; undefined: none can take them. */
+  /** The member to which requests go now, or undefined if none can take them. */
   primary(): Member | undefined {
     if (this.#blockedUntil > 0) return undefined
     const member = this.members.get(this.#primaryId())
     return member?.link?.open === true ? member : undefined
   }
 
-  /** Where a server of the configuration stands, if it said so. */
+  /** The zone of a server of the configuration, if it has one. */
   zoneOf(id: NodeId): string | undefined {
     return this.configuration?.servers.find((s) => s.id === id)?.zone
   }
@@ -145,7 +136,7 @@ export class Routing {
     return member.id === this.#primaryId()
   }
 
-  /** The primary answered: what was doubted about it is settled. */
+  /** Called when a member has replied. If it is the primary, ends the backoff and the search for a configuration. */
   onProgress(member: Member): void {
     if (this.#refusals > 0 && this.isPrimary(member)) {
       this.#refusals = 0
@@ -154,39 +145,36 @@ export class Routing {
     if (this.#newestEpoch <= (this.configuration?.epoch ?? 0) && this.isPrimary(member)) this.#finder.enough()
   }
 
-  /**
-   * A replica answered reads while no request waits for the primary: nobody misses a newer
-   * configuration.
-   */
+  /** Called when a replica has answered reads and no write is pending, so no newer configuration is needed. */
   onReadProgress(epoch: Epoch): void {
     const known = this.configuration?.epoch ?? 0
     if (epoch >= known && this.#newestEpoch <= known && this.primary() !== undefined) this.#finder.enough()
   }
 
-  /** A server spoke of this epoch. */
+  /** Records an epoch that a server has reported. */
   onEpoch(epoch: Epoch): void {
     if (epoch <= this.#newestEpoch) return
     this.#newestEpoch = epoch
     if (epoch > (this.configuration?.epoch ?? 0)) this.#finder.need()
   }
 
-  /** `member` is not the primary, or is behind; `primary` is whom it names. */
+  /** Called when `member` is not the primary or is behind. `primary` is the server that it names instead. */
   onNotPrimary(member: Member, primary: NodeId | ''): void {
-    // Frames that were sent before its first refusal are refused as well: one answer is enough.
+    // Frames that were sent before the first rejection are rejected too. Handle only the first.
     if (!this.isPrimary(member) || this.#blockedUntil > 0) return
     if (primary !== '' && primary !== member.id) this.#take(primary)
     else this.#hint = undefined
-    // One that is named and can be reached tells by its answers of the epoch to look up; a
-    // hand-over needs no question before that.
+    // If the named primary is reachable, its replies will report the new epoch, so a handover needs no lookup before
+    // that.
     if (this.#refusals > 0 || this.primary() === undefined || this.isPrimary(member)) this.#finder.need()
-    // Two servers that name each other, or a primary not yet activated: the first time at once,
-    // then with growing pauses.
+    // Two servers may name each other, or the primary may not be activated yet. Retry at once the first time, then with
+    // backoff.
     const n = this.#refusals++
     if (n > 0 || this.isPrimary(member)) this.#block(backoffMs(n, MOVED_BASE_MS, MOVED_MAX_MS, this.#ports.random))
     this.#ports.onChange()
   }
 
-  /** A primary tells of the members of an epoch that is being prepared. */
+  /** Called when the primary announces the members of an epoch that is being prepared. */
   onAnnounced(servers: readonly ServerEntry[]): void {
     const { clock, random } = this.#ports
     this.#cancelDial?.()
@@ -194,15 +182,15 @@ export class Routing {
     this.#cancelDial = clock.after(random() * ANNOUNCED_DIAL_MS, () => this.#follow())
   }
 
-  /** `member` owes answers and says nothing. Severe: also give up its link. */
+  /** Called when replies from `member` are overdue. If `severe`, its link is also restarted. */
   onSilent(member: Member, severe: boolean): void {
     this.#missPrimary()
     if (severe) this.members.restart(member, 'connected, but silent')
   }
 
   /**
-   * While calls wait, a few times per silenceMs: a primary that cannot be reached is looked up
-   * again, a dial that hangs repeated.
+   * Looks up an unreachable primary again and restarts hanging dials. Called a few times per silenceMs while calls
+   * wait.
    */
   tick(now: Millis, silenceMs: number): void {
     this.members.tick(now)
@@ -214,14 +202,14 @@ export class Routing {
     }
   }
 
-  /** The code for a call that found nobody. */
+  /** The error code for a call that reached no server. */
   unreachableCode(): ErrorCode {
     // One address that has passed to another cluster is no permanent error while other members answer.
     const byMembers = this.#refusedBy === 'OVERLOADED' || this.members.allFailed ? this.#refusedBy : undefined
     return this.#finder.refused ?? byMembers ?? (this.#finder.full ? 'OVERLOADED' : 'UNAVAILABLE')
   }
 
-  /** Why nobody was found, where that is more than silence. */
+  /** The cause for which no server was found, if one is known. */
   cause(): CoppiceError | undefined {
     if (!this.#finder.lacksGroup) return undefined
     return refusedCall('NOT_FOUND', `the cluster has no group ${this.#ports.group}`)
@@ -244,14 +232,13 @@ export class Routing {
     else this.#ports.onRefused(cause.code, cause.message)
   }
 
-  // In a group at rest nobody else misses the primary before another member is spoken to.
+  // In a quiescent group, the loss of the primary goes unnoticed until another member receives a message.
   #missPrimary(): void {
     this.#finder.need()
     this.#askMembers()
   }
 
-  // The config servers this clerk knows may all have been replaced since it asked them last;
-  // replicas hear of the new ones.
+  // All config servers that this clerk knows may have been replaced since its last query. Replicas know the new ones.
   #askMembers(): void {
     const { group } = this.#ports
     for (const { link } of this.members.all())
@@ -287,7 +274,7 @@ export class Routing {
     return announced === undefined || this.#ports.clock.now() >= announced.until ? [] : announced.servers
   }
 
-  /** Servers of the configuration, and those announced that it does not have. */
+  /** The servers of the configuration, and any additional announced ones. */
   get #known(): readonly ServerEntry[] {
     const servers = this.configuration?.servers ?? []
     return [...servers, ...this.#announcedNow.filter((s) => servers.every((own) => own.id !== s.id))]
@@ -297,8 +284,7 @@ export class Routing {
     const begun = configuration.epoch > this.#adoptedEpoch
     this.#adoptedEpoch = configuration.epoch
     if (begun) {
-      // The primary of a new epoch is the newest word, whatever was hinted, announced or refused
-      // before.
+      // The primary of a new epoch overrides all earlier hints, announcements and rejections.
       this.#hint = undefined
       this.#announced = undefined
       this.#refusals = 0
@@ -307,15 +293,15 @@ export class Routing {
     this.#newestEpoch = Math.max(this.#newestEpoch, configuration.epoch)
     this.#follow()
     if (begun) for (const member of this.members.all()) this.#tellZone(member)
-    // A change that begins no epoch (a reservation, a new server) does not bring back a primary
-    // that was lost; and an epoch already heard of is still to be found.
+    // Keep searching if the primary is still lost after a change within the epoch (a reservation, a new server), or if
+    // a newer epoch has been reported.
     const lost = !begun && this.primary() === undefined
     if (lost || configuration.epoch < this.#newestEpoch) this.#finder.need()
     this.#ports.onChange()
   }
 
-  // A primary counts where its writes come from; a server that was rebuilt from disk knows nothing
-  // of its connections.
+  // The primary counts writes by zone. The zone is sent again because a server that was rebuilt from disk has forgotten
+  // it.
   #tellZone(member: Member): void {
     const { zone } = this.#ports
     if (zone !== '' && member.link?.open === true) member.link.send({ kind: 'zone', zone })

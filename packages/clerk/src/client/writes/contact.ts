@@ -1,5 +1,4 @@
-// When a session was last known to the cluster, since when answers are missing, and the last
-// refusal.
+// Tracks a session's contact with the cluster: its last confirmation, overdue replies, and the last rejection.
 import { backoffMs } from '@coppice/protocol'
 import type { Millis, RefusalReason } from '@coppice/protocol'
 
@@ -17,10 +16,7 @@ export class Contact {
     this.#silenceMs = silenceMs
   }
 
-  /**
-   * When the cluster last proved that it knows this session (0.8 TTL rule), in the time of
-   * `latestOf`.
-   */
+  /** The time, by `latestOf`, at which the cluster last confirmed that it knows this session (0.8 TTL rule). */
   get provenAt(): Millis {
     return this.#provenAt
   }
@@ -35,7 +31,7 @@ export class Contact {
     return this.#lastReason === 'overloaded'
   }
 
-  /** The cluster answered as one does that knows this session. */
+  /** Records a reply that proves that the cluster knows this session. */
   onAnswer(now: Millis, latest: Millis): void {
     this.#provenAt = latest
     this.#progressAt = now
@@ -43,10 +39,10 @@ export class Contact {
     this.#silences = 0
   }
 
-  /** `words`: what the server says beside the reason; '' when it says nothing. */
+  /** `words` is the server's message, or '' if it sent only the reason. */
   onRefusal(reason: RefusalReason, words: string, now: Millis): void {
     this.#progressAt = now
-    // Out of order is what follows another refusal; the first one is worth telling.
+    // `outOfOrder` is the consequence of an earlier rejection, which is the one to report.
     if (reason === 'outOfOrder') return
     this.#lastReason = reason
     this.#lastRefusal = words === '' ? reason : `${words}: ${reason}`
@@ -57,14 +53,12 @@ export class Contact {
     this.#lastRefusal = ''
   }
 
-  /** Waiting begins now, or something moves although nothing was answered. */
+  /** Restarts the timeout, when waiting starts or when there is progress without a reply. */
   moved(now: Millis): void {
     this.#progressAt = now
   }
 
-  /**
-   * How many silences in a row there are with this one; 0: it has not lasted long enough to be one.
-   */
+  /** Returns the number of consecutive timeouts including this one, or 0 if the timeout has not expired. */
   silence(now: Millis): number {
     const patienceMs = backoffMs(Math.min(this.#silences, MAX_SILENCE_DOUBLINGS), this.#silenceMs)
     if (now - this.#progressAt < patienceMs) return 0

@@ -1,15 +1,14 @@
-// Moments in a session's sequence of requests. After each the session remembers the index of the
-// first entry that a later request made: who begins something "now" must not begin behind that
-// entry.
+// A moment is a position in a session's sequence of requests. For each moment, the session records the index of the
+// first entry that a later request created. A watch that starts "now" must not start after that entry.
 import { REPLY_SKIPPED, readU32 } from '@coppice/protocol'
 import type { Index, RepliesMessage, RequestId } from '@coppice/protocol'
 import type { RequestWindow } from './window.js'
 
 export class Moment {
   readonly #window: RequestWindow
-  /** The first id given after it. */
+  /** The first request id after this moment. */
   first: RequestId
-  /** The lowest later id that is known to have made an entry, and this entry. */
+  /** The lowest later id that is known to have created an entry, and that entry's index. */
   executed: RequestId = Infinity
   index: Index = Infinity
   users = 1
@@ -19,14 +18,14 @@ export class Moment {
     this.first = window.nextId
   }
 
-  /** Whether a request that was sent after it may have made an entry before `index`. */
+  /** Whether a request that was sent after this moment may have created an entry before `index`. */
   get open(): boolean {
     const { firstIncomplete, nextId } = this.#window
     return Math.max(firstIncomplete, this.first) < Math.min(this.executed, nextId)
   }
 }
 
-/** The moments that somebody still asks about; usually none. */
+/** The moments that are in use. Usually there are none. */
 export class Moments {
   readonly #window: RequestWindow
   readonly #all = new Set<Moment>()
@@ -40,7 +39,7 @@ export class Moments {
     return this.#all.size > 0
   }
 
-  /** This moment; to be released. */
+  /** Returns the current moment. The caller must `release` it. */
   take(): Moment {
     const newest = this.#newest
     if (newest?.first === this.#window.nextId) {
@@ -64,10 +63,9 @@ export class Moments {
     for (let id = firstRequestId; id < firstRequestId + count; id++) {
       const status = replies.buffer[at]!
       at += 5 + readU32(replies.buffer, at + 1)
-      // What was skipped changed nothing, and one entry may stand for many such.
+      // Skipped requests changed nothing, and many of them may share one entry.
       if (status === REPLY_SKIPPED) continue
-      // Executed requests of one message have neighbouring entries, the last one just below
-      // `minIndex`.
+      // The executed requests of one message have consecutive entries, the last one just below `minIndex`.
       const index = minIndex - (firstRequestId + count - id)
       for (const moment of this.#all) {
         if (id < moment.first || id >= moment.executed) continue
@@ -77,7 +75,7 @@ export class Moments {
     }
   }
 
-  /** The session begins anew: its ids do, too. */
+  /** Called when the session is replaced and its ids restart at 1. */
   renew(): void {
     for (const moment of this.#all) {
       moment.first = 1

@@ -1,4 +1,4 @@
-// What the halves of a session share: its ports, its limits, and what is known of its requests.
+// The ports, limits and request state that the sending and receiving halves of a session share.
 import type { Clock, Random } from '@coppice/protocol'
 import type { CallQueue } from '../calls/call.js'
 import type { Contact } from './contact.js'
@@ -15,7 +15,7 @@ export interface SessionPorts {
   readonly routing: Routing
   readonly calls: OpenCalls
   readonly fates: RequestOutcomes
-  /** Asks for `flush` at the end of the turn. */
+  /** Schedules a call of `flush` at the end of the turn. */
   readonly schedule: () => void
   /** The primary has rejected the client's token as a whole, with this message. */
   readonly onTokenDenied: (message: string) => void
@@ -26,11 +26,11 @@ export interface SessionLimits {
   readonly ordered: boolean
   readonly maxInFlight: number
   readonly maxInFlightBytes: number
-  /** Without an answer for so long, requests are sent again. */
+  /** The time to wait for a reply before retransmitting, in ms. */
   readonly silenceMs: number
 }
 
-/** What the two halves of a session share. */
+/** The state that the two halves of a session share. */
 export interface SessionParts {
   readonly ports: SessionPorts
   readonly limits: SessionLimits

@@ -1,5 +1,5 @@
-// The name under which the cluster knows a session (PROTOCOL 6). A nonce asks for it, a clerkId is
-// it; asking again with the same nonce gets the same clerkId.
+// The registration of a client session (PROTOCOL 6). The clerk sends a nonce and receives a clerkId. A retry with the
+// same nonce gets the same clerkId.
 import { NONCE_BYTES } from '@coppice/protocol'
 import type { ClerkId, Random, RegisteredMessage } from '@coppice/protocol'
 import type { ReplicaLink } from '../routing/members.js'
@@ -16,17 +16,17 @@ export class Registration {
     this.#nonce = newNonce(random)
   }
 
-  /** 0 until the cluster has given one. */
+  /** 0 until the cluster has assigned one. */
   get clerkId(): ClerkId {
     return this.#clerkId
   }
 
-  /** Asked for, and not answered yet. */
+  /** Whether a registration is in flight. */
   get asked(): boolean {
     return this.#asked
   }
 
-  /** The server asked last did not lead: large requests leave only once one says that it does. */
+  /** The last server contacted was not the primary. Large requests are held until a server confirms that it is. */
   get doubted(): boolean {
     return this.#doubted
   }
@@ -36,7 +36,7 @@ export class Registration {
     link.send({ kind: 'register', nonce: this.#nonce })
   }
 
-  /** No answer is expected any more; the next turn may ask again. */
+  /** Stops waiting for the reply, so that the next turn may retry. */
   forgetQuestion(): void {
     this.#asked = false
   }
@@ -45,23 +45,22 @@ export class Registration {
     this.#doubted = true
   }
 
-  /** A server has answered requests, so it leads. */
+  /** Called when a server has answered requests, which proves that it is the primary. */
   confirm(): void {
     this.#doubted = false
   }
 
-  /** False: this answers no question of this session. */
+  /** Returns false if the message does not answer this session's registration. */
   accept(message: RegisteredMessage): boolean {
     if (!this.#asked || !sameBytes(message.nonce, this.#nonce)) return false
-    // The session it was registered as is the one that goes on; were it gone, its requests would be
-    // told so.
+    // Keep the existing clerkId. If that session has expired, its requests will be rejected.
     if (this.#clerkId === 0) this.#clerkId = message.clerkId
     this.#asked = false
     this.#doubted = false
     return true
   }
 
-  /** Forgets the clerkId; the next question gets another one. */
+  /** Forgets the clerkId, so that the next registration gets a new one. */
   renew(): void {
     this.#clerkId = 0
     this.#nonce = newNonce(this.#random)

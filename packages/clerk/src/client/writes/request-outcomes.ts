@@ -1,5 +1,4 @@
-// What became of requests that were given up, for those who ask (`resolve`). The newest ones are
-// remembered.
+// The outcomes of abandoned requests, for `resolve`. Only the newest ones are remembered.
 import { CoppiceError } from '@coppice/protocol'
 import type { ClerkId, Outcome, RequestId } from '@coppice/protocol'
 import type { Resolution } from '../api.js'
@@ -7,16 +6,16 @@ import type { Call, CallOwner } from '../calls/call.js'
 import type { OpenCalls } from '../calls/open-calls.js'
 
 export const MAX_FATES = 1_024
-/** Larger replies are not kept with a fate. */
+/** Larger replies are not kept with an outcome. */
 const MAX_KEPT_REPLY_BYTES = 4_096
 
 export class RequestOutcomes implements CallOwner {
   readonly #calls: OpenCalls
-  /** By requestId, then by clerkId: the sessions of a clerk count on their own. */
+  /** Keyed by requestId, then by clerkId, because each session of a clerk numbers its own requests. */
   readonly #byRequestId = new Map<RequestId, Map<ClerkId, Resolution>>()
   readonly #order: [RequestId, ClerkId][] = []
   #oldest = 0
-  /** Whose fate each open resolution waits for. */
+  /** The request for whose outcome each pending `resolve` call waits. */
   readonly #targetByWaiter = new Map<Call, Call>()
 
   constructor(calls: OpenCalls) {
@@ -28,8 +27,8 @@ export class RequestOutcomes implements CallOwner {
   }
 
   /**
-   * The fate of a request is known: tells those who wait, and remembers it if its own user was not
-   * told.
+   * Delivers a request's outcome to its waiters. With `remember`, also stores it, because the original caller did not
+   * receive it.
    */
   settle(clerkId: ClerkId, target: Call, resolution: Resolution, remember: boolean): void {
     if (remember) this.#remember(clerkId, target.id, resolution)
@@ -42,16 +41,14 @@ export class RequestOutcomes implements CallOwner {
     }
   }
 
-  /** `waiter` is settled when the fate of `target` is known. */
+  /** Settles `waiter` when the outcome of `target` is known. */
   await(waiter: Call, target: Call): void {
     this.#targetByWaiter.set(waiter, target)
     target.waiters ??= []
     target.waiters.push(waiter)
   }
 
-  /**
-   * Remembered fates of this id; more than one when two sessions used it and no clerkId is given.
-   */
+  /** The remembered outcomes for this id. There are several if two sessions used the id and no clerkId is given. */
   find(requestId: RequestId, clerkId: ClerkId | undefined): Resolution[] {
     const byClerk = this.#byRequestId.get(requestId)
     if (byClerk === undefined) return []

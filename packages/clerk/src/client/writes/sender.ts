@@ -1,6 +1,5 @@
-// What a session sends (PROTOCOL 6): its registration first, then requests under ids in the order
-// of frames, pipelined inside the window; after a failover all again in order, and a Skip for each
-// id whose user stopped waiting.
+// The sending half of a session (PROTOCOL 6). It registers first, then pipelines requests within the window and numbers
+// them in the order of their frames. After a failover it retransmits them in order, with a Skip for each abandoned id.
 import { BULK_OPERATION_BYTES, FRAGMENT_BYTES, latestOf, MAX_RUN_REQUESTS } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { SessionParts, SessionPorts, SessionLimits } from './parts.js'
@@ -17,8 +16,8 @@ const FRAME_HEADER_BYTES = 64
 const WHOLE_FRAME_BYTES = FRAGMENT_BYTES - FRAME_HEADER_BYTES
 const BULK_FRAME_BYTES = 1024 * 1024
 /**
- * A session idle for this part of its TTL is replaced before it is used again, so that no call
- * meets its expiry.
+ * A session that was idle for this fraction of its TTL is replaced before its next use, so that no call fails on its
+ * expiry.
  */
 const IDLE_PART = 0.5
 
@@ -32,13 +31,16 @@ export class Sender {
   readonly #moments: Moments
   readonly #registration: Registration
   readonly #contact: Contact
-  /** The link that `#cursor` speaks of. */
+  /** The link to which `#cursor` refers. */
   #link: ReplicaLink | undefined = undefined
-  /** Next id to be put into a frame on this link; all incomplete ids below are under way on it. */
+  /** The next id to be put into a frame on this link. All incomplete ids below it are in flight there. */
   #cursor: RequestId = 1
   /** Abandoned ids below `#cursor` whose Skip is still to be sent. */
   #skips: RequestId[] = []
-  /** The primary refuses requests from this id on until all below are answered (rule O3); 0: it has not said so. */
+  /**
+   * The primary rejects requests from this id on until all lower ones are answered (rule O3); 0 if there is no such
+   * barrier.
+   */
   #awaited: RequestId = 0
   #cancelPause: (() => void) | undefined = undefined
   readonly #run: Call[] = []
@@ -53,31 +55,29 @@ export class Sender {
     this.#contact = contact
   }
 
-  /** Answers are owed by the server at `link`. */
+  /** Whether replies are pending on `link`. */
   owedBy(link: ReplicaLink | undefined): boolean {
     return link === this.#link && this.#owed
   }
 
-  /** What was sent last went to the server at `link`. */
+  /** Whether the latest transmission used `link`. */
   uses(link: ReplicaLink | undefined): boolean {
     return link === this.#link
   }
 
-  /** Whether the request with this id is under way. */
+  /** Whether the request with this id has been sent on the current link. */
   hasSent(id: RequestId): boolean {
     return this.#cursor > id
   }
 
-  /**
-   * Sends all that may be sent now: resends first, then new requests as far as the window reaches.
-   */
+  /** Sends everything that may be sent now: retransmissions first, then new requests up to the end of the window. */
   flush(): void {
     const link = this.#ports.routing.primary()?.link
     if (link === undefined) return
     if (link !== this.#link) this.#moveTo(link)
     this.#maybeReplaceIdle()
     const { clerkId, doubted } = this.#registration
-    // A repeated registration changes nothing and is small; whoever answers it takes requests too.
+    // Registering again is a small, idempotent probe: a server that answers it is the primary.
     if (clerkId === 0 || (doubted && this.#hasLarge)) {
       this.#maybeRegister(link)
       return
@@ -88,10 +88,7 @@ export class Sender {
     while (more) more = this.#sendNext(link)
   }
 
-  /**
-   * The user of this request waits no longer. What was sent is followed by a Skip; what is to be
-   * sent again becomes one.
-   */
+  /** Abandons a request. If it was sent, a Skip follows it; if it awaits retransmission, a Skip replaces it. */
   skip(id: RequestId): void {
     if (this.hasSent(id)) this.#skips.push(id)
     this.#ports.schedule()
@@ -124,7 +121,7 @@ export class Sender {
     return calls.map(({ buffer, start, end }) => buffer.subarray(start, end))
   }
 
-  /** Sends no request for a while; Skips at the head still go. */
+  /** Sends no request for `ms`. Skips at the head of the window are still sent. */
   pause(ms: number): void {
     this.#cancelPause?.()
     this.#cancelPause = this.#ports.clock.after(ms, () => {
@@ -133,7 +130,7 @@ export class Sender {
     })
   }
 
-  /** Begins under a new clerkId. Returns what was incomplete, in order. */
+  /** Starts again under a new clerkId. Returns the incomplete requests, in order. */
   renew(): Call[] {
     this.#registration.renew()
     this.#contact.forgetRefusal()
@@ -167,7 +164,7 @@ export class Sender {
     this.#skips = []
     this.#awaited = 0
     this.#contact.moved(this.#ports.clock.now())
-    // A pause asked for by another server does not hold here.
+    // A backoff caused by the previous server does not apply to this one.
     this.close()
   }
 
@@ -208,7 +205,7 @@ export class Sender {
     })
   }
 
-  /** Sends the next frame; false: nothing more may be sent now. */
+  /** Sends the next frame. Returns false if nothing more may be sent now. */
   #sendNext(link: ReplicaLink): boolean {
     const window = this.#window
     while (this.#cursor < window.nextId && window.get(this.#cursor) === undefined) this.#cursor++

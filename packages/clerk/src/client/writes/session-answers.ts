@@ -1,4 +1,4 @@
-// What servers answer to a session (PROTOCOL 6): replies, registration, refusals, silence, expiry.
+// The receiving half of a session (PROTOCOL 6). It handles replies, registration, rejections, timeouts and expiry.
 import { backoffMs, DecodeError, latestOf, readU32, REPLY_FORGOTTEN, REPLY_OK, REPLY_SKIPPED } from '@coppice/protocol'
 import type {
   ErrorCode,
@@ -24,11 +24,11 @@ import type { SessionParts, SessionPorts } from './parts.js'
 const OVERLOAD_BASE_MS = 5
 const OVERLOAD_MAX_MS = 500
 const BULK_OVERLOAD_FACTOR = 4
-/** The same gap in the order is answered by a resend this often at the most, ms. */
+/** The minimum interval between retransmissions for the same gap, in ms. */
 const RESEND_GAP_MS = 50
-/** PROTOCOL 6: out of contact for this part of the TTL, a clerk counts as expired. */
+/** PROTOCOL 6: a clerk that is out of contact for this fraction of the TTL treats its session as expired. */
 const CONTACT_PART = 0.8
-/** Silences in a row after which a link is given up. */
+/** The number of consecutive timeouts after which a link is restarted. */
 const SMALL_TIMEOUT = 3
 const BULK_TIMEOUT = 4
 
@@ -74,7 +74,7 @@ export class SessionAnswers {
       at = start + readU32(buffer, at + 1)
       if (at > end) throw new DecodeError('a reply is truncated')
       const call = this.#window.get(message.firstRequestId + i)
-      // Answered before: a repeated reply tells nothing new.
+      // Ignore a duplicate reply.
       if (call !== undefined) this.#complete(call, status, buffer, start, at)
     }
     if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
@@ -84,7 +84,7 @@ export class SessionAnswers {
   }
 
   onRefused(member: Member, message: RefusedMessage): void {
-    // From a link left behind: what was sent there has been sent again elsewhere.
+    // Ignore a rejection from an earlier link, whose requests have been retransmitted elsewhere.
     if (!this.#sender.uses(member.link)) return
     if (message.of === 'register') {
       if (!this.#registration.asked) return
@@ -130,7 +130,7 @@ export class SessionAnswers {
     }
   }
 
-  /** Looks for silence and for the end of the session's life; called a few times per silenceMs. */
+  /** Detects timeouts and the expiry of the session. Called a few times per silenceMs. */
   tick(now: Millis): void {
     const { routing, schedule } = this.#ports
     const ttlMs = routing.configuration?.params.clerkTtlMs ?? Infinity
@@ -143,8 +143,7 @@ export class SessionAnswers {
     if (member === undefined || !this.#sender.owedBy(member.link)) return
     const queuedBytes = member.link?.queuedBytes ?? 0
     if (queuedBytes !== this.#queuedBytes || member.arrivingAt === now) {
-      // A large operation that is still leaving is progress, and so is a large reply that is
-      // arriving.
+      // The transfer of a large operation or a large reply counts as progress.
       this.#queuedBytes = queuedBytes
       this.#contact.moved(now)
       return
@@ -152,8 +151,8 @@ export class SessionAnswers {
     const silences = this.#contact.silence(now)
     if (silences === 0) return
     this.#registration.forgetQuestion()
-    // First the requests are repeated on the same link, large ones not so lightly; in the end the
-    // link is given up. The wire finds out on its own, and sooner, when nobody is at the other end.
+    // Retransmit on the same link first, large requests less eagerly, and finally restart the link. The transport
+    // detects a dead peer by its own means, and sooner.
     const bulk = this.#window.liveLarge > 0
     const patience = bulk ? BULK_TIMEOUT : SMALL_TIMEOUT
     if (!bulk || silences % patience === patience - 1) this.#sender.rewind(0)
@@ -175,7 +174,7 @@ export class SessionAnswers {
   #complete(call: Call, status: number, buffer: Uint8Array, start: number, end: number): void {
     const { calls, fates } = this.#ports
     const abandoned = call.settled
-    // A malformed status must be seen before anything is changed.
+    // Reject a malformed status before any state is changed.
     const outcome = fateOf(status)
     this.#window.complete(call)
     if (status === REPLY_OK) {
@@ -197,12 +196,12 @@ export class SessionAnswers {
   #onOutOfOrder(member: Member, message: RefusedMessage): void {
     const { expected } = message
     if (expected < this.#window.firstIncomplete) {
-      // It wants what was answered long ago: a replica that is behind.
+      // The replica expects a request that was answered long ago, so it is behind.
       this.#sender.rewind(0)
       this.#ports.routing.onNotPrimary(member, message.primary)
       return
     }
-    // Rewound already, and not sent yet.
+    // The sender has already been rewound, but has not retransmitted yet.
     if (!this.#sender.hasSent(expected)) return
     const now = this.#ports.clock.now()
     if (expected !== this.#resentFrom || now - this.#resentAt >= RESEND_GAP_MS) {
@@ -211,8 +210,8 @@ export class SessionAnswers {
       this.#sender.rewind(expected)
       return
     }
-    // Most likely the refusal of a frame that left before the resend did. If not, the gap is still
-    // there a little later.
+    // This probably rejects a frame that was sent before the retransmission. If not, the gap will still exist a little
+    // later.
     this.#cancelRecheck ??= this.#ports.clock.after(RESEND_GAP_MS, () => {
       this.#cancelRecheck = undefined
       if (this.#window.get(expected) !== undefined) this.#sender.rewind(expected)
@@ -221,14 +220,13 @@ export class SessionAnswers {
 
   #onOverloaded(message: RefusedMessage): void {
     const { random } = this.#ports
-    // What is large costs the primary much before it can refuse it again.
+    // Back off longer for large requests, which are expensive for the primary even to reject.
     const factor = this.#window.liveLarge > 0 ? BULK_OVERLOAD_FACTOR : 1
     this.#sender.pause(backoffMs(this.#overloads++, factor * OVERLOAD_BASE_MS, factor * OVERLOAD_MAX_MS, random))
     this.#sender.rewind(message.of === 'register' ? 0 : message.firstId)
   }
 
-  // The first refused request whose only transmission this was; neither it nor any later one can
-  // have been executed.
+  // The first rejected request that was transmitted only once. Neither it nor any later one can have been executed.
   #neverExecutedFrom(message: RefusedMessage): RequestId {
     const window = this.#window
     const end = message.firstId + message.count
@@ -236,8 +234,8 @@ export class SessionAnswers {
     return Infinity
   }
 
-  // The cluster holds these for complete because this clerk said so; then they are complete here,
-  // or it is not our doing.
+  // The cluster considers these requests complete because this clerk reported them so. Any that is still pending here
+  // indicates an internal error.
   #onStale(message: RefusedMessage): void {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
@@ -246,8 +244,7 @@ export class SessionAnswers {
     }
   }
 
-  // Its bytes can never enter the log. It keeps its id, which a Skip will fill; what was sent
-  // behind it is sent again.
+  // The operation can never enter the log. A Skip fills its id, and the requests after it are retransmitted.
   #onInvalid(message: RefusedMessage): void {
     const call = this.#window.get(message.firstId)
     if (call !== undefined && !call.settled) {
@@ -262,7 +259,7 @@ export class SessionAnswers {
     this.#sender.rewind(message.firstId)
   }
 
-  // They need room, and there is none. Each keeps its id, which a Skip will fill.
+  // The requests need free space that the group lacks. A Skip fills each of their ids.
   #onNoSpace(message: RefusedMessage): void {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
@@ -272,8 +269,8 @@ export class SessionAnswers {
     this.#sender.rewind(message.firstId)
   }
 
-  // PROTOCOL 10: the token does not allow this operation, or it allows nothing at all (any more).
-  // Then no retry helps, and not even a Skip is taken: whoever calls again begins a session anew.
+  // PROTOCOL 10: the token does not allow this operation, or is not valid at all. In the second case no retry helps and
+  // even a Skip is rejected, so the next call starts a new session.
   #onDenied(message: RefusedMessage): void {
     if (message.of === 'requests' && message.expected === message.firstId) return this.#onInvalid(message)
     this.#expire(
@@ -290,8 +287,8 @@ export class SessionAnswers {
   }
 
   /**
-   * The session is gone: nothing of it is ever sent again. Requests from `neverFrom` on that were
-   * sent once were not executed.
+   * Ends the session; none of its requests is sent again. Requests from `neverFrom` on that were sent only once were
+   * not executed.
    */
   #expire(neverFrom: RequestId, why: string, code: ErrorCode = 'SESSION_EXPIRED'): void {
     const { clerkId } = this.#registration
@@ -318,12 +315,12 @@ export class SessionAnswers {
   }
 }
 
-/** Of a call whose operation can never enter the log. */
+/** The error code for an operation that can never enter the log. */
 function codeOf(reason: RefusalReason): ErrorCode {
   return reason === 'denied' ? 'UNAUTHORIZED' : reason === 'tooLarge' ? 'TOO_LARGE' : 'INVALID_ARGUMENT'
 }
 
-/** Of a call whose user still waits: it has no reply to get. */
+/** The error code and message for a pending call that completed without a reply. */
 function whyNoReply({ noSpace }: Call, outcome: 'applied' | 'not-applied'): [ErrorCode, string] {
   if (outcome === 'applied')
     return ['TOO_LARGE', 'the operation was applied, but its reply was too large to be kept for a retry']

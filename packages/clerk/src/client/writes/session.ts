@@ -1,6 +1,5 @@
-// One session of a clerk (PROTOCOL 6), as the clerk sees it: calls go in, messages go in, and at
-// the end of each turn it sends. What leaves, and in which order, is decided in sender.ts; what the
-// answers mean in session-answers.ts.
+// One client session of a clerk (PROTOCOL 6). It takes calls and messages, and sends at the end of each turn. sender.ts
+// decides what is sent and in which order; session-answers.ts interprets the responses.
 import { CLERK_WINDOW, assert } from '@coppice/protocol'
 import type {
   ClerkId,
@@ -52,7 +51,7 @@ export class Session implements CallOwner {
     this.#answers = new SessionAnswers(parts, this.#sender)
   }
 
-  /** 0 until the cluster has given one. */
+  /** 0 until the cluster has assigned one. */
   get clerkId(): ClerkId {
     return this.#registration.clerkId
   }
@@ -62,12 +61,12 @@ export class Session implements CallOwner {
     return this.#queue.size
   }
 
-  /** Requests with an id whose fate is not known. */
+  /** The number of requests that have an id and whose outcome is not known. */
   get incomplete(): number {
     return this.#window.size
   }
 
-  /** Nothing is owed to anybody. */
+  /** Whether no request is queued or incomplete. */
   get idle(): boolean {
     return this.#queue.size === 0 && this.#window.size === 0
   }
@@ -88,7 +87,7 @@ export class Session implements CallOwner {
     }
   }
 
-  /** The request with this id, while its fate is not known. */
+  /** The request with this id, while its outcome is not known. */
   find(id: RequestId): Call | undefined {
     return this.#window.get(id)
   }
@@ -105,8 +104,8 @@ export class Session implements CallOwner {
     }
     this.#window.abandon(call)
     this.#sender.skip(call.id)
-    // A refused transmission proves nothing: the network may hold a second copy of it. One that
-    // never was cannot arrive.
+    // A rejected transmission proves nothing, because the network may hold a duplicate. Only a request that was never
+    // sent cannot arrive.
     return call.attempts === 0 ? 'not-applied' : 'unknown'
   }
 

@@ -1,5 +1,5 @@
-// The window of one session (PROTOCOL 6): requests that have an id and whose fate is not known yet,
-// in a ring. An abandoned request keeps its place until the reply to its Skip tells its fate.
+// The window of one session (PROTOCOL 6): a ring buffer of the requests that have an id and no known outcome yet. An
+// abandoned request keeps its slot until the reply to its Skip reports the outcome.
 import { BULK_OPERATION_BYTES, CLERK_WINDOW, RangeCounter, assert } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { Call } from '../calls/call.js'
@@ -36,7 +36,7 @@ export class RequestWindow {
     return this.#ring![id % CLERK_WINDOW]
   }
 
-  /** Gives the next id. */
+  /** Assigns the next id to `call`. */
   add(call: Call): void {
     assert(this.open && call.id === 0, 'a request gets one id, inside the window')
     call.id = this.nextId++
@@ -48,14 +48,14 @@ export class RequestWindow {
     if (call.size > BULK_OPERATION_BYTES) this.liveLarge++
   }
 
-  /** Its user waits no longer; to be called before the bytes are dropped. */
+  /** Records that the caller has stopped waiting. Must be called before the bytes are released. */
   abandon(call: Call): void {
     this.live--
     this.liveBytes -= call.size
     if (call.size > BULK_OPERATION_BYTES) this.liveLarge--
   }
 
-  /** Its fate is known. `settled`: it was abandoned before. */
+  /** Removes a request whose outcome is known. If it is `settled`, it was abandoned earlier. */
   complete(call: Call): void {
     assert(this.get(call.id) === call, 'a request completes once')
     if (!call.settled) this.abandon(call)
@@ -64,7 +64,7 @@ export class RequestWindow {
     this.#complete.add(call.id, call.id + 1)
   }
 
-  /** Empties the window for a new session and returns what was incomplete, in order. */
+  /** Empties the window for a new session and returns the incomplete requests, in order. */
   reset(): Call[] {
     const calls: Call[] = []
     for (let id = this.firstIncomplete; id < this.nextId; id++) {
