@@ -43,7 +43,8 @@ const RECOVERED_AT_MS = 1_800_000_000_000
  */
 export async function runRecovery(seed: number, ports: SimPorts): Promise<RecoveryResult> {
   const random = new Prng(seed)
-  const atMs = random.between(2_500, 9_000)
+  const atMs = random.between(3_500, 9_000)
+  const prefer = STANDINGS[seed % STANDINGS.length]!
   let disaster: Disaster | undefined
   const before = await runSeed(seed, {
     ports,
@@ -51,10 +52,9 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     plan: { healMs: atMs + 1, spares: 1 },
     story: (cluster, nemesis, workload) => {
       nemesis.start()
-      cluster.kernel.at(
-        atMs,
-        () => (disaster = survivorOf(cluster, workload, random, STANDINGS[seed % STANDINGS.length]!)),
-      )
+      // Random faults alone seldom keep a member out of its group for long.
+      if (prefer === 'former') cluster.kernel.at(atMs - 2_000, () => cluster.primary?.crash())
+      cluster.kernel.at(atMs, () => (disaster = survivorOf(cluster, workload, random, prefer)))
     },
   })
   if (disaster === undefined || !before.ok) return { violation: before.violation, standing: undefined, lossless: false }
