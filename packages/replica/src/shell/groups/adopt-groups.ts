@@ -58,10 +58,10 @@ export class GroupAdoption {
     const shared = missing.filter(([, { up, down, members }]) =>
       peers.some(({ id }) => [...up, ...down, ...members].includes(id)),
     )
-    if (shared.length === 0) return true
     const answers = await Promise.allSettled(peers.map((peer) => this.#additionalGroupsOf(peer)))
     const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
-    let isDone = true
+    // A peer that was just restored from a backup may host groups that it has not registered yet.
+    let isDone = known.every(({ group }) => hosted.includes(group) || shared.some(([name]) => name === group))
     for (const [group] of shared) {
       // A peer that cannot start the group may not know its state machine.
       const spec = known.find((each) => each.group === group && each.problem === undefined)
