@@ -1,7 +1,7 @@
-// Auctions that end by themselves: each bid starts the clock of its lot again, and when nobody bids more
-// the lot is sold. The clock is a part of the replicated state, so it also runs out when its server dies.
+// Auctions that end automatically: each bid restarts the timer of its lot, and the lot is sold when the timer fires.
+// The timer is part of the replicated state, so it fires even if its server dies.
 //
-//   node examples/auction.mjs      brings its own cluster
+//   node examples/auction.mjs      starts its own cluster
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startEmbedded } from 'coppice/embedded'
 import { command, defineMachine, query } from 'coppice/machine'
@@ -34,7 +34,7 @@ const cluster = await startEmbedded({ machine: auctions })
 const db = await cluster.connect({ timeout: '60s' })
 const house = db.machine(auctions)
 await Promise.all([house.offer({ lot: 'clock', least: 10 }), house.offer({ lot: 'vase', least: 50 })])
-// Calls of one turn are done in their order.
+// Calls are executed in the order in which they are made.
 const answers = await Promise.all([
   house.bid({ lot: 'clock', who: 'ada', price: 20 }),
   house.bid({ lot: 'clock', who: 'ben', price: 15 }),

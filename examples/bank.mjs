@@ -1,5 +1,4 @@
-// Money moves between accounts by transactions; an auditor adds all balances up meanwhile and
-// always finds the same total.
+// Transactions move money between accounts, while an auditor adds up all balances and always finds the same total.
 //
 //   coppice dev
 //   node examples/bank.mjs
@@ -9,12 +8,12 @@ const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1
 const ACCOUNTS = Array.from({ length: 10 }, (_, i) => `example-bank/${i}`)
 const OPENING = 100
 
-/** Moves `amount`; false when the source has less. */
+/** Moves `amount`. Returns false if the source account has less. */
 async function transfer(accounts, from, to, amount) {
   for (;;) {
     const [source, target] = await Promise.all([accounts.getEntry(from), accounts.getEntry(to)])
     if (source.value < amount) return false
-    // Both balances are written if both are still what they were; otherwise neither, and we look
+    // Both balances are written only if both are unchanged. Otherwise nothing is written, and the loop reads them
     // again.
     const { ok } = await accounts
       .txn()
@@ -44,7 +43,7 @@ let done = false
 let audits = 0
 async function auditor() {
   do {
-    // getMany reads all of them at one index, so a transfer is seen whole or not at all.
+    // getMany reads all accounts at one index, so it never sees half of a transfer.
     const total = (await db.kv.json().getMany(ACCOUNTS)).reduce((sum, balance) => sum + balance, 0)
     if (total !== ACCOUNTS.length * OPENING) throw new Error(`the total is ${total}`)
     audits++

@@ -1,6 +1,6 @@
-// Exactly once, while the primary is killed again and again: four clients count to 400 together,
-// and nothing is lost or counted twice. A client that did not hear whether its write was done would
-// have to guess; here the call goes on until it knows.
+// Exactly-once writes while the primary is killed repeatedly: four clients count to 400 together, and no increment is
+// lost or repeated. A client that misses a reply does not have to guess, because the call is retried until its outcome
+// is known.
 //
 //   coppice dev
 //   node examples/exactly-once-counter.mjs
@@ -20,15 +20,15 @@ let kills = 0
 async function count() {
   const db = await connect(url, { timeout: '60s' })
   for (let i = 0; i < EACH; i++) {
-    // Retried by the clerk under the same requestId when a server dies, so it is applied once;
-    // begun anew when others were faster.
+    // If a server dies, the client retries with the same requestId, so the write is applied once. If another client
+    // wrote first, the update starts again.
     await db.kv.update(KEY, (n) => String(Number(n) + 1))
     counted++
   }
   await db.close()
 }
 
-/** kill -9 of the primary, as often as a fifth of the work is done. */
+/** Kills the primary with SIGKILL after each fifth of the work. */
 async function kill() {
   for (const share of [0.2, 0.4, 0.6]) {
     while (counted < CLIENTS * EACH * share) await new Promise((resolve) => setTimeout(resolve, 10))

@@ -1,5 +1,5 @@
-// Feature flags that every server has in its memory and that change everywhere within milliseconds:
-// read once, then watched.
+// Feature flags that every server keeps in memory and that change everywhere within milliseconds. Each server reads
+// them once and then watches them.
 //
 //   coppice dev
 //   node examples/feature-flags.mjs
@@ -9,10 +9,7 @@ import { connect } from 'coppice'
 const url = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const PREFIX = 'flags/'
 
-/**
- * The flags as this process knows them. `isOn` costs a look into a map; `changed` is emitted after
- * each change.
- */
+/** This process's copy of the flags. `isOn` is a map lookup, and `changed` is emitted after each change. */
 class Flags extends EventEmitter {
   #flags = new Map()
   #stop = new AbortController()
@@ -21,8 +18,8 @@ class Flags extends EventEmitter {
   static async open(db) {
     const flags = new Flags()
     let from = 0
-    // What there is, page by page; the watch then begins at the first page's index, so that no
-    // change is missed in between.
+    // Reads the current flags page by page. The watch then starts at the first page's index, so that no change is
+    // missed.
     for await (const { entries, index } of db.kv.range({ prefix: PREFIX }).pages()) {
       from ||= index
       for (const { key, value } of entries) flags.#flags.set(key, value)
@@ -44,7 +41,7 @@ class Flags extends EventEmitter {
     try {
       for await (const event of db.kv.watch(PREFIX, { from, signal: this.#stop.signal })) {
         if (event.type === 'sync') continue
-        // A flag that was deleted, or whose ttl has ended, is off.
+        // A flag that was deleted or has expired is off.
         if (event.type === 'put') this.#flags.set(event.key, event.value)
         else this.#flags.delete(event.key)
         this.emit('changed', event.key)
@@ -68,7 +65,7 @@ await operator.kv.put('flags/new-checkout', 'on')
 await changes
 console.log('turned on:', flags.map((each) => each.isOn('new-checkout')).join(' '))
 
-// For one second only: nobody has to remember to turn it off.
+// The TTL turns this flag off again after one second.
 changes = Promise.all(flags.map((each) => once(each, 'changed')))
 await operator.kv.put('flags/new-checkout', 'on', { ttl: '1s' })
 await changes

@@ -1,6 +1,6 @@
-// A lock that cannot be written past: a process takes it, is stopped (SIGSTOP: as a long garbage
-// collection, or a sleeping laptop), and goes on long after the lock has become another's. Without
-// fencing it would now overwrite what the other one wrote; the store refuses it.
+// Fencing: a process takes a lock, is paused (SIGSTOP, like a long garbage collection or a sleeping laptop), and
+// resumes long after another process has taken the lock. Without fencing it would overwrite the new holder's data. The
+// store rejects its write.
 //
 //   coppice dev
 //   node examples/fencing.mjs      (not on Windows, which has no SIGSTOP)
@@ -21,7 +21,7 @@ async function main() {
   console.log('the sleeper has the lock and is stopped')
 
   const db = await connect(url)
-  // Waits until the sleeper's ttl has passed: nobody heard from it.
+  // Waits until the paused holder's TTL has expired.
   await db.withLock(LOCK, { ttl: '10s', timeout: '60s' }, async (lock) => {
     await lock.kv.put('orders/42/state', 'shipped')
     console.log(
@@ -43,8 +43,8 @@ async function sleeper() {
   await lock.kv.put('orders/42/state', 'packed')
   const disconnected = once(process, 'disconnect')
   process.send({ token: lock.token })
-  // Aborted here as soon as this process runs again, or a little later: a check alone would not be
-  // safe, the store's refusal is.
+  // The signal is aborted soon after this process resumes. Checking the signal alone would not be safe; the store's
+  // rejection is what protects the data.
   if (!lock.signal.aborted) await once(lock.signal, 'abort')
   const refused = await lock.kv.put('orders/42/state', 'lost').then(
     () => 'ACCEPTED',

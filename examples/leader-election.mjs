@@ -1,5 +1,5 @@
-// One of several processes leads; when it dies another one does, and the former leader could not
-// write any more if it came back.
+// Leader election: one of several processes leads, and another takes over when it dies. If the old leader came back,
+// its writes would be rejected.
 //
 //   coppice dev
 //   node examples/leader-election.mjs
@@ -25,7 +25,7 @@ async function main() {
     led.push({ name, token })
     const known = await db.leader(NAME)
     console.log(`leader ${led.length}: the store names it too: ${known?.value === name}`)
-    // kill -9: it cannot resign. Whoever waits next leads once its ttl has passed.
+    // After SIGKILL the leader cannot resign. The next candidate takes over once the TTL has expired.
     child.kill('SIGKILL')
     await once(child, 'exit')
     if (led.length === 3) break
@@ -37,9 +37,9 @@ async function main() {
 
 async function candidate(name) {
   const db = await connect(url, { timeout: '60s' })
-  // Waits until it leads. The value is what it says of itself to those who ask who leads.
+  // Waits until this process is the leader. Observers of the election see the value.
   const lead = await db.elect(NAME, { ttl: '1s', value: name })
-  await lead.kv.put('report/by', name) // refused by the server once another leads
+  await lead.kv.put('report/by', name) // rejected once another process leads
   process.send({ token: lead.token })
-  await once(lead.signal, 'abort') // work as long as this has not happened
+  await once(lead.signal, 'abort') // a real leader would work until this fires
 }

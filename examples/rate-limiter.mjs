@@ -1,5 +1,4 @@
-// At most five calls in ten seconds for each user, however many servers ask: a counter per user
-// that ends by itself.
+// Allows each user five calls in ten seconds, across any number of servers, with one expiring counter per user.
 //
 //   coppice dev
 //   node examples/rate-limiter.mjs
@@ -12,8 +11,7 @@ const WINDOW = '10s'
 /** Whether `user` may make one more call now. */
 async function allow(db, user) {
   const key = `rate/${user}`
-  // The first call of a window makes the key; it is gone when the window has passed, and the next
-  // call begins a new one.
+  // The first call of a window creates the key. The key expires with the window, and the next call starts a new one.
   const opened = await db.kv.put(key, '1', { ifVersion: 0, ttl: WINDOW })
   if (opened.ok) return true
   for (;;) {
@@ -21,14 +19,14 @@ async function allow(db, user) {
     if (entry === undefined) return allow(db, user)
     const used = Number(entry.value)
     if (used >= LIMIT) return false
-    // A call that comes between changes the version; then this one looks again. The ttl goes on
-    // from here: a sliding window.
+    // A concurrent call changes the version, and this one then retries. Each write restarts the TTL, so the window
+    // slides.
     const counted = await db.kv.put(key, String(used + 1), { ifVersion: entry.version, ttl: WINDOW })
     if (counted.ok) return true
   }
 }
 
-// Two web servers, each with a connection of its own, are asked for the same user at the same time.
+// Two web servers with separate connections get requests from the same user at the same time.
 const servers = await Promise.all([connect(url), connect(url)])
 await servers[0].kv.delete('rate/ada')
 const answers = await Promise.all(Array.from({ length: 20 }, (_, i) => allow(servers[i % 2], 'ada')))

@@ -1,7 +1,7 @@
-// One replicated machine calls another: a seat is booked in one group and paid in another. When the payment
-// is refused, the seat is given back. Every step is done exactly once, whoever dies meanwhile.
+// One replicated state machine calls another: a seat is booked in one group and paid for in another. If the payment is
+// declined, the seat is released. Every step is executed exactly once, even if servers die.
 //
-//   node examples/saga.mjs         brings its own cluster
+//   node examples/saga.mjs         starts its own cluster
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startEmbedded } from 'coppice/embedded'
 import { command, defineMachine, query } from 'coppice/machine'
@@ -39,7 +39,7 @@ const hall = defineMachine({
       s.bookings.set(who, 'not paid yet')
       context.call('bank', 'pay', { who, price }, { then: 'paid' })
     }),
-    // What the bank has answered: a result or an error, with the input of the call.
+    // Handles the bank's answer: a result or an error, together with the input of the call.
     paid: command(z.object({ input: payment, error: z.any().optional() }), (s, { input: { who }, error }) => {
       if (error === undefined) return void s.bookings.set(who, 'paid')
       s.free++
@@ -55,7 +55,7 @@ const db = await cluster.connect({ timeout: '60s' })
 const seats = db.machine(hall)
 await seats.book({ who: 'ada', price: 30 })
 await seats.book({ who: 'ben', price: 30 })
-// Whoever leads the group next goes on where this one has stopped.
+// The group's next primary continues where this one stopped.
 await cluster.crash((await cluster.status()).primary)
 
 let now = await seats.all()

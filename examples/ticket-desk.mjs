@@ -1,6 +1,5 @@
-// Two desks sell the seats of one hall, both without a network. When they have one again, the store
-// takes each sale whole or not at all: who has a seat that was sold elsewhere gets another one, or
-// the money back. No seat is ever sold twice without that.
+// Two desks sell the seats of one hall while both are offline. When they reconnect, the store applies each sale
+// atomically. A buyer whose seat was sold elsewhere gets another seat or a refund.
 //
 //   coppice dev
 //   node examples/ticket-desk.mjs
@@ -18,7 +17,7 @@ const PRICE = 10
 const db = await connect(url)
 for (const name of [...SEATS, 'till', 'refunds']) await db.kv.delete(`hall/${name}`)
 
-/** A desk keeps its copies in a directory, and connects when it syncs first. */
+/** A desk keeps its working copies in a directory, and connects at its first sync. */
 async function openDesk(dir) {
   const workspace = await openWorkspace(() => connect(url), { dir, onConflict })
   const seats = new Map()
@@ -26,15 +25,18 @@ async function openDesk(dir) {
   const till = await workspace.open('hall/till', counter())
   const refunds = await workspace.open('hall/refunds', log())
 
-  /** What is read must still be so when the sale reaches the store; the till only adds up. */
+  /**
+   * The values that are read here must be unchanged when the sale reaches the store. The till is a counter, which never
+   * conflicts.
+   */
   function take(t, name, buyer) {
     if (t.read(seats.get(name)) !== null) return false
     t.edit(seats.get(name), (seat) => seat.some.set(buyer))
     t.edit(till, (sum) => sum.add(PRICE))
     return true
   }
-  // The sale was taken back whole. This is another one, with the same conditions; it depends only on
-  // the seat that it takes.
+  // The whole sale was rolled back. This is a new sale with the same conditions, and it depends only on the seat that
+  // it takes.
   function onConflict({ note: { buyer, name } }, t) {
     const other = SEATS.find((each) => seats.get(each).view === null && take(t, each, buyer))
     if (other === undefined) t.edit(refunds, (list) => list.append(buyer))

@@ -1,9 +1,11 @@
 #!/usr/bin/env node
-// The API reference (docs/api) from the docstrings in the packages' declarations.
+// Generates the API reference (docs/api) from the docstrings in the packages' declarations.
 //
 //   node scripts/api-docs.mjs            builds, then writes docs/api
-//   node scripts/api-docs.mjs --check    writes nothing; exit code 1 when a page is out of date, something exported has no docstring, or
-//                                        mentions a type of ours that no entry exports
+//   node scripts/api-docs.mjs --check    writes nothing
+//
+// With --check, the exit code is 1 if a page is out of date, or if an export has no docstring or mentions a type of
+// ours that no entry point exports.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { format, resolveConfig } from 'prettier'
@@ -14,7 +16,7 @@ import { build } from './prepack.mjs'
 import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
-// Made for programs of this repository alone.
+// Entry points that only this repository uses.
 const OWN_ENTRIES = new Set(['@coppice/cli/bench', '@coppice/vkv/etcd', '@coppice/vkv/internal'])
 const GENERATED = '<!-- Written by scripts/api-docs.mjs from the docstrings: npm run docs:api -->'
 const KINDS = [
@@ -45,8 +47,8 @@ pages.set('README.md', await formatted(overview()))
 finish(process.argv.includes('--check'))
 
 /**
- * Where each declaration is documented: at the first entry that exports it, of its own package if
- * that does.
+ * Maps each declaration to the page that documents it: the first entry point that exports it, preferably of its own
+ * package.
  */
 function placesOfAll() {
   const places = new Map()
@@ -101,7 +103,7 @@ function sectionOf(specifier, shown, found, page) {
   if (doc === undefined) problems.push(`${specifier}: ${shown} has no docstring (${sourceOf(found.file)})`)
   const code = []
   const mentioned = new Map()
-  // What stands in the same file and is nobody's name outside comes along.
+  // Types from the same file that no entry point exports are shown with the declaration.
   const shownHere = new Set()
   const show = (each) => {
     shownHere.add(keyOf(each))
@@ -121,7 +123,7 @@ function sectionOf(specifier, shown, found, page) {
   return parts.join('\n\n')
 }
 
-// A schema and the type it describes are one thing: either's docstring is the other's.
+// A schema and the type that it describes share a docstring.
 function docOfPair({ file, name }, module) {
   const isSchema = name.endsWith('Schema')
   const other = isSchema ? name[0].toUpperCase() + name.slice(1, -6) : `${name[0].toLowerCase()}${name.slice(1)}Schema`
@@ -135,7 +137,7 @@ function linkTo(found, page, shown) {
   return `[\`${shown}\`](${place.page === page ? '' : place.page}#${place.anchor})`
 }
 
-// What an entry is, from the first sentence of its source.
+// The summary of an entry point, from the first sentence of its source.
 function headOf(source) {
   const words = /^\/\/ ((?:.*\n\/\/ )*?.*\.)$/m.exec(readFileSync(source, 'utf8'))
   if (words?.index !== 0) problems.push(`${relative(root, source)} does not begin with what it is for`)

@@ -1,10 +1,11 @@
 #!/usr/bin/env node
-// The bank: several clients move money between accounts while an auditor adds it all up, over a
-// cluster that may lose servers at any moment. The total must never change.
+// The bank demo: several clients move money between accounts while an auditor adds up the balances, on a cluster that
+// may lose servers at any moment. The total must never change.
 //
 //   node scripts/bank.mjs --config 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103 [--seconds 30] [--accounts 10] [--clients 2]
 //
-// --crash-at 'after debit' kills this process with SIGKILL at that step of its first transfer; start it again and see the audit recover.
+// --crash-at 'after debit' kills this process with SIGKILL at that step of its first transfer. Start it again to see
+// the audit recover.
 import { parseArgs } from 'node:util'
 import { connect } from '@coppice/vkv'
 
@@ -42,7 +43,7 @@ console.log(`bank: ${before.accounts} accounts hold ${expected} together; ${clie
 const printer = setInterval(print, 1_000)
 await Promise.all([audit(), ...Array.from({ length: clients }, transfer)])
 clearInterval(printer)
-// The last word: nothing is under way any more.
+// The final audit, with no transfer in flight.
 await auditOnce().catch((error) => console.log(`bank: no last audit: ${error.message}`))
 print()
 await auditor.db.close()
@@ -60,8 +61,7 @@ async function transfer() {
       if (result.ok) counts.transfers++
       else counts.refused++
     } catch (error) {
-      // A transfer that was interrupted is finished or undone by whoever next takes one of its
-      // locks.
+      // The next client that takes one of its locks completes or rolls back an interrupted transfer.
       counts.interrupted++
       if (!error.code) throw error
     }
@@ -69,13 +69,13 @@ async function transfer() {
   await db.close()
 }
 
-/** Adds everything up, again and again. */
+/** Adds up all balances repeatedly. */
 async function audit() {
   while (running()) {
     try {
       await auditOnce()
     } catch (error) {
-      // The cluster may be choosing a new primary; the next audit will tell.
+      // The cluster may be in a failover, so the next audit tries again.
       if (!error.code) throw error
     }
     await new Promise((resolve) => setTimeout(resolve, 500))

@@ -1,5 +1,5 @@
-// `npm run bench:NAME`: sets up, then becomes the program in bench/src/NAME: main.ts as it was
-// built, or main.mjs. Further arguments are passed on. The comment at the head of a main.mjs is its --help.
+// `npm run bench:NAME` runs the setup, and then the program in bench/src/NAME: the built main.ts, or main.mjs. Further
+// arguments are passed on. The opening comment of a main.mjs is its --help.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

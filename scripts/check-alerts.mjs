@@ -1,6 +1,7 @@
-// Lets Prometheus itself judge the rules of "coppice alerts": a quiet day tells of nothing, and each fault
-// is told once, until it is over. Needs promtool, which Debian has in the package "prometheus":
-// PROMTOOL=/path/to/promtool node scripts/check-alerts.mjs
+// Checks the rules of "coppice alerts" with Prometheus: no alert fires on a quiet day, and each fault fires its alert
+// until it ends. It needs promtool, which is in Debian's package "prometheus":
+//
+//   PROMTOOL=/path/to/promtool node scripts/check-alerts.mjs
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +10,7 @@ import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { rulesYaml } from '../packages/cli/dist/alerts/rules-file.js'
 import { alertRules } from '../packages/cli/dist/alerts/rules.js'
 
-/** Prometheus looks so often. */
+/** The scrape interval. */
 const EVERY_S = 30
 const MINUTE = 60 / EVERY_S
 const HOUR = 60 * MINUTE
@@ -20,7 +21,7 @@ const [FROM, TO, END] = [2 * HOUR, 5 * HOUR, 8 * HOUR]
 const history = [{ writePauseMs: 1_100, catchUp: [{ ms: 900 }] }]
 const state = { clusterId: 'abc', group: 'main', params: DEFAULT_PARAMS, history }
 
-/** All series of a cluster that is well and has work: what Prometheus sees at its look number `i`. */
+/** All series of a healthy cluster under load, as functions of the scrape number `i`. */
 function well() {
   const all = []
   const add = (name, labels, at) => all.push({ name, labels: { cluster: 'abc', ...labels }, at })
@@ -28,7 +29,7 @@ function well() {
   for (const server of ['c1', 'c2', 'c3']) {
     const first = server === 'c1'
     add('coppice_config_leader', { server }, () => (first ? 1 : 0))
-    // One failover, and hand-overs as an operator asks for them.
+    // One failover, and handovers that an operator requests.
     add('coppice_epoch_changes_total', { server, cause: 'failover' }, (i) => (first && i > HOUR ? 1 : 0))
     add('coppice_epoch_changes_total', { server, cause: 'leave' }, (i) => (first ? Math.floor(i / 20) : 0))
   }
@@ -41,7 +42,7 @@ function well() {
     add('coppice_epoch', { server, group }, () => 1)
     add('coppice_has_primary', { server, group }, (i) => (i === HOUR ? 0 : 1))
     add('coppice_next_index', { server, group }, (i) => i * EVERY_S * 3_000)
-    // The log grows, and is cut behind each snapshot.
+    // The log grows, and is truncated after each snapshot.
     add('coppice_space_headroom_ratio', { server, group, resource: 'disk' }, (i) => 180 - (i % 40) / 20)
     add('coppice_space_headroom_ratio', { server, group, resource: 'memory' }, (i) => 5 + (i % 9) / 10)
     add('coppice_no_space', { server, group }, () => 0)
@@ -57,7 +58,7 @@ function well() {
 }
 
 const QUIET = { what: 'a quiet day', alerts: [], change: () => undefined }
-/** A process takes its memory in its first minutes. */
+/** A process allocates most of its memory in its first minutes. */
 const YOUNG = {
   what: 'a server was started',
   alerts: [],
@@ -70,7 +71,10 @@ const YOUNG = {
       : undefined
   },
 }
-/** `change`: the number that a series has during the fault; null: nobody answers; undefined: as ever. */
+/**
+ * `change` returns the value of a series during the fault: null if the server does not answer, and undefined if the
+ * value is unchanged.
+ */
 const FAULTS = [
   {
     what: 'no member leads',
@@ -124,7 +128,7 @@ const FAULTS = [
   {
     what: 'a member has little memory left',
     alerts: ['CoppiceFillingUp'],
-    // What has gone at once may go on to do so.
+    // A sudden drop affects the extrapolation for a while.
     forgotten: 100 * MINUTE,
     change: ({ name, labels }) =>
       name === 'coppice_space_headroom_ratio' && labels.resource === 'memory' && labels.server === 'r3'
@@ -148,7 +152,7 @@ const FAULTS = [
   },
 ]
 
-/** How long a fault lasts before it must be told, and how long it may still be told afterwards. */
+/** How long a fault may last before its alert must fire, and how long the alert may keep firing afterwards. */
 const KNOWN_AFTER = 65 * MINUTE
 const FORGOTTEN_AFTER = 70 * MINUTE
 
@@ -166,7 +170,7 @@ function testOf({ what, alerts, change, after = false, lasts = KNOWN_AFTER, forg
   const looks = []
   for (let i = 0; i < END; i += 2 * MINUTE) {
     const isTold = i >= FROM + lasts && i < TO
-    // Between these it may be told already, or still.
+    // In these periods the alert may or may not be firing.
     if (!isTold && i >= FROM && i < TO + forgotten) continue
     const expr = 'sum by (alertname) (ALERTS{alertstate="firing"})'
     looks.push({ expr, eval_time: `${i * EVERY_S}s`, exp_samples: isTold ? told : [] })

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// Whether etcd itself answers what test/vectors/etcd-api.json says: the facts by which our own API is tested.
+// Checks that a real etcd gives the answers in test/vectors/etcd-api.json, against which our own API is tested.
 //
-//   node scripts/check-etcd-api.mjs            starts the etcd that is on PATH, on loopback, with data that is gone afterwards
+//   node scripts/check-etcd-api.mjs            starts the etcd on PATH, on loopback, with temporary data
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,11 +1,11 @@
-// Lets a container engine judge deploy/: builds the image from the repository, starts the three machines of
-// compose.yaml, ends them, and starts new containers on their data, of an image from the tarballs. Its containers and
-// volumes are its own, and gone afterwards; the image "coppice" stays.
+// Tests deploy/ with a container engine. It builds the image from the repository, starts the three hosts of
+// compose.yaml, stops them, and starts new containers on their data from an image that is built from the tarballs. It
+// removes its own containers and volumes afterwards, and keeps the image "coppice".
 //
 //   node scripts/containers.mjs [ENGINE [OPTION...]]          (default: docker)
 //
-// It needs "ENGINE compose" or "ENGINE-compose", which gets the options for each build, such as
-// "--build-arg NODE=localhost/node:22" for another image with Node.
+// It needs "ENGINE compose" or "ENGINE-compose". The options are passed to each build, for example "--build-arg
+// NODE=localhost/node:22" for another Node image.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -13,34 +13,34 @@ import { packAll } from './pack.mjs'
 import { root } from './setup.mjs'
 
 const PROJECT = 'coppice-check'
-/** As compose.yaml names it. */
+/** The image name in compose.yaml. */
 const IMAGE = 'coppice'
 const MACHINES = ['one', 'two', 'three']
 const TIMEOUT_MS = 180_000
 const [engine = 'docker', ...options] = process.argv.slice(2)
 const composer = spawnSync(engine, ['compose', 'version']).status === 0 ? [engine, 'compose'] : [`${engine}-compose`]
 
-/** Throws with its words when it fails. */
+/** Runs a command, and throws with its output if it fails. */
 function call(command, ...args) {
   const { status, stdout, stderr, error } = spawnSync(command, args, { encoding: 'utf8', maxBuffer: Infinity })
   if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error?.message ?? stderr + stdout}`)
   return { stdout, stderr }
 }
 
-/** What the command printed. */
+/** Returns the command's standard output. */
 const run = (command, ...args) => call(command, ...args).stdout.trim()
 
 const compose = (...args) => call(...composer, '-p', PROJECT, '-f', join(root, 'deploy', 'compose.yaml'), ...args)
 
 function build(from) {
-  // podman-compose ends with 0 also when a build fails: an image must be there that was not before.
+  // podman-compose exits with 0 even if a build fails, so the check is whether a new image exists.
   spawnSync(engine, ['rmi', '--force', '--no-prune', IMAGE])
   const { stdout, stderr } = compose('build', '--build-arg', `FROM=${from}`, ...options)
   if (spawnSync(engine, ['image', 'inspect', IMAGE]).status !== 0)
     throw new Error(`no image was built:\n${stdout}${stderr}`)
 }
 
-/** The id of its container. Every compose has these labels, but not the same names. */
+/** The id of a host's container. All compose implementations set these labels, but their container names differ. */
 function containerOf(machine) {
   const labels = [`project=${PROJECT}`, `service=${machine}`]
   return run(engine, 'ps', '-aq', ...labels.flatMap((label) => ['--filter', `label=com.docker.compose.${label}`]))
@@ -48,7 +48,7 @@ function containerOf(machine) {
 
 const inside = (machine, ...command) => run(engine, 'exec', containerOf(machine), ...command)
 
-/** Starts them, and waits until the group has three members and each machine passes its health check. */
+/** Starts the containers, and waits until the group has three members and each host passes its health check. */
 async function start() {
   compose('up', '--detach')
   const deadline = Date.now() + TIMEOUT_MS
@@ -66,9 +66,9 @@ async function start() {
   }
 }
 
-/** Ends them by SIGTERM, and removes the containers. */
+/** Stops the containers with SIGTERM, and removes them. */
 function end() {
-  // podman-compose does not know the time that compose.yaml gives them.
+  // podman-compose ignores the grace period in compose.yaml.
   compose('stop', '--timeout', '20')
   for (const machine of MACHINES) {
     const id = containerOf(machine)

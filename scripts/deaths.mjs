@@ -1,8 +1,11 @@
-// Tells the table of deaths: every machine that has a part in a change falls at every arrow of it,
-// at four moments and in several ways. `node scripts/deaths.mjs --seeds 2`; `--fall dies --fall
-// returns` tells these ways alone, `--only TEXT` those whose name has it, and lists them; `--out
-// FILE` keeps the page. Cells say for how long no write was acknowledged at the worst, in simulated
-// milliseconds. Exit code 1 if the group did not go on, or an invariant broke.
+// Simulates the table of failures: every host that takes part in a change fails at every message of that change, at
+// four moments and in several ways.
+//
+//   node scripts/deaths.mjs --seeds 2
+//
+// `--fall dies --fall returns` selects kinds of failure. `--only TEXT` selects and lists the scenarios whose names
+// contain TEXT. `--out FILE` saves the page. Each cell is the longest time without an acknowledged write, in simulated
+// milliseconds. The exit code is 1 if a group did not recover or an invariant was violated.
 import { writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
@@ -11,10 +14,7 @@ import { ARROWS, DEATHS, DISTURBANCES, runSeed } from '../packages/sim/dist/inde
 
 const ports = { bytes: nodeBytes, text: nodeText }
 const STORIES = [...DEATHS, ...DISTURBANCES]
-/**
- * Moments of one cell are told under seeds of their own, so that a cell sees as many clusters as it
- * can.
- */
+/** Each moment of a cell uses its own seeds, so that the cell covers as many clusters as possible. */
 const MOMENTS = [...new Set(STORIES.map(({ moment }) => moment))]
 
 if (isMainThread) process.exitCode = await main()
@@ -47,7 +47,7 @@ async function main() {
   return failed.length > 0 ? 1 : 0
 }
 
-/** Runs all on some workers, each taking the next one when it is free. */
+/** Runs all tasks on a pool of workers. */
 async function tell(tasks, workers, aloud) {
   const results = []
   const waiting = tasks.toReversed()

@@ -1,12 +1,12 @@
-// Whether effects are done exactly once while servers die. A shop and a bank are machines of their own, two groups of
-// one cluster: three replicas and three config servers. Each order at the shop calls the bank, has a mail sent, and
-// sets a timer that calls the bank once more. Every second one of the servers, or the process that sends the mails, is
-// killed with `kill -9`, and begins again after up to a second and a half.
+// Checks that effects are executed exactly once while servers die. A shop and a bank are user-defined state machines in
+// two groups of one cluster, with three replicas and three config servers. Each order at the shop calls the bank, sends
+// a mail, and sets a timer that calls the bank again. Every second, a server or the mailer process is killed with
+// SIGKILL, and restarts within 1.5 s.
 //
 //   node scripts/effects.mjs [--minutes 60] [--callers 4] [--seed 1] [--victims config,replica,mailer]
 //
-// In the end everything is delivered, and it compares what the shop, the bank and the receiver of the mails have. Exit
-// code 1: something was lost or done twice, a server has ended by itself, or replicas differ.
+// Once everything has been delivered, the records of the shop, the bank and the mail receiver are compared. The exit
+// code is 1 if anything was lost or repeated, a server exited unexpectedly, or replicas differ.
 import { parseArgs } from 'node:util'
 import { connectAdmin } from '@coppice/clerk'
 import { SeededRandom } from '@coppice/protocol'
@@ -28,16 +28,16 @@ const KILL_EVERY_MS = 1_000
 const MAX_DOWN_MS = 1_500
 const ORDER_EVERY_MS = 100
 const TELL_EVERY_MS = 10_000
-/** After the last kill. */
+/** Measured from the last kill. */
 const DELIVERED_WITHIN_MS = 10 * 60_000
-/** Orders that one query looks at. */
+/** The number of orders that one query reads. */
 const PART = 10_000
 const MAX_FINDINGS = 20
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 const random = new SeededRandom(Number(flags.seed))
 const killed = new Map()
-/** Orders by the keys under which their mails came. */
+/** Orders, by the idempotency keys of their mails. */
 const mails = new Map()
 const findings = []
 let orders = 0
@@ -89,8 +89,8 @@ async function order({ shop }, isOver) {
 }
 
 /**
- * One process each second, so that the groups go on: a replica while both groups have all their members, and a config
- * server while one leads and all run.
+ * Kills one process per second without stopping the groups: a replica only while both groups have all their members,
+ * and a config server only while all are running and one leads.
  */
 async function kill(isOver) {
   const admins = ['main', 'bank'].map((group) => connectAdmin(parts.configServers, { group, timeout: KILL_EVERY_MS }))
@@ -102,7 +102,7 @@ async function kill(isOver) {
     const mayDie = { config, replica, mailer: true }
     const roles = flags.victims.split(',').filter((role) => mayDie[role])
     const victims = roles.flatMap((role) => parts.whole(role))
-    // All are about to begin again, on a busy machine.
+    // On a busy host, all candidates may still be restarting.
     if (victims.length === 0) continue
     const victim = victims[Math.floor(random.next() * victims.length)]
     parts.kill(victim, random.between(0, MAX_DOWN_MS))
@@ -111,7 +111,7 @@ async function kill(isOver) {
   for (const admin of admins) admin.close()
 }
 
-/** What is not as it should be, once everything has come, or when it is time. */
+/** The discrepancies that remain when everything has been delivered, or when the time is up. */
 async function differences({ shop, bank }) {
   const deadline = performance.now() + DELIVERED_WITHIN_MS
   for (;;) {

@@ -1,5 +1,5 @@
-// Free ports on loopback, below the range from which the system picks ports of outgoing connections: a server
-// that is started again finds its own port free.
+// Finds free ports on loopback, below the range of ephemeral ports, so that a restarted server finds its port still
+// free.
 import { createServer } from 'node:net'
 
 const LOWEST = 20_000

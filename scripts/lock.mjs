@@ -1,7 +1,6 @@
 #!/usr/bin/env node
-// Locks with tokens: a few workers take turns at one lock and write through it. One of them falls
-// asleep while it holds the lock; the store refuses its late write, because the token it carries is
-// old.
+// A demo of fencing tokens: a few workers take turns at one lock and write under it. One worker stalls while it holds
+// the lock, and the store rejects its late write because its fencing token is outdated.
 //
 //   node scripts/lock.mjs --config 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103 [--workers 3] [--turns 3]
 import { parseArgs } from 'node:util'
@@ -33,7 +32,7 @@ async function worker(name) {
   await db.close()
 }
 
-/** Holds the lock while its whole process stands still, so that not even its renewals run. */
+/** Holds the lock while its whole process is stalled, so that its renewals do not run either. */
 async function sleeper() {
   const [asleep, awake] = [await connect(url), await connect(url)]
   const stale = await asleep.lock('demo/lock', { ttl: '1s' })

@@ -1,7 +1,10 @@
-// Switches off one protocol rule at a time in a copy of the built packages and tells the story in
-// which that does damage: `node scripts/mutants.mjs [--only NAME]…`. First every story must hold on
-// the real code. Prints what caught each mutant; exit code 1 if one survives, no longer applies, or
-// a story fails without any.
+// Disables one protocol rule at a time in a copy of the built packages, and runs the scenario that depends on that
+// rule.
+//
+//   node scripts/mutants.mjs [--only NAME]…
+//
+// Every scenario must first pass on the real code. The script prints what caught each mutant. The exit code is 1 if a
+// mutant survives or no longer applies, or if a scenario fails on the real code.
 import { spawn } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -13,20 +16,20 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const PACKAGES = ['protocol', 'mergeable', 'runtime', 'configsvc', 'replica', 'clerk', 'vkv', 'sim']
 const WORKERS = 2
 /**
- * Random seeds that hunt a mutant which its story does not catch any more, so that the report says
- * whether they still do.
+ * The number of random seeds to try when a scenario no longer catches its mutant, so that the report shows whether
+ * seeds still do.
  */
 const FALLBACK_SEEDS = 300
 
 /**
- * Runs all mutants (or those named), two at a time. Calls `report` with each result and returns
- * them all, the first being that of the real code unless `real` is false. `fallback`: random seeds
- * for a mutant that its story misses; it counts as caught then, by a seed.
+ * Runs all mutants, or the named ones, two at a time. Calls `report` with each result and returns all results. The
+ * first is that of the real code, unless `real` is false. `fallback` is the number of random seeds for a mutant that
+ * its scenario misses; a seed that finds it counts as a catch.
  */
 export async function runMutants({ only = [], report = () => undefined, fallback = FALLBACK_SEEDS, real = true } = {}) {
   const scratch = await mkdtemp(join(tmpdir(), 'coppice-mutants-'))
   try {
-    // One copy for all, so that a build that runs meanwhile changes nothing.
+    // All mutants start from one copy, so that a concurrent build cannot affect them.
     const base = join(scratch, 'base')
     await copyPackages(base)
     const all = await play(base, { list: true })
@@ -51,7 +54,7 @@ export async function runMutants({ only = [], report = () => undefined, fallback
   }
 }
 
-/** The same stories under the same seeds on the real code: nothing may be found there. */
+/** Runs the same scenarios with the same seeds on the real code, where they must pass. */
 async function checkReal(base, mutants) {
   const name = 'the real code'
   const tasks = new Map(mutants.map((m) => [m.story, m.seeds]))
@@ -84,7 +87,7 @@ async function hunt(scratch, base, mutant, fallback) {
     let found = await play(dir, { story, seeds })
     if (found === null) {
       found = await play(dir, { seeds: fallback })
-      // What breaks the real code too has not caught the mutant.
+      // A seed that also fails on the real code has not caught the mutant.
       if (found === null || (await play(base, { first: found.seed, seeds: found.seed })) !== null)
         return { name, rule, ok: false, by: `survives story ${story} and ${fallback} seeds`, message: '' }
     }
@@ -114,7 +117,10 @@ async function copyPackages(dir) {
   await writeFile(join(dir, 'play.mjs'), PLAY)
 }
 
-/** Plays a story, or random seeds, and prints the first violation or null; or lists the mutants. */
+/**
+ * The child program. It runs a scenario or random seeds and prints the first violation or null, or it lists the
+ * mutants.
+ */
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed, MUTANT_STORIES, MUTANTS } from '@coppice/sim'
@@ -153,7 +159,7 @@ function play(dir, task) {
   })
 }
 
-/** One line of the table: mutant, rule, what caught it, in which words. */
+/** One line of the report: the mutant, its rule, what caught it, and the message. */
 export function lineOf({ ok, name, rule, by, message }) {
   return `${ok ? 'ok  ' : 'FAIL'}  ${name.padEnd(33)} ${rule.padEnd(16)} ${by.padEnd(62)} ${message}`.trimEnd()
 }

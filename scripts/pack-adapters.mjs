@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The adapters as tarballs, beside those of `node scripts/pack.mjs`. A project installs the ones that it wants.
+// Packs the adapters as tarballs, beside those of `node scripts/pack.mjs`. A project installs the ones that it needs.
 //
 //   node scripts/pack-adapters.mjs [DIR]          (default: ./tarballs/adapters)
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
@@ -11,7 +11,10 @@ import { build, install, root, setup } from './setup.mjs'
 
 const ADAPTERS = join(root, 'adapters')
 
-/** Installs what the adapters are built against, and builds them. They find each other as if they were installed. */
+/**
+ * Installs the libraries that the adapters are built against, and builds the adapters. Links let them resolve each
+ * other as if they were installed.
+ */
 export async function buildAdapters() {
   await install(ADAPTERS, '--ignore-scripts')
   const scope = join(ADAPTERS, 'node_modules', '@coppice')

@@ -1,10 +1,9 @@
 #!/usr/bin/env node
-// All public packages as tarballs, ready for `npm install DIR/*.tgz` in a project outside of this
-// repository.
+// Packs all public packages as tarballs, for `npm install DIR/*.tgz` in a project outside this repository.
 //
-//   node scripts/pack.mjs [DIR]          (default: ./tarballs, which is emptied of tarballs first)
+//   node scripts/pack.mjs [DIR]          (default: ./tarballs; old tarballs there are removed first)
 //
-// Prints one line a package: its tarball, files and size.
+// Prints one line per package, with its tarball, file count and size.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -16,8 +15,8 @@ import { root } from './setup.mjs'
 export { publicPackages }
 
 /**
- * Packs all of them, or those in `dirs`, into `into`; answers what npm says of each: name, filename, files, size
- * (bytes).
+ * Packs all packages, or those in `dirs`, into `into`. Returns npm's report on each: name, filename, files and size in
+ * bytes.
  */
 export function packAll(into, dirs = publicPackages()) {
   mkdirSync(into, { recursive: true })
@@ -35,8 +34,8 @@ export function npmPack(into, dirs) {
   return Array.isArray(packed) ? packed : Object.values(packed)
 }
 
-// npm's own script when npm runs this one; else by name, which on Windows is a batch file that only
-// a shell finds.
+// Uses npm's own script when running under npm. Otherwise npm is run by name, which needs a shell on Windows because it
+// is a batch file.
 function npm(args) {
   const script = process.env.npm_execpath
   if (script?.endsWith('.js')) return spawnSync(process.execPath, [script, ...args], { cwd: root, encoding: 'utf8' })

@@ -1,6 +1,5 @@
-// Before a package is packed (npm runs it in the package's directory): builds it with what it
-// stands on, removes what an earlier build left of sources that are gone, and refuses to pack
-// anything that a user must not get or must have.
+// npm runs this in a package's directory before it packs the package. It builds the package and its dependencies,
+// removes stale output of deleted sources, and fails if the package has forbidden files or lacks required ones.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
@@ -9,17 +8,14 @@ import { root } from './setup.mjs'
 
 const OUTPUT = /\.(d\.ts|js)(\.map)?$/
 
-/**
- * Builds the packages in these directories, and all they stand on. Throws with the compiler's
- * words.
- */
+/** Builds the packages in these directories and their dependencies. Throws with the compiler's output. */
 export function build(dirs) {
   const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   const { status, stdout, stderr } = spawnSync(process.execPath, [tsc, '-b', ...dirs], { encoding: 'utf8' })
   if (status !== 0) throw new Error(`build failed:\n${stdout}${stderr}`)
 }
 
-/** Removes outputs without a source; answers their names. */
+/** Removes build outputs that have no source, and returns their names. */
 export function removeRemains(dir) {
   const dist = join(dir, 'dist')
   const outputs = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => OUTPUT.test(file))

@@ -1,6 +1,6 @@
-// Makes a checkout ready to run: checks Node, installs what the lock file names when that is not
-// there yet, and builds. Only built-ins, because it runs before anything is installed; called by
-// start.mjs and test.mjs, so it needs no lifecycle script.
+// Prepares a clone: checks the Node version, installs the lock file's packages if necessary, and builds. It uses only
+// built-in modules, because it runs before anything is installed. start.mjs and test.mjs call it, so no lifecycle
+// script is needed.
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -15,15 +15,15 @@ const filesOf = (dir) => ({
   lock: join(dir, 'package-lock.json'),
   /** Written by npm when an install is complete. */
   installed: join(dir, 'node_modules', '.package-lock.json'),
-  /** Hash of the lock file that was installed: a checkout changes times, not contents. */
+  /** The hash of the installed lock file. Modification times cannot be used, because a checkout changes them. */
   stamp: join(dir, 'node_modules', '.coppice-lock'),
 })
 
-/** Throws an Error in plain words when a step fails. */
+/** Throws an Error with a readable message if a step fails. */
 export async function setup() {
   checkNode()
   await withBuildLock(async () => {
-    // Without `prepare`: the one package is made when it is packed.
+    // `prepare` is skipped, because the package `coppice` is built when it is packed.
     await install(root, '--ignore-scripts')
     await build(root)
     // Node resolves `coppice` through dist for files of the root package, and through node_modules for all others.
@@ -38,8 +38,8 @@ function checkNode() {
 }
 
 /**
- * What `engines` says: ^20.15 || >=22.2. Those between lack the checksums that the log is written
- * with (zlib.crc32).
+ * Checks the range in `engines`: ^20.15 || >=22.2. The versions in between lack zlib.crc32, which the log uses for its
+ * checksums.
  */
 export function isFitNode(version) {
   const [major, minor] = version.split('.').map(Number)
@@ -56,11 +56,13 @@ function needsInstall(files) {
   return statSync(files.installed).mtimeMs < statSync(files.lock).mtimeMs
 }
 
-/** Installs what the lock file in `dir` names, unless it is there. `more`: further arguments of npm. */
+/**
+ * Installs the packages of the lock file in `dir`, unless they are installed. `more` holds further arguments for npm.
+ */
 export async function install(dir, ...more) {
   const files = filesOf(dir)
   if (!needsInstall(files)) return
-  // npm's own path, when npm runs this; a name for the shell to find otherwise.
+  // Under npm this is the path of npm's script. Otherwise the shell finds npm by name.
   const npm = process.env.npm_execpath
   const args = ['ci', '--no-audit', '--no-fund', '--loglevel=error', ...more]
   const what = dir === root ? 'installing packages' : `installing packages for ${basename(dir)}`
@@ -75,9 +77,7 @@ export async function build(dir) {
   await step(what, 'node', [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-b'], dir)
 }
 
-/**
- * Runs one command quietly: its output is shown only when it fails. `node` is this Node.
- */
+/** Runs a command, and shows its output only if it fails. The command `node` means the running Node. */
 function step(what, command, args, cwd) {
   const began = Date.now()
   const seconds = () => `${((Date.now() - began) / 1000).toFixed(1)} s`
@@ -87,7 +87,7 @@ function step(what, command, args, cwd) {
     const child = spawn(command === 'node' ? process.execPath : command, args, {
       cwd,
       stdio: ['ignore', 'pipe', 'pipe'],
-      // npm is a batch file there.
+      // On Windows, npm is a batch file.
       shell: windows && command !== 'node',
     })
     let output = ''

@@ -1,5 +1,5 @@
-// `npm start`: sets up, then becomes `coppice dev --demo` in this very process, so that signals
-// need no forwarding. Further arguments are passed on: npm start -- --data ./elsewhere
+// `npm start` runs the setup, and then `coppice dev --demo` in the same process, so that signals need no forwarding.
+// Further arguments are passed on: npm start -- --data ./elsewhere
 import { pathToFileURL } from 'node:url'
 import { makeCommand } from './one-package.mjs'
 import { setup } from './setup.mjs'

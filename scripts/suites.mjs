@@ -20,8 +20,8 @@ import { textTable, writeTable } from './suites/table.mjs'
 const ADAPTERS = join(root, 'adapters')
 
 /**
- * Runs the suites once. Answers the totals of each suite: `{ adapter, suite, tests, passed }`, and whether anything
- * went wrong outside of the tests, too. `env`: settings for the runner's process.
+ * Runs the suites once. Returns the totals of each suite, `{ adapter, suite, tests, passed }`, and whether anything
+ * failed outside the tests. `env` is added to the test runner's environment.
  */
 export async function runSuites(names = [], env = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-suites-'))
@@ -81,7 +81,7 @@ async function main() {
   await buildAdapters()
 
   const chaos = flags.includes('--chaos')
-  // What is no adapter's is not for a cluster under kills.
+  // The harness's own tests do not run under kills.
   const wanted = names.length === 0 && chaos ? known.filter((name) => name !== 'harness') : names
   const { suites, failed } = await runSuites(wanted)
   process.exitCode = failed === 0 ? 0 : 1

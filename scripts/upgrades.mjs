@@ -1,10 +1,10 @@
-// Whether a machine of one's own gets its next version without a trace, whatever fails meanwhile. A post office changes
-// the form of its state from version 1 to 2 while clients hand in letters, on simulated servers that crash, stand still
-// and lose each other. Each letter has a timer, an effect, and a call that goes through the courier between groups.
+// Checks that a user-defined state machine is upgraded correctly under faults. A post office migrates its state from
+// version 1 to 2 while clients submit letters, on simulated servers that crash, stall and get partitioned. Each letter
+// has a timer, an effect, and a call that goes through the courier between groups.
 //
 //   node scripts/upgrades.mjs [--seeds 1000] [--from 1]
 //
-// Tells all seeds that find something, with the shortest transcript of the first. Exit code 1: there is one.
+// Prints every failing seed, with the shortest transcript of the first. The exit code is 1 if a seed fails.
 import { parseArgs } from 'node:util'
 import { simulate } from '@coppice/simulate'
 import { check, post, postBefore, workload } from './upgrades/post.mjs'

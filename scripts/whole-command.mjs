@@ -1,18 +1,24 @@
-// Puts the coppice command of the one package into a few files, beside the modules that it consists of. Node
-// starts it in less than half of the time that it takes to find and link hundreds of modules.
+// Bundles the coppice command into a few files, beside its modules. Node starts the bundle in less than half the time
+// that it needs to resolve and link hundreds of modules.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, relative, sep } from 'node:path'
 import { root } from './setup.mjs'
 
 const require = createRequire(import.meta.url)
-/** What is small, has no binary and asks for no module by `require`. All else is loaded from where it is installed. */
+/**
+ * The libraries that are bundled: small ones without native code or `require` calls. All others are loaded from
+ * node_modules.
+ */
 const LIBRARIES_WITHIN = /^zod(\/|$)/
 const ENTRY = "'../dist/main.js'"
 
-/** `dir`: the package of the command, with its own modules and those of other packages as relative files. Answers its program. */
+/**
+ * `dir` is the command's package, in which all imports of our packages are relative paths. Returns the path of the
+ * program.
+ */
 export async function putCommandWhole(dir) {
-  // Only here: nothing may be installed yet when this file is loaded.
+  // esbuild is loaded here, because nothing may be installed yet when this file is imported.
   const { build } = require('esbuild')
   const outdir = join(dir, 'whole')
   await build({
@@ -49,7 +55,7 @@ const librariesOutside = {
   },
 }
 
-/** The command speaks English; zod would bring fifty languages. */
+/** The command uses only English messages, so zod's other locales are left out. */
 const oneLanguage = {
   name: 'one language',
   setup({ onLoad }) {
@@ -70,7 +76,7 @@ const pureIndexFiles = {
   },
 }
 
-/** Each module goes on finding the files that lie beside it: `import.meta.url` stays what it was. */
+/** Each bundled module keeps its original `import.meta.url`, so that it still finds the files beside it. */
 const ownPlaces = (outdir) => ({
   name: 'own places',
   setup({ onLoad }) {

@@ -1,4 +1,4 @@
-// Its tests:   node --test
+// Run the tests: node --test
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startEmbedded } from 'coppice/embedded'

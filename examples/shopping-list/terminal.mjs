@@ -1,11 +1,11 @@
-// Two people with a terminal each edit one shopping list, also while the cluster is away.
+// Two people edit one shopping list in two terminals, even while the cluster is down.
 //
 //   coppice dev
 //   node examples/shopping-list/terminal.mjs ada
 //   node examples/shopping-list/terminal.mjs ben          in a second terminal
 //
-// "milk" puts milk on the list, "-milk" takes it off. End `coppice dev` with Ctrl-C, edit at both
-// places, and start it again. Ctrl-D ends a terminal; its edits are there the next time.
+// "milk" adds milk to the list, and "-milk" removes it. Stop `coppice dev` with Ctrl-C, edit in both terminals, and
+// start it again. Ctrl-D exits; the edits are kept for the next run.
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'

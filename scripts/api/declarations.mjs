@@ -1,11 +1,10 @@
-// What a package's entry exports, found in the declarations that the compiler wrote: each name with
-// the statements that declare it.
+// Finds the exports of an entry point in the compiler's declaration files, each with the statements that declare it.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseSync } from 'oxc-parser'
 
 /**
- * Files of declarations, each parsed once; `entryFile` answers the declarations of a specifier like
+ * Parses each declaration file once. `entryFile` returns the declaration file for a specifier such as
  * `@coppice/vkv/core`.
  */
 export class Declarations {
@@ -23,7 +22,7 @@ export class Declarations {
       if (seen.has(from)) return
       seen.add(from)
       const { named, stars } = this.#module(from)
-      // A name of one's own goes before that of a star.
+      // An explicit export takes precedence over `export *`.
       for (const name of named.keys()) if (!names.has(name)) names.set(name, this.resolve(from, name))
       for (const star of stars) visit(this.#file(from, star), seen)
     }
@@ -32,7 +31,7 @@ export class Declarations {
   }
 
   /**
-   * Where `name`, exported by `file`, is declared: { file, name, nodes }; undefined for another's
+   * Finds the declaration of `name` as exported by `file`: { file, name, nodes }. Returns undefined for a third-party
    * package.
    */
   resolve(file, name) {
@@ -51,8 +50,8 @@ export class Declarations {
   }
 
   /**
-   * What `name` means inside of `file`: a declaration there, or what it imports; undefined for a
-   * global or another's package.
+   * Resolves `name` inside `file` to a local declaration or an import. Returns undefined for a global or a third-party
+   * package.
    */
   lookUp(file, name) {
     const { local, imported } = this.#module(file)
@@ -63,7 +62,7 @@ export class Declarations {
     return source === undefined ? undefined : this.resolve(source, from.name)
   }
 
-  /** The source that a file of declarations was made of. */
+  /** The source file from which a declaration file was generated. */
   sourceOf(file) {
     return this.#module(file.replace('/dist/', '/src/').replace(/\.d\.ts$/, '.ts'))
   }

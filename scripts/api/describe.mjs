@@ -1,5 +1,5 @@
-// One exported name for its reader: what it is, its docstring, its declaration without what is
-// private, and the types it refers to.
+// Describes one export: its kind, its docstring, its declaration without private members, and the types that it refers
+// to.
 
 /** `function`, `class`, `type` or `constant`. */
 export function kindOf({ nodes }) {
@@ -16,13 +16,13 @@ export function kindOf({ nodes }) {
   }
 }
 
-/** Whether its docstring says that it is nobody's business outside of this repository. */
+/** Whether the export's docstring marks it as internal. */
 export function isInternal(found, module) {
   return docOf(found, module)?.includes(INTERNAL) === true
 }
 const INTERNAL = '@internal'
 
-/** The docstring as prose; undefined: there is none. */
+/** The text of the docstring, or undefined if there is none. */
 export function docOf({ nodes }, { text, comments }) {
   for (const node of nodes) {
     const comment = docBefore(node, text, comments)
@@ -37,9 +37,8 @@ export function docOf({ nodes }, { text, comments }) {
 }
 
 /**
- * The declaration as TypeScript, members with their docstrings, nothing private. Types, and schemas
- * whose inferred types nobody can read, come from `source`, the module the declaration was made of:
- * there they have their comments.
+ * The declaration as TypeScript, with member docstrings and without private members. Types, and schemas whose inferred
+ * types are unreadable, are taken from the original module `source`, which has their comments.
  */
 export function codeOf(found, module, source) {
   const written = source?.local.get(found.name)
@@ -59,8 +58,8 @@ const TYPES = new Set(['TSInterfaceDeclaration', 'TSTypeAliasDeclaration'])
 const SCHEMA = /^export declare const \w+: z\./
 
 /**
- * Names of types that the declaration mentions, each once. Interfaces that a class implements say
- * nothing that its members do not.
+ * The distinct type names in the declaration. Implemented interfaces are omitted, because they add nothing to a class's
+ * members.
  */
 export function referencesOf({ nodes }, { text, comments }) {
   const names = new Set()

@@ -35,7 +35,7 @@ process.once('exit', () => running.forEach((host) => host.kill()))
 
 /** A disk at an address. */
 export class Host {
-  /** The end of everything that its commands have written to stderr. */
+  /** The tail of the stderr output of this host's commands. */
   log = ''
   #env
   #child

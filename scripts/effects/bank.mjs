@@ -1,4 +1,4 @@
-// The machine that is called: it counts how often each order was paid and thanked for.
+// The state machine that is called. It counts the payments and the thank-you calls for each order.
 import { command, defineMachine, query } from '@coppice/machine'
 import { order, range, timesIn, count } from './times.mjs'
 

@@ -1,5 +1,5 @@
-// One process of the cluster. It is loaded before it is needed, and then becomes what its parent tells it to be: a
-// config server, a replica that hosts both machines, or the mailer, which does what the shop's commands ask for.
+// One process of the cluster. It is started in advance, and then takes the role that its parent assigns: a config
+// server, a replica that hosts both state machines, or the mailer, which executes the shop's effects.
 import { connectClerk } from '@coppice/clerk'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { startReplica } from '@coppice/replica/server'
@@ -16,7 +16,8 @@ const BEGIN = {
     const further = async () => ({ machine: bank, logger })
     return startReplica({ id, listen, dataDir, configServers, logger, group: 'main', machine: shop, further })
   },
-  // It serves once it has sent some mails: if it were killed before, it would never get on.
+  // The mailer counts as ready only after it has sent some mails. Otherwise it could be killed every time before it
+  // made progress.
   mailer: async ({ configServers }) => {
     const addresses = configServers.map(({ address }) => address)
     const clerk = await connectClerk(addresses, { timeout: '10m' })

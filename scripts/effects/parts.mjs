@@ -1,5 +1,5 @@
-// The processes of the cluster. One that is killed is replaced by a process that has waited for that: starting
-// Node and loading the program takes longer than what is to be tried.
+// Manages the processes of the cluster. A killed process is replaced by one that was started in advance, because
+// starting Node and loading the program would take longer than the faults under test.
 import { fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, openSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
@@ -26,17 +26,17 @@ export class Parts {
   #children = new Set()
   #isOver = false
   configServers
-  /** Those that have ended without being killed. */
+  /** The processes that exited without being killed. */
   ended = []
 
-  /** `onMail`: hears what the mailer sends. */
+  /** `onMail` receives each mail that the mailer sends. */
   constructor(onMail) {
     this.#onMail = onMail
   }
 
-  /** Resolves when all of them serve. */
+  /** Resolves when all processes are ready. */
   async start() {
-    // One file is loaded in a third of the time that many take.
+    // A single bundle loads in a third of the time that the separate modules take.
     symlinkSync(join(root, 'node_modules'), join(this.#dir, 'node_modules'))
     await build({
       entryPoints: [join(root, 'scripts', 'effects', 'part.mjs')],
@@ -57,7 +57,7 @@ export class Parts {
       this.#begin({ ...place, role, dataDir: join(this.#dir, place.id), configServers })
     await Promise.all([...configServers.map(begin('config')), ...replicas.map(begin('replica'))])
     if (this.ended.length > 0) throw new Error(`${this.ended.join('; ')}\n${this.#lastWords}`)
-    // It serves when there is something to send.
+    // The mailer becomes ready only when there is something to send.
     void begin('mailer')({ id: 'mailer' })
   }
 
@@ -69,23 +69,23 @@ export class Parts {
     if (code !== 0) throw new Error(`coppice ${args.join(' ')} has failed`)
   }
 
-  /** Ids of those with this role if all of them serve, otherwise of none. */
+  /** The ids of the processes with this role if all of them are ready, otherwise an empty list. */
   whole(role) {
     const parts = [...this.#parts.values()].filter((part) => part.role === role)
     return parts.every(({ isReady }) => isReady) ? parts.map(({ id }) => id) : []
   }
 
-  /** `kill -9`. It begins again after `downMs`. */
+  /** Kills a process with SIGKILL, and restarts it after `downMs`. */
   kill(id, downMs) {
     const part = this.#parts.get(id)
     part.isReady = false
     part.isKilled = true
-    // It has its port and its directory until it is gone.
+    // The process holds its port and its directory until it has exited.
     part.child.once('exit', () => setTimeout(() => void this.#begin(part.options), downMs))
     part.child.kill('SIGKILL')
   }
 
-  /** What must not happen, as they have logged it. */
+  /** The logged events that must never occur. */
   get alarms() {
     return this.#logged.split('\n').filter((line) => ALARM.test(line))
   }
@@ -98,7 +98,7 @@ export class Parts {
     return this.#logged.slice(-2_000)
   }
 
-  /** `keeps`: data and log stay for whoever looks for a fault; answers where. */
+  /** With `keeps`, the data and the log are kept for debugging, and their location is returned. */
   async end(keeps) {
     this.#isOver = true
     const gone = Array.from(this.#children, (child) => once(child, 'exit'))
@@ -108,7 +108,7 @@ export class Parts {
     return this.#dir
   }
 
-  /** Resolves with a process that waits for its part. */
+  /** Resolves with a process that is waiting for its role. */
   #load() {
     const child = fork(this.#program, { stdio: ['ignore', 'ignore', this.#stderr, 'ipc'] })
     this.#children.add(child)
@@ -122,7 +122,7 @@ export class Parts {
     })
   }
 
-  /** Resolves when it serves, or has ended. */
+  /** Resolves when the process is ready or has exited. */
   async #begin(options) {
     if (this.#isOver) return
     this.#waiting.push(this.#load())

@@ -1,9 +1,9 @@
-// The machine whose commands have effects: each order sets off a call, a mail, and a timer that calls once more.
+// The state machine whose commands have effects: each order causes a call, a mail, and a timer that makes another call.
 import { command, defineMachine, query } from '@coppice/machine'
 import { z } from 'zod'
 import { count, order, range, timesIn } from './times.mjs'
 
-/** What the bank has answered; an error does not pass, and waits for a person. */
+/** The bank's answer. An error fails this schema, and the call is then kept for an operator. */
 const answer = z.object({ input: order, result: z.number() })
 
 export const shop = defineMachine({

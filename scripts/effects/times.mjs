@@ -1,11 +1,11 @@
-// How often something was done for each order.
+// Counts how often an action was executed for each order.
 import { z } from 'zod'
 
 export const order = z.object({ n: z.number().int() })
-/** Orders from `from` on and below `to`. */
+/** The orders in [from, to). */
 export const range = z.object({ from: z.number().int(), to: z.number().int() })
 
-/** Once more; answers how often by now. */
+/** Increments the count of order `n`, and returns it. */
 export function count(times, n) {
   const now = (times.get(n) ?? 0) + 1
   times.set(n, now)

@@ -1,16 +1,16 @@
-// Tells the stories of test/vectors/etcd-api.json to a server that speaks etcd's JSON API, and says where it answers
-// otherwise. In them "b:text" is that text as base64, and "?name" a number that the first answer with it fixes.
-// A header is its revision there, and counts only where the story has one.
+// Runs the scenarios of test/vectors/etcd-api.json against a server with etcd's JSON API, and reports the differences.
+// In a scenario, "b:text" is that text in base64, and "?name" is a number that is bound by the first response that
+// contains it. A header is represented by its revision, and is compared only where the scenario has one.
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 
 const FILE = new URL('../../test/vectors/etcd-api.json', import.meta.url)
-/** A stream that has no more to say by then is cut off. */
+/** A stream that is still open after this time is closed. */
 const STREAM_MS = 10_000
 
 export const stories = JSON.parse(readFileSync(FILE, 'utf8'))
 
-/** Answers what was wrong, in words; `url`: up to the version, such as http://127.0.0.1:2379/v3. */
+/** Returns a description of the differences. `url` includes the API version, as in http://127.0.0.1:2379/v3. */
 export async function tell({ steps }, url) {
   const names = new Map()
   const problems = []
@@ -40,7 +40,7 @@ async function ask(url, step, names) {
   }
 }
 
-/** As many results as are awaited: of a watch its events one by one. */
+/** Reads the expected number of results. Each event of a watch counts as one result. */
 async function linesOf(response, awaited, cut) {
   const said = []
   let text = ''
@@ -77,7 +77,7 @@ function filled(value, names) {
   return Object.fromEntries(Object.entries(value).map(([name, of]) => [name, filled(of, names)]))
 }
 
-/** What is otherwise than it should be; undefined: nothing. */
+/** Describes a difference from the expected value, or returns undefined. */
 function differs(said, wanted, names, path = '') {
   if (typeof wanted === 'string' && wanted.startsWith('?')) {
     const given = typeof said === 'object' ? said?.revision : said

@@ -1,4 +1,4 @@
-// The Coppice cluster that the nodes find each other through: "coppice dev" as a process of its own.
+// The Coppice cluster through which the PostgreSQL nodes coordinate: "coppice dev" in a separate process.
 import { execFile, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 const COMMAND = new URL('../../packages/cli/bin/coppice.js', import.meta.url).pathname
 const REPLICAS = 3
 
-/** Resolves when it takes writes. Replicas listen from `port` + 11 on. */
+/** Resolves when the cluster accepts writes. Replicas listen from `port` + 11 on. */
 export async function startCluster({ dir, port }) {
   const data = join(dir, 'coppice')
   const options = ['dev', '--data', data, '--port', String(port), '--replicas', String(REPLICAS), '--spares', '1']
@@ -22,7 +22,7 @@ export async function startCluster({ dir, port }) {
   })
   return {
     etcd: Array.from({ length: REPLICAS + 1 }, (_, i) => `127.0.0.1:${port + 11 + i}`),
-    /** Of "coppice" on this cluster. */
+    /** Runs the coppice command on this cluster. */
     run: (...args) => promisify(execFile)(process.execPath, [COMMAND, ...args, '--data', data]),
     stop: async () => {
       child.kill('SIGINT')

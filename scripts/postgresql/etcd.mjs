@@ -1,8 +1,8 @@
 #!/usr/bin/env node
-// Stands in for `etcd` where a test suite starts one by that name: a cluster of one replica at 127.0.0.1:2379, all of
-// it in this process, which the suite may stop and continue.
+// Replaces `etcd` for a test suite that starts a program of that name. It runs a cluster with one replica at
+// 127.0.0.1:2379, entirely in this process, which the suite may pause and resume.
 //
-//   etcd --data-dir DIR        other options are passed over
+//   etcd --data-dir DIR        other options are ignored
 import { join } from 'node:path'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { withEtcdApi } from '@coppice/etcd-api'

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-// Kills the primary of PostgreSQL and that of the Coppice cluster which keeps it in order, together, again and again,
-// while clients write. It must never find two nodes that take writes, nor miss a transaction that was acknowledged.
+// Repeatedly kills the PostgreSQL primary together with the primary of the Coppice cluster that coordinates it, while
+// clients write. Two nodes must never accept writes at once, and no acknowledged transaction may be lost.
 //
 //   node scripts/postgresql/failovers.mjs [--times 50] [--data DIR] [--port 5450]
 //
-// In each second round only PostgreSQL dies, and its Patroni lives: then the next one leads sooner. Ends with 1 when
-// something was wrong. With --data a later run goes on with the same servers, and looks for what was acknowledged
-// in the earlier ones, too; without it the data is gone when all was right.
+// In every second round only PostgreSQL dies and its Patroni survives, which makes the failover faster. The exit code
+// is 1 if a check fails. With --data, a later run continues with the same servers and also checks the writes of earlier
+// runs. Without it, the data is removed after a successful run.
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -28,7 +28,7 @@ const { values: flags } = parseArgs({
 const times = Number(flags.times)
 const dir = flags.data === undefined ? mkdtempSync(join(tmpdir(), 'postgresql-')) : resolve(flags.data)
 mkdirSync(dir, { recursive: true })
-// PostgreSQL may run as somebody else.
+// PostgreSQL may run as another user.
 chmodSync(dir, 0o755)
 const cluster = await startCluster({ dir, port: Number(flags['coppice-port']) })
 const nodes = new PostgresNodes({ dir: join(dir, 'nodes'), etcd: cluster.etcd, port: Number(flags.port) })
@@ -59,7 +59,7 @@ console.log(
 if (wrong === 0 && flags.data === undefined) rmSync(dir, { recursive: true })
 process.exitCode = wrong === 0 ? 0 : 1
 
-/** Answers how much was wrong. */
+/** Returns the number of failed checks. */
 async function failover(round, witness, writers) {
   await until('a primary with a standby that may follow it', () => isWhole(witness))
   const { primary } = witness
@@ -81,7 +81,7 @@ async function failover(round, witness, writers) {
   return lost.length + witness.problems.length
 }
 
-/** One statement at whichever node leads. */
+/** Runs one statement on the current primary. */
 async function ask(statement) {
   const psql = new Psql(nodes.address(), nodes.env)
   try {
@@ -92,8 +92,8 @@ async function ask(statement) {
 }
 
 /**
- * The next one may die: both others follow it, and Patroni knows one that has all that was acknowledged. Without that
- * it lets nobody take over.
+ * Whether the primary may be killed: both standbys follow it, and Patroni knows one that has every acknowledged write.
+ * Patroni does not fail over without such a standby.
  */
 async function isWhole({ primary }) {
   const following = await ask("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
@@ -109,7 +109,7 @@ async function isWhole({ primary }) {
 async function until(what, isSo) {
   const deadline = performance.now() + 180_000
   for (;;) {
-    // What cannot be asked now can be in a moment.
+    // A check that fails with an error is retried.
     if (await (async () => isSo())().catch(() => false)) return
     if (performance.now() > deadline)
       throw new Error(`${what} did not come within three minutes; logs and data are in ${dir}`)

@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-// Runs the acceptance tests of Patroni's authors against a Coppice cluster in the place of their etcd.
+// Runs Patroni's own acceptance tests against a Coppice cluster in place of etcd.
 //
 //   node scripts/postgresql/features.mjs SOURCE [FEATURE…]
 //
-// SOURCE is Patroni's own source tree in the installed version ("patroni --version"; the tests are no part of packages).
-// Needs what Debian has as patroni, postgresql, python3-behave, python3-coverage and python3-psutil.
+// SOURCE is Patroni's source tree in the installed version ("patroni --version"), because packages do not include the
+// tests. It needs the Debian packages patroni, postgresql, python3-behave, python3-coverage and python3-psutil.
 import { spawn } from 'node:child_process'
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,7 +22,7 @@ const tree = join(dir, 'patroni')
 cpSync(source, tree, { recursive: true })
 const [bin, TMPDIR] = [join(dir, 'bin'), join(dir, 'tmp')]
 for (const each of [bin, TMPDIR]) mkdirSync(each)
-// The tests start a program of this name, and stop it to see what happens.
+// The tests start a program with this name, and pause it to simulate an outage.
 writeFileSync(join(bin, 'etcd'), `#!/bin/sh\nexec '${process.execPath}' '${STAND_IN}' "$@"\n`)
 chmodSync(join(bin, 'etcd'), 0o755)
 const owner = ownerOfPostgres()

@@ -1,5 +1,6 @@
-// PostgreSQL nodes on this machine, each under a Patroni of its own that finds the others through the etcd API of a
-// Coppice cluster. Needs the programs `patroni`, `postgres` and `psql`: Debian has them as patroni and postgresql.
+// PostgreSQL nodes on this host. Each runs under its own Patroni, which finds the others through the etcd API of a
+// Coppice cluster. It needs the programs `patroni`, `postgres` and `psql`, from the Debian packages patroni and
+// postgresql.
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { chownSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
@@ -9,7 +10,7 @@ import { binOfPostgres, ownerOfPostgres } from './owner.mjs'
 const HOST = '127.0.0.1'
 const SCOPE = 'demo'
 
-/** Patroni takes no shorter ttl. loop_wait + 2 · retry_timeout must fit into it. */
+/** Patroni accepts no shorter TTL. loop_wait + 2 · retry_timeout must not exceed it. */
 const TIMING = { ttl: 20, loop_wait: 2, retry_timeout: 9 }
 
 export class PostgresNodes {
@@ -22,7 +23,7 @@ export class PostgresNodes {
   #bin = binOfPostgres()
   #running = new Map()
 
-  /** `etcd`: host:port of the replicas. Node i listens at `port` + i, its Patroni 10 above that. */
+  /** `etcd` lists the host:port of the replicas. Node i listens on `port` + i, and its Patroni 10 ports higher. */
   constructor({ dir, etcd, port, count = 3 }) {
     this.#dir = dir
     this.#port = port
@@ -35,7 +36,7 @@ export class PostgresNodes {
     this.#give(dir)
   }
 
-  /** Of psql: the node that takes writes, or this very one. */
+  /** The connection string for psql: of the named node, or of the node that accepts writes. */
   address(name) {
     const names = name === undefined ? this.names : [name]
     const hosts = names.map(() => HOST).join()
@@ -44,16 +45,16 @@ export class PostgresNodes {
     return `postgresql://postgres@/postgres?host=${hosts}&port=${ports}&connect_timeout=2${primary}`
   }
 
-  /** What psql needs beside that. */
+  /** The environment that psql needs. */
   get env() {
     return { ...process.env, PGPASSWORD: this.#password }
   }
 
-  /** The standby that may follow the primary, by what Patroni has written into the store; undefined: none. */
+  /** The standby that may succeed the primary, according to Patroni's data in the store, or undefined. */
   async successor() {
     const key = Buffer.from(`/service/${SCOPE}/sync`).toString('base64')
     for (const address of this.#etcd) {
-      // One of them may be dead.
+      // One of the replicas may be dead.
       const answer = await fetch(`http://${address}/v3/kv/range`, {
         method: 'POST',
         body: JSON.stringify({ key }),
@@ -76,18 +77,18 @@ export class PostgresNodes {
     this.#running.set(name, child)
   }
 
-  /** As when its machine dies: Patroni and PostgreSQL are gone at once. `alone`: only PostgreSQL. */
+  /** Kills Patroni and PostgreSQL at once, as a host failure would. With `alone`, only PostgreSQL is killed. */
   async kill(name, alone = false) {
     const postmaster = this.#postmasterOf(name)
     const patroni = this.#running.get(name)
     const gone = alone ? undefined : new Promise((resolve) => patroni.once('exit', resolve))
     if (!alone) patroni.kill('SIGKILL')
-    // Its children would end by themselves, a moment later.
+    // The postmaster's children would otherwise exit only a moment later.
     if (postmaster !== undefined) for (const pid of [postmaster, ...childrenOf(postmaster)]) end(pid, 'SIGKILL')
     await gone
   }
 
-  /** In order; Patroni stops its PostgreSQL. */
+  /** Stops the nodes cleanly. Each Patroni stops its PostgreSQL. */
   async stop() {
     await Promise.all(
       [...this.#running.values()].map(async (child) => {
@@ -156,7 +157,7 @@ function childrenOf(pid) {
     const pids = execFileSync('ps', ['-o', 'pid=', '--ppid', String(pid)], { encoding: 'utf8' })
     return pids.trim().split(/\s+/).map(Number)
   } catch {
-    // It has none.
+    // The process has no children.
     return []
   }
 }

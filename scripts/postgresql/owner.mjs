@@ -1,24 +1,24 @@
-// Where PostgreSQL's programs are, and as whom they run: they refuse to run as root.
+// Finds PostgreSQL's programs and the user to run them as, because they refuse to run as root.
 import { execFileSync } from 'node:child_process'
 import { chownSync, existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 const DEBIAN = '/usr/lib/postgresql'
 
-/** Options of `spawn`; whoever is not root runs them as themselves. */
+/** The options for `spawn`. A user other than root runs the programs directly. */
 export function ownerOfPostgres() {
   if (process.getuid() !== 0) return {}
   const id = (what) => Number(execFileSync('id', [what, 'postgres'], { encoding: 'utf8' }))
   return { uid: id('-u'), gid: id('-g') }
 }
 
-/** Debian keeps the programs of each version apart. Undefined: they are on PATH. */
+/** Debian installs each version's programs in its own directory. Returns undefined if they are on PATH. */
 export function binOfPostgres() {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort((a, b) => Number(b) - Number(a)) : []
   return versions.map((version) => join(DEBIAN, version, 'bin')).find((bin) => existsSync(join(bin, 'postgres')))
 }
 
-/** A directory with all that is in it. */
+/** Changes the owner of a directory and its content. */
 export function giveTo({ uid, gid }, path) {
   if (uid === undefined) return
   chownSync(path, uid, gid)

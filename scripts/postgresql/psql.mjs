@@ -1,4 +1,4 @@
-// A session of psql that stays open: statements go in, and each resolves once the server has said that it is done.
+// A psql session that stays open. Each statement resolves when the server has confirmed it.
 import { spawn } from 'node:child_process'
 
 export class Psql {
@@ -11,13 +11,13 @@ export class Psql {
     this.#child = spawn('psql', ['-X', '-A', '-t', '-v', 'ON_ERROR_STOP=1', address], { env, stdio: 'pipe' })
     this.#child.stdout.on('data', (part) => this.#hear(part))
     this.#child.stderr.on('data', (part) => (this.#errors += part))
-    // Whoever waits hears of it by the end of the process.
+    // A waiting caller learns of the failure when the process exits.
     this.#child.stdin.on('error', () => undefined)
     this.#child.once('error', (error) => this.#end(error.message))
     this.#child.once('close', () => this.#end(this.#errors))
   }
 
-  /** Rows as text, one a line. Rejects when nobody knows whether it was done. */
+  /** Resolves with the rows as text, one per line. Rejects if the outcome is unknown. */
   ask(statement) {
     return new Promise((resolve, reject) => {
       if (this.#waiting === undefined) return reject(new Error(this.#errors))

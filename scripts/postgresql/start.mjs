@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Three PostgreSQL nodes with synchronous replication, which a Coppice cluster of this machine keeps in order, until
-// Ctrl-C. A second start on the same directory continues them.
+// Runs three PostgreSQL nodes with synchronous replication, coordinated by a local Coppice cluster, until Ctrl-C. A
+// later start with the same directory resumes them.
 //
 //   node scripts/postgresql/start.mjs [--data DIR] [--port 5440]
 import { resolve } from 'node:path'

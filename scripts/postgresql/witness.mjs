@@ -1,16 +1,16 @@
-// Asks each node whether it takes writes, several times a second. Two do at the same time when one says so in between
-// two moments at which the other does, in one session.
+// Asks each node several times a second whether it accepts writes. Two nodes overlap if one says yes between two such
+// answers in one session of the other.
 import { Psql } from './psql.mjs'
 
 const EVERY_MS = 50
 
 export class Witness {
-  /** The node that said last that it takes writes. */
+  /** The node that most recently reported that it accepts writes. */
   primary
   problems = []
   #nodes
   #stopped = false
-  /** When each node began to be asked, and had answered, each time that it took writes. */
+  /** For each node, the start and end time of every query that it answered with yes. */
   #yes = new Map()
 
   constructor(nodes) {
@@ -41,7 +41,7 @@ export class Witness {
           last = isPrimary ? to : undefined
         }
       } catch {
-        // It is down, or starting.
+        // The node is down or starting.
         if (this.primary === name) this.primary = undefined
         await new Promise((resolve) => setTimeout(resolve, EVERY_MS))
       } finally {
@@ -50,7 +50,7 @@ export class Witness {
     }
   }
 
-  /** It took writes from `since` to `until`: nobody else may have said so meanwhile. */
+  /** The node accepted writes from `since` to `until`, so no other node may have done so in that period. */
   #compare(name, since, until) {
     for (const [other, all] of this.#yes) {
       if (other === name) continue

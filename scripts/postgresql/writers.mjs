@@ -1,6 +1,5 @@
-// Clients that write without a pause, each a row after the other, and remember what was acknowledged. A row whose
-// answer never came may be there or not; the next one has another number. What was acknowledged stands in a file, for
-// later runs.
+// Clients that insert one row after the other and record which were acknowledged. A row without an answer may or may
+// not exist, and the next row gets a new number. The acknowledged rows are saved in a file for later runs.
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { Psql } from './psql.mjs'
 
@@ -27,14 +26,14 @@ export class Writers {
     return this.#rows.size
   }
 
-  /** Longest time without an acknowledgement since then. */
+  /** The longest time without an acknowledgement after `since`. */
   longestPauseMs(since) {
     const at = [since, ...this.#ackedAt.filter((each) => each > since)]
     this.#ackedAt = []
     return Math.max(...at.slice(1).map((each, i) => each - at[i]))
   }
 
-  /** Rows that were acknowledged and are not there. */
+  /** The acknowledged rows that are missing. */
   async missing(ask) {
     const rows = [...this.#rows]
     const there = new Set((await ask('SELECT writer, n FROM acked')).split('\n'))
@@ -59,7 +58,7 @@ export class Writers {
         this.#ackedAt.push(performance.now())
         await new Promise((resolve) => setTimeout(resolve, EVERY_MS))
       } catch {
-        // Nobody leads, or the answer is lost: on with another session.
+        // There is no primary, or the answer was lost. The writer continues with a new session.
         psql.close()
         psql = undefined
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))

@@ -15,7 +15,7 @@ export class ClusterUnderKills {
   #killing = Promise.resolve()
   kills = 0
 
-  /** Resolves with its address when it is ready; the first kill follows after five seconds. */
+  /** Resolves with the cluster's address when it is ready. The first kill follows after five seconds. */
   async start() {
     const args = [COMMAND, 'dev', '--data', join(this.#dir, 'data'), '--port', '0']
     const env = { ...process.env, NO_COLOR: '1' }
@@ -35,7 +35,7 @@ export class ClusterUnderKills {
     return url
   }
 
-  // A group that is being changed at this moment may have none; the next kill comes soon.
+  // A group may have no primary during a change. The next kill follows soon.
   async #killPrimary() {
     const args = [COMMAND, '--data', join(this.#dir, 'data'), 'chaos', 'kill', 'primary']
     const child = spawn(process.execPath, args, { stdio: 'ignore' })

@@ -1,15 +1,15 @@
-// The post office in both versions, and what its clients do.
+// Both versions of the post office, and the workload of its clients.
 import { nodeBytes } from '@coppice/runtime'
 import { command, defineMachine, query } from '@coppice/machine'
 import { z } from 'zod'
 import { startCourier } from '../../packages/machine/dist/client/courier.js'
 
-/** The group calls itself: the courier brings it there as to any other group. */
+/** The group calls itself, and the courier delivers that call like any other. */
 const GROUP = 'main'
 const letter = z.object({ n: z.number() })
 const mail = z.object({ n: z.number(), key: z.string() })
 
-/** What both versions do with a letter; `of` finds its record, which has another form in each. */
+/** The commands that both versions share. `of` finds a letter's record, whose layout differs between the versions. */
 const commandsBy = (of) => ({
   handIn: command((state, _, context) => {
     const n = ++state.last
@@ -33,9 +33,9 @@ const commandsBy = (of) => ({
 const isDone = ({ stamps, weighings, answers }) => stamps + weighings + answers === 3
 const fresh = () => ({ stamps: 0, weighings: 0, answers: 0, keys: [] })
 
-/** A list of records: that of letter 1 stands first. */
+/** Version 1 keeps a list of records, starting with that of letter 1. */
 const inList = ({ letters }, n) => letters[n - 1] ?? letters[letters.push(fresh()) - 1]
-/** By number. */
+/** Version 2 keeps a map by letter number. */
 const inMap = ({ byNumber }, n) => byNumber.get(n) ?? byNumber.set(n, fresh()).get(n)
 
 export const postBefore = defineMachine({
@@ -57,7 +57,7 @@ const next = defineMachine(
   postBefore,
 )
 
-/** Its clients do what commands ask for, too. */
+/** The clients also execute the effects. */
 export const post = Object.assign((...args) => next(...args), next, {
   calls(clerk, caller) {
     const calls = next.calls(clerk, caller)
@@ -73,7 +73,7 @@ export const post = Object.assign((...args) => next(...args), next, {
   },
 })
 
-/** A letter is handed in, and waited for until all is done with it. */
+/** Submits a letter, and waits until it has been fully processed. */
 export async function workload(calls, { sleep }) {
   const n = await calls.handIn()
   const workers = calls.work()
@@ -85,7 +85,7 @@ export async function workload(calls, { sleep }) {
   }
 }
 
-/** Behind each entry of the log. */
+/** The invariant that is checked after each log entry. */
 export function check({ letters, byNumber = new Map(letters.entries()) }) {
   for (const [n, { stamps, weighings, answers, keys }] of byNumber)
     if (Math.max(stamps, weighings, answers, keys.length) > 1)

@@ -1,5 +1,4 @@
-// The config server as a pure core, and what goes in and out of it. `/server` runs one in this
-// process.
+// The pure core of the config server, with its inputs and effects. `/server` runs a config server in this process.
 export * from './core/io.js'
 export { ConfigNode } from './core/config-node.js'
 export type { ConfigView } from './core/view.js'

@@ -1,28 +1,30 @@
-// Who may ask a config server what (PROTOCOL 10). It keeps no tokens: members of the group tell about
-// each request of a caller with a token, and nothing of their answer outlives that request. So a
-// token that was revoked is refused here as soon as it is there.
+// Authorizes requests to a config server (PROTOCOL 10). A config server stores no tokens. It asks the group's members
+// about each request and does not cache the answer, so a revoked token is rejected here as soon as it is rejected
+// there.
 import { DEFAULT_GROUP, NO_TOKEN } from '@coppice/protocol'
 import type { Caller, ClientToConfig, ConnectionId, Denial, GroupName, Scope } from '@coppice/protocol'
 import type { MemberQuestions } from './member-questions.js'
 
-/** What becomes of a request. */
+/** Callbacks for the outcome of an authorization. */
 export interface Judged {
   allowed(): void
   denied(why: Denial, message: string): void
-  /** Nobody can tell now. */
+  /** No member can decide at the moment. */
   undecided(): void
 }
 
 export class Access {
   readonly #questions: MemberQuestions
-  /** Callers that were named; all others are anybody. */
+  /** Identified callers, by connection. All other connections are anonymous. */
   readonly #callers = new Map<ConnectionId, Caller>()
 
   constructor(questions: MemberQuestions) {
     this.#questions = questions
   }
 
-  /** Clients connected now that a closed cluster would refuse; undefined: nobody is named. */
+  /**
+   * The number of connected clients that a secured cluster would reject, or undefined if callers are not identified.
+   */
   get lacking(): number | undefined {
     if (this.#callers.size === 0) return undefined
     let count = 0
@@ -38,7 +40,7 @@ export class Access {
     this.#callers.delete(connection)
   }
 
-  /** Says once what becomes of the request; nothing when its client is gone by then. */
+  /** Calls exactly one callback of `then`, or none if the client has disconnected by then. */
   judge(connection: ConnectionId, message: ClientToConfig, then: Judged): void {
     const caller = this.#callers.get(connection)
     if (caller?.kind !== 'token') return then.allowed()
@@ -52,10 +54,10 @@ export class Access {
   }
 }
 
-/** Whose tokens count: of the group that is asked about, or that the caller belongs to. */
+/** The group whose tokens apply: the one that the request concerns, or the caller's own. */
 function groupOf(message: ClientToConfig, own: GroupName = DEFAULT_GROUP): GroupName {
   if (message.kind === 'status') return own
-  // Config servers serve all groups, and are kept in the register of the first.
+  // Config servers serve all groups, and are listed in the register of `main`.
   return message.kind === 'changeConfigServers' ? DEFAULT_GROUP : message.group
 }
 

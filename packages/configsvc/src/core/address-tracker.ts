@@ -1,6 +1,6 @@
-// Where the config servers are (PROTOCOL P6). Each says its address itself, and its store proves
-// which one it is; when a server has moved, the leader writes the new address into the register, so
-// that other servers, replicas and clerks look for it there.
+// Tracks the addresses of the config servers (PROTOCOL P6). Each server announces its own address, and its store id
+// identifies it. When a server has moved, the leader writes the new address into the register, so that other servers,
+// replicas and clerks find it.
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerEntry, ConfigState, GroupName, Sender, StoreId } from '@coppice/protocol'
 import type { Proposer } from './register/proposer.js'
@@ -19,9 +19,7 @@ export class AddressTracker {
     if (address !== undefined) this.#addressByStore.set(storeId, address)
   }
 
-  /**
-   * Proposes the newest chosen value of `main` with the addresses that hold now, if they differ.
-   */
+  /** Proposes the newest chosen value of `main` with the current addresses, if they differ. */
   follow(main: ConfigState): void {
     if (this.#proposing || main.configServers.every((s) => this.#addressOf(s) === s.address)) return
     this.#proposing = true

@@ -1,5 +1,5 @@
-// Answers to clerks and to the command (PROTOCOL P6). Any server answers from the newest value it
-// knows and names the leader. Only the leader takes operators' requests.
+// Answers requests from clerks and from the coppice command (PROTOCOL P6). Any server answers from the newest value
+// that it knows, and names the leader. Only the leader accepts operator requests.
 import {
   DEFAULT_GROUP,
   NO_LEADER_KNOWN,
@@ -26,21 +26,21 @@ import type { Voters } from './register/formation.js'
 import type { ConfigOptions } from './io.js'
 import type { Leadership } from './leadership.js'
 
-/** What the answers are made of. */
+/** The server state from which answers are built. */
 export interface Knowledge {
   readonly now: Millis
   readonly options: ConfigOptions
   readonly storeId: string
   readonly voters: Voters
   readonly leadership: Leadership | undefined
-  /** '' when no leader was heard lately. */
+  /** The leader, or '' if none has been seen recently. */
   readonly leader: NodeId
-  /** Clients that a closed cluster would refuse; undefined: the cluster is open. */
+  /** The number of clients that a secured cluster would reject, or undefined if authentication is disabled. */
   readonly lacking: number | undefined
   learned(group: GroupName): ConfigState | undefined
 }
 
-/** The answer; undefined when the leadership took the request and answers later. */
+/** Returns the answer, or undefined if the leader has accepted the request and will answer later. */
 export function answerClient(
   k: Knowledge,
   connection: ConnectionId,
@@ -57,7 +57,7 @@ export function answerClient(
         const ended = hasEnded(state) ? { ended: true as const } : {}
         return { kind: 'config', requestId, leader, configuration: configurationOf(state), ...ended }
       }
-      // A leader that has not recommitted cannot tell that there is no such group.
+      // A leader that has not recommitted cannot know that a group does not exist.
       const isSure = k.leadership?.lacks(message.group) ?? true
       return { kind: 'config', requestId, leader: isSure ? leader : '', configuration: null }
     }
@@ -79,10 +79,7 @@ export function answerClient(
   }
 }
 
-/**
- * The answer when nobody can tell whether the caller may ask: it says nothing, and the client tries
- * again.
- */
+/** The empty answer for a request whose token cannot be checked now. The client retries. */
 export function putOff(id: NodeId, { kind, requestId }: ClientToConfig): ConfigToClient {
   const leader = ''
   switch (kind) {

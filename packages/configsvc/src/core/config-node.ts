@@ -1,6 +1,5 @@
-// The core of a config server (PROTOCOL 1–3): acceptor, election and, while it leads, leadership.
-// `step` takes one input and returns what is to be done. What the server sends to itself is handled
-// in the same step.
+// The core of a config server (PROTOCOL 1–3): the acceptor, the election and, on the leader, the leadership. `step`
+// takes one input and returns effects. Messages that the server sends to itself are handled in the same step.
 import { DEFAULT_GROUP, NEWEST_PROTOCOL, SeededRandom, assert, configurationOf, unreachable } from '@coppice/protocol'
 import type {
   Accepted,
@@ -80,7 +79,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     return this.#leadership?.idle ?? this.#election.followsIdleLeader
   }
 
-  /** What it knows in figures, as of its last step. */
+  /** The server's statistics, as of its last step. */
   get figures(): ConfigFigures {
     const leadership = this.#leadership
     return {
@@ -96,8 +95,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     const lateMs = now - this.wakeAt
     this.#now = now
     if (!this.#started) this.#start()
-    // Before anything that arrived during a stall is looked at: it may be old, and we may lead no
-    // longer.
+    // A stall is handled before any input that arrived during it, because the input may be stale and this server may no
+    // longer be the leader.
     const stalledMs = Math.max(lateMs, input.kind === 'slept' ? input.sleptMs : 0)
     if (stalledMs > 0) this.#leadership?.onStall(stalledMs)
     if (this.#leadership?.lostTouch === true) this.#stepDown('no confirmed round', false) // P5
@@ -144,7 +143,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   }
 
   #onMessage(from: Sender, message: ToConfigServer): void {
-    // P6: its store proves which one it is, wherever it is now.
+    // P6: the store id identifies a server, whatever its current address is.
     if (from.address !== undefined && this.#voters.formed && isVoter(this.#voters, from))
       this.#out.address(from.id, from.address)
     switch (message.kind) {
@@ -161,7 +160,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       }
       case 'propose': {
         if (message.ballot.node !== from.id || message.version !== message.value.version) return
-        // P6: they are its voters once it has accepted this, even if it never hears that it was chosen.
+        // P6: these servers are the voters once this value is accepted, even if this server never learns that it was
+        // chosen.
         this.#meet(message.value.configServers)
         const answer = this.#acceptor.onPropose(message.ballot, message.version, message.value)
         if (answer !== undefined) this.#answerLeader(from, message.ballot, answer)
@@ -180,8 +180,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         if (this.#isOurs(message.ballot)) this.#leadership?.onConfirmed(from, message.round, message.missing)
         return
       case 'stand':
-        // The leader followed last, and only while it is that: a late copy is no reason to disturb
-        // the next one.
+        // Only the current leader is obeyed, so that a delayed message does not disturb its successor.
         if (
           message.ballot.node === from.id &&
           sameBallot(message.ballot, this.#acceptor.promised) &&
@@ -218,14 +217,13 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #onPreVote(from: Sender, round: number, standing: Standing): void {
     this.#meet(standing?.configServers ?? [])
     this.#election.onPreVote(this.#now, from, round, standing)
-    // P6: who does not know yet that it has no vote learns it.
+    // P6: a sender that does not know that it has no vote is notified.
     if (!isVoter(this.#votersBy(standing), from))
       this.#tell(from.id, this.#learned.refusal(this.#election.leaderHint(this.#now)))
   }
 
   #onPrepare(from: Sender, ballot: Ballot, standing: Standing): void {
-    // A wiped store, a server that was removed, or a stranger, may not take the lead away from
-    // those that remember.
+    // A wiped store, a removed server or an unknown server must not take the leadership from the voters.
     if (ballot.node !== from.id || !isVoter(this.#votersBy(standing), from)) return
     const answer = this.#acceptor.onPrepare(ballot, this.#options.address)
     if (answer.reply.kind === 'promise') {
@@ -247,11 +245,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   }
 
   #onBallotRefused(from: Sender, ballot: Ballot, promised: Ballot): void {
-    // Of the voters alone: what a stranger promised stands in nobody's way.
+    // Only the promises of voters matter.
     if (!(this.#leadership?.counts(from) ?? isVoter(this.#voters, from))) return
     this.#election.onRefused(this.#now, ballot, promised)
-    // An acceptor that promised more will never confirm our rounds: lead it with a higher ballot,
-    // or follow.
+    // An acceptor with a higher promise will never confirm this leader's rounds, so this server must use a higher
+    // ballot or follow.
     if (this.#isOurs(ballot)) this.#stepDown(`${from.id} promised a higher ballot`, true)
   }
 
@@ -261,10 +259,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     return this.#acceptor.acceptedByGroup.get(DEFAULT_GROUP)
   }
 
-  /**
-   * By the newest value of `main` this server accepted, or by a newer one that it was told is
-   * chosen.
-   */
+  /** The voters in the newest value of `main` that this server has accepted or knows to be chosen. */
   get #voters(): Voters {
     const accepted = this.#accepted?.value
     const told = this.#learned.main
@@ -272,7 +267,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     return votersOf(newest, this.#options.peers)
   }
 
-  /** Whoever may have to be asked for a vote must be reachable. */
+  /** Registers the address of every server whose vote may be needed. */
   #meet(servers: ConfigState['configServers']): void {
     for (const { id, address } of servers) this.#out.newAddress(id, address)
   }
@@ -311,11 +306,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   }
 
   #onTold(from: Sender, leader: NodeId, values: readonly ConfigState[]): void {
-    // A leader has chosen what there is.
+    // A leader already knows all chosen values.
     if (this.#leadership !== undefined) return
     for (const value of this.#learned.ofCluster(values, this.view.clusterId)) this.#onLearned(value)
-    // From a voter alone, which heard it itself: servers without a vote could keep a dead leader's
-    // name alive among themselves.
+    // Only a voter's hint counts, because it is first-hand. Servers without a vote could keep repeating a dead leader's
+    // name to each other.
     if (leader !== '' && !isVoter(this.#voters, this.#self) && isVoter(this.#voters, from))
       this.#election.onHint(this.#now, leader)
   }
@@ -357,10 +352,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     this.#started = true
     for (const { value } of this.#acceptor.acceptedByGroup.values()) {
       for (const s of value.servers) this.#out.address(s.id, s.address)
-      // A leader whose other voter ends at this moment needs this one's answer before it tries again to reach it.
+      // The links are opened in advance. If the other voter exits now, the leader needs this server's answer sooner
+      // than it would redial.
       for (const s of value.configServers) this.#out.dial(s.id, s.address)
     }
-    // Where this process was told to look goes before what the store remembers.
+    // Addresses in the options take precedence over stored ones.
     for (const p of this.#options.peers) this.#out.dial(p.id, p.address)
   }
 

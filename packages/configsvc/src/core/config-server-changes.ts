@@ -1,6 +1,5 @@
-// Changes of the config servers themselves (PROTOCOL P6): one server in or out at a time, as a
-// chosen value of `main` after P3. Each step is read off the newest chosen value, so another leader
-// can go on where the last one stopped.
+// Changes the set of config servers (PROTOCOL P6). One server is added or removed at a time, as a chosen value of
+// `main` after P3. Each step is derived from the newest chosen value, so another leader can continue the change.
 import { DEFAULT_GROUP, assert } from '@coppice/protocol'
 import type {
   AdminResult,
@@ -44,19 +43,22 @@ interface Pending {
   readonly askers: Asker[]
   /** When this leader began to bring the new server up to date. */
   learningSince: Millis | undefined
-  /** A value of `main` for it is proposed and not chosen yet. */
+  /** A value of `main` for this change has been proposed and is not chosen yet. */
   proposing: boolean
 }
 
 export class ConfigServerChanges {
-  /** The chosen value has this server no longer, and a round has told it. */
+  /** This server is no longer in the chosen value, and a round has announced that. */
   removedSelf = false
   readonly #host: ChangesHost
   #pending: Pending | undefined
   readonly #whereabouts: AddressTracker
   /** Groups whose copy of the list is being brought up to date. */
   readonly #copying = new Set<GroupName>()
-  /** The list that all groups have, and how many they were: with hundreds it is not looked for each time. */
+  /**
+   * The list that all groups have, and the number of groups at that time. This cache avoids scanning hundreds of groups
+   * on every call.
+   */
   #copied: { readonly list: ConfigState['configServers']; readonly groups: number } = { list: [], groups: 0 }
 
   constructor(host: ChangesHost) {
@@ -64,7 +66,7 @@ export class ConfigServerChanges {
     this.#whereabouts = new AddressTracker(host.proposers)
   }
 
-  /** A change is under way, or a copy of the list is behind. */
+  /** Whether a change is in progress, or a group's copy of the list is outdated. */
   get busy(): boolean {
     return this.#pending !== undefined || this.#copying.size > 0
   }
@@ -85,7 +87,7 @@ export class ConfigServerChanges {
     const problem =
       (adminId === '' ? 'the request has no name (adminId)' : undefined) ?? changeProblem(this.#main, change, replicas)
     if (problem !== undefined) return this.#answer([asker], this.#resultOf(adminId, false, problem))
-    // P6: one at a time; an operator sees what the other one asked for.
+    // P6: only one change runs at a time. The rejection names the running change.
     if (this.#pending !== undefined) {
       const words = `another change of the config servers is in progress: ${wordsOf(this.#pending.change)}`
       return this.#answer([asker], this.#resultOf(adminId, false, words))
@@ -94,19 +96,15 @@ export class ConfigServerChanges {
     this.advance()
   }
 
-  /**
-   * Goes as far as it can; called whenever something was accepted or confirmed, and with every
-   * heartbeat.
-   */
+  /** Makes as much progress as possible. Called after every acceptance, confirmation and heartbeat. */
   advance(): void {
     const main = this.#host.proposers.get(DEFAULT_GROUP)?.chosen
     if (main === undefined) return
     this.#copyToGroups(main)
     const p = this.#pending
     if (p === undefined) this.#whereabouts.follow(main)
-    // P6 after P3: the values of all groups are recommitted and held by a majority of the present
-    // voters, so that the majorities that chose them and those of the next voters have a server in
-    // common.
+    // P6 after P3: the values of all groups must be recommitted and held by a quorum of the current voters, so that the
+    // quorums that chose them intersect the quorums of the next voters.
     if (p === undefined || p.proposing || !this.#settled) return
     const { add, remove } = p.change
     if (add !== null && !main.configServers.some((s) => s.id === add.id)) return this.#bringUp(p, add)
@@ -114,7 +112,7 @@ export class ConfigServerChanges {
     this.#conclude(p, this.#resultOf(p.adminId, true, `config servers: ${namesOf(main)}`))
   }
 
-  /** The learner answered: its store is known, and a store that comes in its place begins anew. */
+  /** Records the learner's store when it answers. If another store answers later, learning starts again. */
   onHeard(from: Sender): void {
     this.#whereabouts.onHeard(from)
     const { learner } = this.#host.electorate
@@ -127,7 +125,7 @@ export class ConfigServerChanges {
     if (at >= 0) askers.splice(at, 1)
   }
 
-  /** This server leads no longer: whoever waits asks the next leader, under the same name. */
+  /** This server is no longer the leader. Waiting clients retry at the next leader with the same request id. */
   stop(leader: NodeId): void {
     for (const { connection, requestId } of this.#pending?.askers ?? [])
       this.#host.out.reply(connection, { kind: 'adminAnswer', requestId, leader, result: null })
@@ -145,10 +143,7 @@ export class ConfigServerChanges {
     return true
   }
 
-  /**
-   * The new server first holds everything that is chosen; then it is added under the store it
-   * answered with.
-   */
+  /** Adds the new server, under the store id with which it answered, once it holds every chosen value. */
   #bringUp(p: Pending, add: { readonly id: NodeId; readonly address: string }): void {
     const { electorate, now, proposers } = this.#host
     if (electorate.learner?.id !== add.id) {
@@ -174,7 +169,7 @@ export class ConfigServerChanges {
     this.#propose(p, changed(this.#main, null, id))
   }
 
-  /** Proposes one more or one less, if a majority of those that remain answers this leader now. */
+  /** Proposes a list with one server more or less, if a quorum of the new list is answering this leader. */
   #propose(p: Pending, next: ConfigState): void {
     const { electorate, options } = this.#host
     const answering = next.configServers.filter((s) => this.#answers(s.storeId))
@@ -194,7 +189,7 @@ export class ConfigServerChanges {
       () => {
         p.proposing = false
         this.#host.out.event('configServersChanged', { configServers: next.configServers.map((s) => s.id) })
-        // Whoever left is told in this round that it did.
+        // This round notifies the removed server.
         this.#host.beginRound()
         electorate.forgetLeft()
         this.removedSelf = !next.configServers.some((s) => s.id === options.id)
@@ -232,13 +227,15 @@ export class ConfigServerChanges {
     return { requestId, ok, message: message.slice(0, 2_000), epoch: this.#main.epoch }
   }
 
-  /** Acknowledged a round of this leader lately. */
+  /** Whether the store has recently acknowledged a round of this leader. */
   #answers(store: StoreId): boolean {
     const { now, rounds, options } = this.#host
     return now - rounds.heardAt(store) <= options.election.stepDownMs
   }
 
-  /** Other groups' registers carry the list for their replicas and clerks; nobody votes by it. */
+  /**
+   * The registers of other groups carry a copy of the list for their replicas and clerks. No vote is counted by a copy.
+   */
   #copyToGroups(main: ConfigState): void {
     const { proposers } = this.#host
     if (main.configServers === this.#copied.list && proposers.size === this.#copied.groups) return
@@ -282,15 +279,15 @@ export function changed(s: ConfigState, add: ConfigServerEntry | null, remove: N
   return { ...s, configServers, formerConfigServers: formerConfigServers.slice(-MAX_FORMER_CONFIG_SERVERS) }
 }
 
-/** Whether the register is as the change asks for. */
+/** Whether the register already reflects the change. */
 export function isDone(s: ConfigState, { add, remove }: ConfigServerChange): boolean {
   const has = (id: NodeId): boolean => s.configServers.some((c) => c.id === id)
   return (add === null || has(add.id)) && (remove === null || !has(remove))
 }
 
 /**
- * What is wrong with a change, in plain words; undefined when it may begin or is there already.
- * `replicas`: ids of the replica servers.
+ * Validates a change. Returns a message, or undefined if the change may start or is already complete. `replicas` lists
+ * the ids of the replicas.
  */
 export function changeProblem(
   s: ConfigState,
@@ -303,7 +300,7 @@ export function changeProblem(
   if (remove !== null && !has(remove) && !s.formerConfigServers.includes(remove))
     return `${remove} is not a config server; the config servers are ${present}`
   if (add !== null) {
-    // Ballots name their server: another store under a former id could use one of them again.
+    // A ballot contains its server's id, so another store with a former id could reuse a ballot.
     if (add.id === remove || s.formerConfigServers.includes(add.id))
       return `the id ${add.id} was used before; a config server comes back under a new id`
     if (replicas.includes(add.id)) return `${add.id} is the name of a replica`

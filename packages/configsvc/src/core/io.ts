@@ -1,4 +1,4 @@
-// What goes into a config server's core and what comes out (PROTOCOL 1–3).
+// The inputs and effects of a config server's core (PROTOCOL 1–3).
 import type {
   Accepted,
   Ballot,
@@ -17,53 +17,50 @@ import type {
   ToConfigServer,
 } from '@coppice/protocol'
 
-/** What a config server makes durable. */
+/** A durable write of a config server. */
 export type RegisterWrite =
   | { readonly kind: 'promised'; readonly ballot: Ballot }
   | { readonly kind: 'accepted'; readonly group: GroupName; readonly accepted: Accepted }
 
-/** What an acceptor finds on its disk. */
+/** The acceptor state that a config server reads from its disk. */
 export interface RecoveredRegister {
   readonly storeId: StoreId
   readonly promised: Ballot
   readonly accepted: readonly Accepted[]
 }
 
-/** What a config server's core is given. */
+/** An input to a config server's core. */
 export type ConfigInput =
   | CommonInput<ToConfigServer, ClientToConfig>
-  /**
-   * First thing after the process itself was stalled for this long: the failure detector counts
-   * anew.
-   */
+  /** The first input after the process was stalled for this long. The failure detector restarts its timers. */
   | { readonly kind: 'slept'; readonly sleptMs: number }
   /**
-   * The connection to this server has ended, and nobody listens at its address: its process is dead, or
-   * somebody between here and there says so wrongly.
+   * The connection to this server has closed, and its port refuses connections. Either the process is dead, or a proxy
+   * in between refuses on its behalf.
    */
   | { readonly kind: 'serverGone'; readonly server: ServerStore }
-  /** The process is about to end, and waits a little for `left`. */
+  /** The process is shutting down, and waits briefly for `left`. */
   | { readonly kind: 'leave' }
-/** What it asks its driver to do. */
+/** An effect that a config server's core asks its driver to carry out. */
 export type ConfigEffect =
   | CommonEffect<FromConfigServer, ConfigToClient, RegisterWrite>
-  /** Answer to `leave`: another config server leads, or none can. */
+  /** The answer to `leave`: another config server is the leader, or none can be. */
   | { readonly kind: 'left'; readonly reason: string }
 
-/** What a core knows from its start on. */
+/** The options of a config server's core. */
 export interface ConfigOptions {
   readonly id: NodeId
   readonly address: string
   /**
-   * All config servers of a new cluster, this one included; some of the running cluster, this one
-   * left out, for one that joins it.
+   * For a new cluster, all config servers including this one. For a server that joins, some servers of the running
+   * cluster, excluding this one.
    */
   readonly peers: readonly { readonly id: NodeId; readonly address: string }[]
   readonly election: ElectionParams
-  /** For groups formed by this server as leader: members wanted, and timing. */
+  /** The wanted number of members, and the timing, of groups that this server forms as the leader. */
   readonly wanted: number
   readonly params: Params
-  /** Name for the cluster if this server forms it: random in production. */
+  /** The cluster's id if this server forms the cluster. Random in production. */
   readonly newClusterId: string
   readonly pid: number
   /** When the process started. */

@@ -1,5 +1,5 @@
-// What a config server has only while it leads (PROTOCOL P3–P5): its ballot, the confirm rounds,
-// and a proposer and a controller for each group. Every election makes it anew.
+// The state that a config server has only while it is the leader (PROTOCOL P3–P5): its ballot, the confirm rounds, and
+// a proposer and a controller for each group. Every election creates a new instance.
 import { DEFAULT_GROUP, MAX_GROUPS } from '@coppice/protocol'
 import type {
   Ballot,
@@ -35,14 +35,14 @@ import { withRestoredStart } from './register/restored-start.js'
 import { ConfirmRounds } from './register/rounds.js'
 import { refusalOfSecondGroup } from './several-groups.js'
 
-/** So many groups are named in every round. */
+/** Up to this many groups, every round announces the chosen versions of all groups. */
 const FEW_GROUPS = 16
 /**
- * So many registers are recommitted at a time. Those of hundreds of groups in one turn keep everybody from the round
- * that the new leader must have confirmed.
+ * The number of registers that are recommitted at a time. Hundreds at once would delay the confirmation of the new
+ * leader's round.
  */
 const BEGUN_AT_ONCE = 32
-/** More of them are all named this often, ms. */
+/** With more groups, the full list is announced at this interval, in ms. */
 const TELL_ALL_MS = 1_000
 
 export interface LeadershipHost {
@@ -52,7 +52,7 @@ export interface LeadershipHost {
   readonly out: Outbox
   /** A value is chosen in this leader's ballot. */
   onChosen(value: ConfigState): void
-  /** Answers a report that this leader cannot serve, with what is known to be chosen. */
+  /** Answers a report that this leader cannot handle, with the newest known chosen value. */
   answerReport(to: NodeId, report: Report, reason: string): void
 }
 
@@ -65,20 +65,23 @@ export class Leadership {
   /** Registers whose adopted value waits to be proposed. */
   readonly #toBegin: Proposer[] = []
   readonly #proposerByGroup = new Map<GroupName, Proposer>()
-  /** Those that wait for a majority. */
+  /** The proposers that are waiting for a quorum. */
   readonly #proposing = new Set<Proposer>()
   readonly #controllerByGroup = new Map<GroupName, GroupController>()
   readonly #processes = new Processes()
   readonly #alarm = new AlarmClock(this.#controllerByGroup, this.#processes)
   readonly #changes: ConfigServerChanges
   readonly #pace: IdlePace
-  /** Groups with a new value since all were told. */
+  /** The groups with a new value since the last full announcement. */
   readonly #news = new Set<GroupName>()
   #tellAllAt: Millis = -Infinity
   #heartbeatAt: Millis
-  /** When proposals are repeated: rounds that requests begin put the heartbeat off, again and again. */
+  /**
+   * The time of the next retransmission of proposals. This timer is separate because rounds started by requests can
+   * postpone the heartbeat indefinitely.
+   */
   #repeatAt: Millis
-  /** When servers that are not heard are told who leads. */
+  /** The time at which this leader next announces itself to silent servers. */
   #callAt: Millis
 
   constructor(host: LeadershipHost, ballot: Ballot, won: Won) {
@@ -97,7 +100,7 @@ export class Leadership {
     }
     this.#rounds = new ConfirmRounds(host.now, this.#electorate)
     this.#changes = this.#makeChanges()
-    // Before the values of many groups, which take their time.
+    // The first round starts before the recommits, which take a while with many groups.
     this.#beginRound()
     if (won.kind === 'adopt') {
       for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: the adopted value unchanged, before anything else
@@ -110,12 +113,12 @@ export class Leadership {
     }
   }
 
-  /** P6: this server was removed, and has told the others. */
+  /** P6: whether this server has been removed and has notified the others. */
   get removed(): boolean {
     return this.#changes.removedSelf
   }
 
-  /** P5: no confirmed round for a while; somebody else may lead already. */
+  /** P5: whether no round has been confirmed for a while, so that another server may already be the leader. */
   get lostTouch(): boolean {
     return this.#host.now - this.#rounds.confirmedSince > this.#host.options.election.stepDownMs
   }
@@ -137,7 +140,7 @@ export class Leadership {
     return this.#heartbeatAt + (isSlow ? this.#pace.extraMs : 0)
   }
 
-  /** How all groups stand, and the names of those that have ended. */
+  /** The statistics of all groups, and the names of removed groups. */
   get figures(): Pick<ConfigFigures, 'groups' | 'endedGroups' | 'noSecondGroup' | 'liveness'> {
     const controllers = [...this.#controllerByGroup]
     const noSecondGroup = refusalOfSecondGroup(this.#electorate, this.#rounds, this.#proposerByGroup)
@@ -171,7 +174,7 @@ export class Leadership {
     return undefined
   }
 
-  /** What an operator should know, over all groups. */
+  /** The notices for the operator, from all groups. */
   get note(): string {
     const unsettled = [...this.#proposerByGroup.values()].filter((p) => p.chosen === undefined).map((p) => p.group)
     const notes = [this.#changes.note, ...[...this.#controllerByGroup.values()].map((c) => c.note)].filter(
@@ -195,7 +198,7 @@ export class Leadership {
         this.#callAt = this.#host.now + CALL_SILENT_MS
         for (const c of awake) c.callSilent()
       }
-      // P1: in doubt the same again.
+      // P1: a proposal with an unknown outcome is repeated unchanged.
       const { busy } = this.#changes
       for (const p of busy ? this.#proposerByGroup.values() : [...this.#proposing]) p.repeat(busy)
     }
@@ -209,8 +212,8 @@ export class Leadership {
   }
 
   /**
-   * P5: the voter heard last that holds all that is chosen is asked to stand at once. Answers
-   * whether there is one.
+   * P5: asks the most recently responsive voter that holds every chosen value to start an election at once. Returns
+   * whether there is such a voter.
    */
   handOver(): boolean {
     const host = this.#host
@@ -233,7 +236,7 @@ export class Leadership {
     for (const [group, c] of this.#controllerByGroup) if (c.onStall(sleptMs)) this.#alarm.touch(group)
   }
 
-  /** Its process seems to be dead. */
+  /** The server's process appears to be dead. */
   onServerGone(server: ServerStore): void {
     this.#alarm.touchAll()
     for (const c of this.#controllerByGroup.values()) c.onServerGone(server)
@@ -246,7 +249,7 @@ export class Leadership {
 
   onConfirmed(from: Sender, round: number, missing: readonly GroupName[]): void {
     this.#changes.onHeard(from)
-    // A store that lost its memory is told what is chosen, too: so it learns that it has no vote.
+    // A wiped store receives the chosen values too, and so learns that it has no vote.
     if (this.#electorate.audience.includes(from.id))
       for (const group of missing) this.#proposerByGroup.get(group)?.onMissing(from.id)
     if (this.#electorate.notes(from) && this.#rounds.onConfirmed(this.#host.now, from, round)) this.#beginRound()
@@ -267,7 +270,7 @@ export class Leadership {
     this.#pace.onMessage(this.#host.now, message)
     if (message.kind !== 'report') return controller?.onMessage(from, message)
     const { server } = message
-    // A report speaks for its sender only.
+    // A report is valid only for its sender.
     if (server.id !== from.id || server.storeId !== from.storeId) return
     const elsewhere = controller?.knows(server) === true ? undefined : this.#groupOfOther(server, message.group)
     if (elsewhere !== undefined) {
@@ -286,7 +289,10 @@ export class Leadership {
     this.#host.answerReport(from.id, message, reason)
   }
 
-  /** Answers false when the group is not known to a leader that has recommitted. */
+  /**
+   * Queues an operator's request. Returns `unknownGroup` if this leader has recommitted and does not know the group,
+   * and `notYet` before the recommit.
+   */
   onAdmin(connection: ConnectionId, request: AdminRequest): 'taken' | 'unknownGroup' | 'notYet' {
     this.#alarm.touch(request.group)
     const controller = this.#controllerByGroup.get(request.group)
@@ -297,12 +303,12 @@ export class Leadership {
     return this.lacks(request.group) ? 'unknownGroup' : 'notYet'
   }
 
-  /** It has recommitted, and there is no such group. */
+  /** Whether this leader has recommitted and the group does not exist. */
   lacks(group: GroupName): boolean {
     return this.chosen(DEFAULT_GROUP) !== undefined && !this.#proposerByGroup.has(group)
   }
 
-  /** P6. Answers false when the register is not recommitted yet. */
+  /** P6. Returns false if the register has not been recommitted yet. */
   onChangeConfigServers(connection: ConnectionId, request: ChangeRequest): boolean {
     if (this.chosen(DEFAULT_GROUP) === undefined) return false
     this.#changes.add(connection, request)
@@ -319,7 +325,7 @@ export class Leadership {
     for (const c of this.#controllerByGroup.values()) c.stop(leader)
   }
 
-  /** P4, P5: every round is a heartbeat too, and tells followers what is chosen. */
+  /** P4, P5: every round is also a heartbeat, and announces the chosen versions to followers. */
   #beginRound(): void {
     const { now, options } = this.#host
     this.#heartbeatAt = now + options.election.heartbeatMs
@@ -329,7 +335,10 @@ export class Leadership {
       this.#host.out.send(id, { kind: 'confirm', ballot: this.ballot, round, chosen })
   }
 
-  /** What followers learn is chosen. Of many groups only what is new, and now and then all. */
+  /**
+   * The chosen versions to announce to followers. With many groups only the changed ones are sent, and the full list
+   * periodically.
+   */
   #chosenToTell(): [GroupName, number][] {
     const { now } = this.#host
     const proposers = this.#proposerByGroup
@@ -345,7 +354,7 @@ export class Leadership {
   }
 
   /**
-   * A group in which another server runs under this id: ids name servers of the whole cluster. One server
+   * A group in which a different server runs under this id. Ids are unique in the whole cluster, although one server
    * may be in many groups.
    */
   #groupOfOther({ id, storeId }: Report['server'], group: GroupName): GroupName | undefined {
@@ -363,8 +372,8 @@ export class Leadership {
   }
 
   /**
-   * A group begins when the first of its replicas reports; its register copies cluster and config
-   * servers from `main`.
+   * A group is created when its first replica reports. The new register copies the cluster id and the config servers
+   * from `main`.
    */
   #maybeAddGroup(report: Report): void {
     const { group } = report
@@ -451,7 +460,7 @@ export class Leadership {
     this.#controllerByGroup.set(group, controller)
     this.#alarm.touch(group)
     controller.onTick()
-    // Whoever followed the leader before need not find out by itself.
+    // The servers that followed the previous leader are notified, so that they need not discover this one.
     controller.callSilent()
   }
 }

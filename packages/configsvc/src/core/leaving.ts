@@ -1,5 +1,5 @@
-// A config leader whose process is about to end lets another server stand at once, so that nobody
-// has to miss it first (PROTOCOL P5).
+// A config leader that is shutting down asks another server to start an election at once, which avoids the election
+// timeout (PROTOCOL P5).
 import type { Millis } from '@coppice/protocol'
 import { LEAVE_ATTEMPT_MS } from './bounds.js'
 import type { Leadership } from './leadership.js'
@@ -9,7 +9,7 @@ export class Leaving {
   #askedAt: Millis = -Infinity
   #ended = false
 
-  /** It does not stand any more. */
+  /** Whether the shutdown has begun. The server then no longer becomes a candidate. */
   get begun(): boolean {
     return this.#since !== undefined
   }
@@ -19,21 +19,21 @@ export class Leaving {
   }
 
   /**
-   * After each step: asks another server to stand, again with every heartbeat; answers once why it
-   * may end.
+   * Called after each step. Asks another server to start an election, again with every heartbeat, and returns once with
+   * the reason why this server may exit.
    */
   settle(now: Millis, leadership: Leadership | undefined, writing: boolean, heartbeatMs: Millis): string | undefined {
     if (this.#since === undefined || this.#ended) return undefined
     if (leadership !== undefined) {
       const waited = now - this.#since
-      // The next leader would go on with it, but later than this one ends it.
+      // This leader can finish a running attempt sooner than its successor could.
       if (leadership.attempt !== undefined && waited < LEAVE_ATTEMPT_MS) return undefined
       if (now - this.#askedAt < heartbeatMs) return undefined
       this.#askedAt = now
       if (leadership.handOver() || (!leadership.alone && waited < LEAVE_ATTEMPT_MS)) return undefined
       return this.#end('no other config server could lead at once')
     }
-    // The promise to the next leader may be one of those that it needs.
+    // The next leader may need the promise that is being written.
     return writing ? undefined : this.#end('it does not lead')
   }
 

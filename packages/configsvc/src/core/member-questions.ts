@@ -1,12 +1,12 @@
-// What a config server asks members of a group about tokens (PROTOCOL 10). All members are asked, and
-// the first that can tell decides. Questions are shared: what arrives while one is out waits for the
-// next, for an answer counts only for what was here before it was asked.
+// A config server's queries about tokens to the members of a group (PROTOCOL 10). All members are asked, and the first
+// that can decide does so. Requests share queries. A request that arrives while a query is in flight waits for the next
+// one, because an answer is valid only for requests that arrived before its query.
 import type { FromConfigServer, GroupName, Millis, NodeId, ReplicaToConfig, Scope, Sender } from '@coppice/protocol'
 import { ASK_ACCESS_MS, MAX_ASKING_ACCESS, REPEAT_MS } from './bounds.js'
 
-/** What a member says of a token. */
+/** A member's answer about a token. */
 export type AccessAnswer = Extract<ReplicaToConfig, { readonly kind: 'access' }>
-/** Told once; undefined: nobody could tell in time. */
+/** Called once, with undefined if no member could decide in time. */
 type Told = (answer: AccessAnswer | undefined) => void
 
 export interface QuestionsHost {
@@ -32,7 +32,7 @@ interface Subject {
   readonly scope: Scope | null
   question: number
   repeatAt: Millis
-  /** Those for whom the question that is out was asked. */
+  /** The requests that the query in flight was sent for. */
   asked: readonly Waiting[]
   next: Waiting[]
 }
@@ -44,7 +44,10 @@ export class MemberQuestions {
   #question: number
   #waiting = 0
 
-  /** `seed`: differs between the processes of a server, so that none takes another one's answer. */
+  /**
+   * `seed` differs between the processes of a server, so that none accepts an answer that was meant for its
+   * predecessor.
+   */
   constructor(host: QuestionsHost, seed: number) {
     this.#host = host
     this.#question = seed * 2 ** 20
@@ -72,7 +75,7 @@ export class MemberQuestions {
   }
 
   onAnswer(from: Sender, answer: AccessAnswer): void {
-    // What was said long ago, and waited while this process stood still, decides nothing.
+    // Timeouts are handled first, so that an answer that was queued during a stall of this process decides nothing.
     this.onTick()
     const subject = this.#subjectByQuestion.get(answer.question)
     if (subject === undefined || answer.verdict === 'undecided' || !this.#host.speaksFor(subject.group, from)) return
@@ -81,7 +84,7 @@ export class MemberQuestions {
     this.#tell(decided, answer)
   }
 
-  /** Gives up what waited too long, and asks again about the rest. */
+  /** Gives up requests that have timed out, and repeats the queries for the rest. */
   onTick(): void {
     const { now } = this.#host
     for (const subject of this.#subjectByKey.values()) {

@@ -1,5 +1,4 @@
-// What a config server sends and does in one step. Each part that has something to say writes into
-// this outbox itself.
+// Collects the effects of one step of a config server. Each component adds its own messages and events.
 import type {
   ConfigToClient,
   ConfigToConfig,
@@ -13,7 +12,7 @@ import type { ConfigEffect, RegisterWrite } from './io.js'
 export class Outbox {
   readonly #self: NodeId
   readonly #effects: ConfigEffect[] = []
-  /** What this server said to itself in this step. */
+  /** The messages that this server has sent to itself in this step. */
   readonly #toSelf: ConfigToConfig[] = []
   readonly #addressById = new Map<NodeId, string>()
 
@@ -21,7 +20,7 @@ export class Outbox {
     this.#self = self
   }
 
-  /** A step begins. */
+  /** Called at the start of a step. */
   clear(): void {
     this.#effects.length = 0
   }
@@ -57,14 +56,14 @@ export class Outbox {
     this.#effects.push({ kind: 'left', reason })
   }
 
-  /** Where a server is to be reached. */
+  /** Sets the address of a server. */
   address(id: NodeId, address: string): void {
     if (id === this.#self || this.#addressById.get(id) === address) return
     this.#addressById.set(id, address)
     this.#effects.push({ kind: 'address', id, address })
   }
 
-  /** The same for one that is connected to before there is anything to say. */
+  /** Sets the address of a server, and connects to it before there is anything to send. */
   dial(id: NodeId, address: string): void {
     if (id === this.#self || this.#addressById.get(id) === address) return
     this.#addressById.set(id, address)
@@ -72,8 +71,8 @@ export class Outbox {
   }
 
   /**
-   * The same for an id of which no address is known: a stranger under a known name must not turn
-   * its traffic away.
+   * Sets the address only if none is known for the id, so that an unknown server with a registered id cannot redirect
+   * its traffic.
    */
   newAddress(id: NodeId, address: string): void {
     if (!this.#addressById.has(id)) this.address(id, address)

@@ -1,5 +1,5 @@
-// When servers may be in several groups: once every config server knows that. One of an older version would
-// refuse the reports of each server that it finds in two registers, as soon as it leads.
+// Servers may join several groups only when every config server supports that. An older config server would, as the
+// leader, reject the reports of every server that is in two registers.
 import { GROUPS_PROTOCOL, type GroupName, type StoreId } from '@coppice/protocol'
 import type { Electorate } from './register/electorate.js'
 import type { Proposer } from './register/proposer.js'

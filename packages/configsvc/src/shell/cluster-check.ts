@@ -1,7 +1,6 @@
-// Notices a data directory that belongs to another cluster. The register in it names other config
-// servers, so a server started there would serve that cluster at an address where clients look for
-// this one. The peers that it was told of are asked for their cluster. If most of them name another
-// one, the directory is the wrong one.
+// Detects a data directory that belongs to another cluster. A server that started with such a directory would serve
+// that cluster at an address where clients expect this one. The configured peers are asked for their cluster id, and
+// the directory is considered wrong if most of them name another.
 import type { ClientToConfig, ClusterId, ConfigToClient, NodeId } from '@coppice/protocol'
 import { clearTimeout, setTimeout, wsDialer, type Dial } from '@coppice/runtime'
 
@@ -18,12 +17,12 @@ export class ClusterCheck {
   readonly #onWrong: (reason: string) => void
   readonly #dial: Dial | undefined
   readonly #foreign = new Map<NodeId, ClusterId>()
-  /** What is under way per peer, as a way to end it. */
+  /** For each peer, a function that cancels the pending connection or retry. */
   readonly #endByPeer = new Map<NodeId, () => void>()
 
   /**
-   * `own`: what the register says; `peers`: the other config servers this one was told of. `dial`:
-   * by default over TCP.
+   * `own` is the cluster id in the register, and `peers` are the other configured config servers. `dial` defaults to
+   * TCP.
    */
   constructor(own: ClusterId, peers: readonly Peer[], onWrong: (reason: string) => void, dial?: Dial) {
     this.#own = own
@@ -50,7 +49,7 @@ export class ClusterCheck {
     link.onClose = () => this.#askLater(peer)
     link.onOpen = () => {
       link.close()
-      // It may not have been told its cluster yet.
+      // The peer may not know its cluster yet.
       if (theirs === '') this.#askLater(peer)
       else this.#answered(peer.id, theirs)
     }
@@ -65,7 +64,7 @@ export class ClusterCheck {
     if (theirs === this.#own) return this.stop()
     this.#endByPeer.delete(id)
     this.#foreign.set(id, theirs)
-    // A single one may itself be the misdirected one.
+    // A single peer with another id may itself be the misconfigured one.
     if (this.#foreign.size * 2 <= this.#peers.length) return
     this.stop()
     const named = [...this.#foreign].map(([peer, cluster]) => `${peer} (cluster ${cluster})`).join(', ')

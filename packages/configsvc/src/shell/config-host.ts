@@ -1,5 +1,5 @@
-// One config server in this process: it ties store, core, wire and driver together. The core
-// decides, and this code carries it out.
+// Runs one config server in this process by connecting its store, core, network layer and driver. The core decides, and
+// this code carries out its effects.
 import {
   DEFAULT_ELECTION,
   DEFAULT_GROUP,
@@ -41,10 +41,7 @@ import type { RegisterStore } from './register-store.js'
 /** How long a start waits for peers that may say that this server's cluster has been replaced. */
 const SUCCESSOR_TIMEOUT_MS = 500
 
-/**
- * Resolves when the server listens and takes part. Rejects with a StartupError that says why it
- * cannot.
- */
+/** Starts a config server, and resolves when it is listening. Rejects with a StartupError that gives the reason. */
 export async function startConfigServer(options: StartConfigServerOptions): Promise<RunningConfigServer> {
   refuseWrong(options)
   refuseFenced(options.dataDir)
@@ -52,8 +49,8 @@ export async function startConfigServer(options: StartConfigServerOptions): Prom
 }
 
 /**
- * The same for a host that brings its own store or transport, or plays the server's process. A
- * store that is given is closed in the end. Throws a RangeError for options that are wrong.
+ * Like `startConfigServer`, for a caller that supplies its own store or transport, or that simulates pauses and
+ * crashes. The server closes the store when it stops. Throws a RangeError for invalid options.
  */
 export async function hostConfigServer(options: HostConfigServerOptions): Promise<HostedConfigServer> {
   refuseWrong(options)
@@ -71,7 +68,7 @@ class ConfigHost implements LivingServer {
   readonly dataDir: string | undefined
   readonly store: RegisterStore
   #address = ''
-  /** Where others find it; known once it listens. */
+  /** The address at which others reach this server, known once it is listening. */
   #reached: string | undefined
   readonly #startedAt = systemClock.now()
   readonly #options: HostConfigServerOptions
@@ -81,7 +78,7 @@ class ConfigHost implements LivingServer {
   #core: ConfigNode | undefined
   #driver: NodeDriver<ConfigInput, ConfigEffect> | undefined
   #check: ClusterCheck | undefined
-  /** Of clients that connected before there was a core, which must know whom it serves. */
+  /** Inputs about clients that connected before the core was created. The core needs them to identify its callers. */
   readonly #early: ConfigInput[] = []
 
   constructor(options: HostConfigServerOptions) {
@@ -213,7 +210,7 @@ class ConfigHost implements LivingServer {
     this.#lookout.close()
   }
 
-  /** Known from the disk before the core is made; later the core may learn it. */
+  /** The cluster id comes from the disk until the core exists. A new server learns it later. */
   get #clusterId(): ClusterId {
     return this.#core?.view.clusterId ?? this.store.recovered.accepted[0]?.value.clusterId ?? ''
   }
@@ -231,7 +228,7 @@ class ConfigHost implements LivingServer {
   async #whereReached(): Promise<string> {
     const { advertise, peers, id } = this.#options
     const named = advertise ?? peers.find((p) => p.id === id)?.address
-    // Of a server that listens everywhere the list may say no more than that.
+    // The peer list may give only a wildcard address for a server that listens on all interfaces.
     if (named !== undefined && (parseHostPort(named) === undefined || dialProblem(named) === undefined)) return named
     const others = peers.filter((p) => p.id !== id).map((p) => p.address)
     return reachableAddress(this.#address, others)
@@ -242,7 +239,7 @@ class ConfigHost implements LivingServer {
     return {
       id,
       address: this.#reached!,
-      // P6: one that joins is none of those that form a cluster.
+      // P6: a joining server does not take part in forming a cluster.
       peers: join === true ? peers.filter((p) => p.id !== id) : peers,
       election: { ...DEFAULT_ELECTION, ...election },
       wanted,

@@ -1,4 +1,4 @@
-// The options with which a host starts a config server, and what it gets back.
+// The options and the result types of starting a config server.
 import { advertiseProblem, isEveryInterface, parseHostPort } from '@coppice/protocol'
 import type { ElectionParams, NodeId, Params } from '@coppice/protocol'
 import type { Keeper } from '@coppice/lookout'
@@ -6,48 +6,48 @@ import type { Transport } from '@coppice/runtime'
 import type { HostedServer, Logger, RunningServer, ServerStopped } from '@coppice/runtime/server'
 import type { RegisterStore } from './register-store.js'
 
-/** What a host says when it starts a config server. */
+/** The options of `startConfigServer`. */
 export interface StartConfigServerOptions {
-  /** Directory of this server's register; made and formatted when it is missing or empty. */
+  /** The directory of this server's register. A missing or empty directory is created and initialized. */
   readonly dataDir: string
   readonly id: NodeId
   /** host:port to listen on; port 0 takes a free one. */
   readonly listen: string
   /**
-   * host:port under which others reach it; default: its address in `peers`, else what it listens
-   * on, or on all interfaces the address from which it speaks to the others.
+   * The host:port at which others reach this server. Default: its address in `peers`, otherwise `listen`. If that is a
+   * wildcard, the local address of its connections to the peers is used.
    */
   readonly advertise?: string
   /**
-   * All config servers of a new cluster, this one included: 1, 3 or 5. With `join`: some of the
-   * running one.
+   * All config servers of a new cluster, including this one: 1, 3 or 5. With `join`, some servers of the running
+   * cluster.
    */
   readonly peers: readonly { readonly id: NodeId; readonly address: string }[]
-  /** An empty store has no vote and forms no cluster: it waits until it is added (P6). */
+  /** With an empty store, the server neither votes nor forms a cluster, and waits until it is added (P6). */
   readonly join?: boolean
   /**
-   * For groups formed while this server leads: members wanted, and timing; the rest of `params` is
-   * the defaults.
+   * The wanted number of members, and the timing, of groups that are formed while this server is the leader. Omitted
+   * fields of `params` take their defaults.
    */
   readonly wanted?: number
   readonly params?: Partial<Params>
   /** The id of the cluster that a restored replica came from. A new cluster then keeps its name (P8). */
   readonly restoredFrom?: string | undefined
-  /** The same on every config server. */
+  /** The election timing, which must be the same on every config server. */
   readonly election?: Partial<ElectionParams>
   readonly logger: Logger
-  /** What connects it to others. Default: WebSockets over TCP. */
+  /** The transport to other servers and to clients. Default: WebSockets over TCP. */
   readonly transport?: Transport | undefined
-  /** Who started it, for the words and buttons of its page. Default: somebody by hand. */
+  /** The supervisor of this server, which determines the advice and the buttons on its dashboard. Default: none. */
   readonly keeper?: Keeper | undefined
 }
 
-/** What `hostConfigServer` needs: a store that is open, and what connects it to others. */
+/** The options of `hostConfigServer`, which takes an open store. */
 export interface HostConfigServerOptions extends Omit<StartConfigServerOptions, 'dataDir'> {
-  /** Where the store is, to be told; undefined: nowhere on a disk. */
+  /** The directory of the store, or undefined if the store is not on a disk. */
   readonly dataDir?: string | undefined
   readonly store: RegisterStore
-  /** Highest version of the wire protocol that it speaks. Default: the newest. */
+  /** The highest wire protocol version that the server uses. Default: the newest. */
   readonly speaks?: number | undefined
 }
 
@@ -57,10 +57,10 @@ export type ConfigServerStopped = ServerStopped
 /** A config server that runs in this process. */
 export type RunningConfigServer = RunningServer
 
-/** A config server whose process its host can play. */
+/** A config server that its caller can pause, resume and crash. */
 export type HostedConfigServer = HostedServer
 
-/** What is wrong with the options, naming the field; undefined when a server may start. */
+/** Validates the options. Returns a message that names the invalid field, or undefined. */
 export function optionsProblem(o: Omit<StartConfigServerOptions, 'dataDir'>): string | undefined {
   const ids = o.peers.map((p) => p.id)
   const { wanted = DEFAULT_WANTED } = o

@@ -1,12 +1,12 @@
-// The cluster in the register of a config server that does not run. Each accepted value names it; all acceptors change it alike, so a
-// ballot still stands for one value.
+// Reads and changes the cluster id in the register of a stopped config server. Every accepted value contains the id.
+// All acceptors make the same change, so a ballot still identifies one value.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runtime/server'
 import type { RecoveredRegister } from '../core/io.js'
 import { entryOf, readAll, REMEDY, TABLE } from './register-store.js'
 
-/** undefined: no register is in this directory. Rejects with a StartupError that says why it cannot be used. */
+/** Returns undefined if the directory has no register. Rejects with a StartupError if the register cannot be used. */
 export async function openRegisterCluster(dir: string): Promise<StoredCluster | undefined> {
   const path = join(dir, 'register')
   if (!existsSync(path)) return undefined

@@ -1,6 +1,5 @@
-// The register of a config server on disk (PROTOCOL 1, 7): the promised ballot and the accepted
-// values, each with its own checksum. A damaged register is refused, because an acceptor that
-// forgets a promise could let two leaders in.
+// The register of a config server on disk (PROTOCOL 1, 7): the promised ballot and the accepted values, each with a
+// checksum. A corrupt register is rejected, because an acceptor that forgets a promise could allow two leaders.
 import { crc32 } from 'node:zlib'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,11 +16,11 @@ const FORMAT_VERSION = 1
 export const TABLE = 'register'
 const KEY_FORMAT = 'format'
 const KEY_PROMISED = 'promised'
-/** What a replica has in its directory. */
+/** The file that identifies a replica's data directory. */
 const REPLICA_STORE = 'replica.lmdb'
 const ACCEPTED_PREFIX = 'accepted/'
 
-/** First record of every register: whose store it is. */
+/** The first record of every register, which identifies its server and store. */
 interface Format {
   readonly kind: 'configsvc'
   readonly version: number
@@ -38,16 +37,13 @@ export interface RegisterStore {
   write(writes: readonly RegisterWrite[], durable: () => void): void
   /** Waits for queued writes and closes. */
   close(): Promise<void>
-  /**
-   * Ends as the death of its process would: what is not durable yet may be lost, and nothing is
-   * reported any more.
-   */
+  /** Simulates a crash: writes that are not durable yet may be lost, and no more callbacks run. */
   abandon(): Promise<void>
 }
 
 /**
- * Locks the directory, opens the register in it, formats it under a fresh storeId when it is empty,
- * and checks every record. Rejects with a StartupError that says what is wrong.
+ * Locks the directory, opens its register and verifies every record. An empty directory is initialized with a new
+ * storeId. Rejects with a StartupError that gives the reason.
  */
 export async function openRegisterStore(dir: string, id: NodeId): Promise<RegisterStore> {
   const lock = await lockDataDir(dir, `config server ${id}`)
@@ -60,7 +56,7 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
     let store: RegisterStore | undefined
     let refuse!: (error: StartupError) => void
     const failed = new Promise<never>((_, reject) => (refuse = reject))
-    // Once the store is open it tells of its failures by itself.
+    // Once the store is open, it reports failures through `onFailed`.
     failed.catch(() => undefined)
     const onFailure = (reason: string): void => {
       refuse(unusable(`store ${path} cannot be opened: ${reason}`))
@@ -100,7 +96,7 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
     recovered,
     onFailed: () => undefined,
     write: (writes, durable) => {
-      // Encoded now: what the core holds may move on before the transaction runs.
+      // The writes are encoded now, because the core's state may change before the transaction runs.
       const puts = writes.map(entryOf)
       const put = (): void => {
         if (!abandoned) for (const [key, value] of puts) table.put(key, value)
@@ -117,7 +113,7 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
   }
 }
 
-/** As `recover`; what lmdb itself finds damaged is told in our words. */
+/** Like `recover`, but converts lmdb's own corruption errors into a StartupError. */
 export function readAll(table: LmdbTable, path: string, id: NodeId | undefined): RecoveredRegister | undefined {
   try {
     return recover(table, path, id)
@@ -127,7 +123,10 @@ export function readAll(table: LmdbTable, path: string, id: NodeId | undefined):
   }
 }
 
-/** What is on the disk; undefined when the store was never formatted. `id`: whose it must be, if that is known. */
+/**
+ * Reads the register, or returns undefined if the store was never initialized. If `id` is given, the store must belong
+ * to that server.
+ */
 function recover(table: LmdbTable, path: string, id: NodeId | undefined): RecoveredRegister | undefined {
   const entries = [...table.range()]
   if (entries.length === 0) return undefined
@@ -135,7 +134,7 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
   if (format.kind !== 'configsvc' || format.version !== FORMAT_VERSION) {
     throw unusable(`store ${path} has another format (${format.kind}, version ${format.version})`)
   }
-  // Its promises were made under another name.
+  // The store's promises were made under another id.
   if (id !== undefined && format.id !== id)
     throw unusable(`store ${path} belongs to config server ${format.id}, not to ${id}`)
   const promised = table.get(KEY_PROMISED)
@@ -170,7 +169,7 @@ function sealed(value: object): Uint8Array {
   return bytes
 }
 
-/** What a schema of the shared words can do. */
+/** The part of a zod schema that is needed here. */
 interface Schema<T> {
   safeParse(value: unknown): { success: true; data: T } | { success: false; error: { message: string } }
 }
@@ -189,7 +188,7 @@ function open(bytes: Uint8Array | undefined, path: string, key: string): unknown
   return JSON.parse(Buffer.from(bytes.subarray(4)).toString('utf8'))
 }
 
-/** What to do about a damaged register. */
+/** The advice that is appended to errors about a corrupt register. */
 export const REMEDY =
   'This server must not vote with it. The other config servers go on as long as they are a majority: let a new one take its place ' +
   '("coppice configsvc replace")'

@@ -1,6 +1,6 @@
-// What an attempt at a new epoch is made of (PROTOCOL 2): its plan, what it yields, what resumes
-// it, and the loop that repeats a message until it is answered. An attempt is a generator; the
-// controller resumes it with messages, chosen values and time.
+// The building blocks of an attempt at a new epoch (PROTOCOL 2): its plan, its waits, its inputs, and the loop that
+// resends a message until it is answered. An attempt is a generator, which the controller resumes with messages, chosen
+// values and time.
 import type {
   Ballot,
   Cause,
@@ -20,25 +20,22 @@ import type { Mutate } from '../register/proposer.js'
 
 export interface AttemptPlan {
   readonly cause: Cause
-  /** Plain words: who asked or which member failed. */
+  /** A message that names the requester or the failed member. */
   readonly detail: string
-  /** Members it aims at, primary first. */
+  /** The intended members, primary first. */
   readonly next: readonly NodeId[]
-  /** Fewest members it may go on with; less than next.length only in a failover. */
+  /** The minimum number of members to continue with. Only a failover allows fewer than `next.length`. */
   readonly least: number
-  /**
-   * The group runs: new members learn before anything is stopped, and the epoch is drained before
-   * it is sealed.
-   */
+  /** The group is running: new members catch up before writes pause, and the epoch is drained before it is sealed. */
   readonly planned: boolean
   /**
-   * Too few members are left: spares copy the state while the group stands still. Given up when
-   * enough members are back.
+   * Too few members are left, so spares copy the state while the group is stalled. The attempt is abandoned if enough
+   * members return.
    */
   readonly bySpares?: boolean
-  /** Members the group should have from then on. */
+  /** The wanted number of members after this attempt. */
   readonly wanted: number
-  /** The operator's request it carries out; its result is chosen together with the activation. */
+  /** The operator request that this attempt carries out. The result is chosen together with the activation. */
   readonly adminId?: string
 }
 
@@ -49,11 +46,11 @@ export type AttemptResult =
       readonly reason: string
       /** Servers to leave out of the next attempt. */
       readonly failed: readonly NodeId[]
-      /** A failover had to go first; the plan itself may still be good. */
+      /** A failover took priority. The plan itself may still be valid. */
       readonly overtaken: boolean
     }
 
-/** Abandons: the next attempt leaves `failed` out. */
+/** The result of an abandoned attempt. The next attempt leaves out `failed`. */
 export function abandoned(
   reason: string,
   failed: readonly NodeId[] = [],
@@ -62,9 +59,9 @@ export function abandoned(
   return { kind: 'abandoned', reason, failed, overtaken }
 }
 
-/** What an attempt waits for. */
+/** The condition for which an attempt is waiting. */
 export type AttemptWait =
-  /** A new value of the register, made of the newest; resumed with `chosen`. */
+  /** A new register value, derived from the newest one. The attempt is resumed with `chosen`. */
   | { readonly kind: 'update'; readonly mutate: Mutate }
   /** Any message, or the time `until`. */
   | { readonly kind: 'input'; readonly until: Millis }
@@ -78,7 +75,7 @@ export type Step<T> = Generator<AttemptWait, T, AttemptInput>
 
 export type Stage = 'reserve' | 'prepare' | 'drain' | 'seal' | 'enter' | 'relinquish' | 'activate'
 
-/** What an attempt sees of its leader. */
+/** The parts of the leader that an attempt uses. */
 export interface AttemptEnv {
   readonly now: Millis
   readonly ballot: Ballot
@@ -86,21 +83,18 @@ export interface AttemptEnv {
   readonly leases: Leases
   readonly pauses: Pauses
   readonly out: Outbox
-  /** The attempt reached a stage; reported, and shown in `view`. */
+  /** Reports that the attempt has reached a stage, which `view` also shows. */
   stage(stage: Stage, fields: Readonly<Record<string, unknown>>): void
-  /** A member of prev turned out to lack what it had. */
+  /** Reports that a member of the previous epoch has lost data. */
   lostData(id: NodeId): void
   /**
-   * While the old epoch should still run: why it does not any more. While spares copy: why they
-   * need not.
+   * The reason to interrupt the attempt, if any: the old epoch has failed during preparation, or spares no longer need
+   * to copy the state.
    */
   interrupted(): string | undefined
 }
 
-/**
- * Proposes and waits until the value is chosen; never gives up by itself (a step-down drops the
- * attempt).
- */
+/** Proposes a value and waits until it is chosen. There is no timeout; a leader that steps down drops the attempt. */
 export function* choose(mutate: Mutate): Step<ConfigState | undefined> {
   let input = yield { kind: 'update', mutate }
   while (input.kind !== 'chosen') input = yield { kind: 'input', until: Infinity }
@@ -109,15 +103,15 @@ export function* choose(mutate: Mutate): Step<ConfigState | undefined> {
 
 export interface Repeated {
   readonly everyMs: number
-  /** What is still unanswered: said now and every `everyMs`. */
+  /** The unanswered messages, which are sent now and then every `everyMs`. */
   readonly pending: () => Iterable<readonly [NodeId, ConfigToReplica]>
   readonly onMessage: (from: NodeId, message: ReplicaToConfig) => void
-  /** Looked at after every input; also when `wakeAt` was reached. */
+  /** Checked after every input, and when `wakeAt` is reached. */
   readonly finished: () => boolean
   readonly wakeAt: () => Millis
 }
 
-/** Says what is pending again and again until finished: any message may be lost. */
+/** Resends the pending messages until `finished` returns true, because any message may be lost. */
 export function* repeatUntil(env: AttemptEnv, r: Repeated): Step<void> {
   let sayAt = env.now
   while (!r.finished()) {

@@ -1,24 +1,21 @@
-// DRAIN (PROTOCOL 2.2, planned changes): the next primary holds what clerks send it. Then the old
-// primary admits no more, commits what is in flight and seals itself, so that ENTER ships nothing.
-// The drain is bounded and safety does not depend on it: SEAL ends an epoch that was not drained.
+// DRAIN (PROTOCOL 2.2, planned changes). The next primary starts to buffer requests. Then the old primary stops
+// admitting, commits the entries in flight and seals itself, so that ENTER has nothing to transfer. The drain has a
+// timeout, and safety does not depend on it: SEAL ends an epoch that was not drained.
 import type { ConfigState, ConfigToReplica, Epoch, Millis, NodeId } from '@coppice/protocol'
 import { REPEAT_MS } from '../bounds.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import type { SealReply } from './seal.js'
 
-/** Part of T_fail for which the target is waited for, and for which the primary is. */
+/** The timeouts for the target and for the primary, as fractions of T_fail. */
 const TARGET_PART = 1 / 8
 const DRAIN_PART = 1 / 2
 
-/** Writes are stopped, or about to be, since then. */
+/** The result of a drain, with the time at which writes paused. */
 export interface Drained {
   readonly kind: 'drained'
   readonly since: Millis
-  /**
-   * The primary's answer: it is sealed where all is committed. Undefined: it was not drained in
-   * time, or may not lead.
-   */
+  /** The primary's answer, sealed with all entries committed. Undefined if it did not drain in time or cannot lead. */
   readonly sealed: SealReply | undefined
 }
 
@@ -40,7 +37,7 @@ export function* drain(
     group,
     attempt: tag,
     epoch: prev.epoch,
-    // It alone knows at once what is committed.
+    // Only the primary knows the commit index without delay.
     source: entryOf(prev, primary),
   }
   const learners = plan.next.filter((id) => !prev.members.includes(id))
@@ -52,7 +49,7 @@ export function* drain(
     return repeatUntil(env, {
       everyMs: REPEAT_MS,
       pending: () => {
-        // Said again to those that are drained, too: it is what keeps the drain up.
+        // Servers that have answered get the message again too, because a drain expires without it.
         const unsaid = whom.filter((id) => env.now > begunAt || !drained.has(id))
         return [...unsaid.map((id) => [id, message] as const), ...learners.map((id) => [id, learn] as const)]
       },
@@ -77,15 +74,12 @@ export function* drain(
     resume(env, plan, prev, r)
     return abandoned(interrupted, [], true)
   }
-  // What was committed last; it travels while the members are sealed.
+  // Learners fetch the last committed entries while the members are being sealed.
   for (const id of learners) env.out.send(id, learn)
   return { kind: 'drained', since, sealed }
 }
 
-/**
- * The attempt is given up: those that wait for its epoch need not wait until they notice by
- * themselves.
- */
+/** Notifies the servers that wait for an abandoned attempt, so that they resume before their own timeouts. */
 export function resume(env: AttemptEnv, plan: AttemptPlan, prev: ConfigState, r: Epoch): void {
   const waiting = new Set([plan.next[0]!, prev.members[0]!])
   for (const id of waiting) env.out.send(id, { kind: 'resume', group: prev.group, epoch: r })

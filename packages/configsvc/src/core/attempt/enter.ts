@@ -1,6 +1,6 @@
-// ENTER (PROTOCOL 2.4): every target brings its log to exactly `start`, makes the new epoch durable
-// and acknowledges. All must; a target that cannot, or would need long in a failover, is named so
-// that the next attempt leaves it out.
+// ENTER (PROTOCOL 2.4): every target brings its log to exactly `start`, makes the new epoch durable and acknowledges.
+// All targets must succeed. A target that fails, or that would delay a failover, is named so that the next attempt
+// leaves it out.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Params, ReplicaToConfig } from '@coppice/protocol'
 import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, REPEAT_MS } from '../bounds.js'
@@ -13,19 +13,19 @@ export type EnterMessage = Extract<ConfigToReplica, { kind: 'enter' }>
 export interface Entered {
   readonly kind: 'entered'
   readonly replies: ReadonlyMap<NodeId, EnterReply>
-  /** From the first ENTER to the ack of each. */
+  /** For each target, the time from the first ENTER to its acknowledgement. */
   readonly tookMs: ReadonlyMap<NodeId, Millis>
-  /** Who relinquished meanwhile. */
+  /** The servers that relinquished their leases meanwhile. */
   readonly released: ReadonlySet<NodeId>
 }
 
 /** How long a target is waited for. */
 export type Patience =
-  /** A failover that can do without it: writes are stopped. */
+  /** Writes are paused, and the failover can succeed without this target. */
   | 'brief'
-  /** An operator or a restore named it: it learned before, so it should be quick. */
+  /** An operator or a repair named the target. The target has caught up in advance, so it should be quick. */
   | 'normal'
-  /** Without it there are fewer than minReplicas: there is nothing better to do than to wait. */
+  /** Without the target there would be fewer than minReplicas members, so waiting is the only option. */
   | 'long'
 
 interface Target {
@@ -40,19 +40,19 @@ export function* enter(
   message: EnterMessage,
   patience: Patience,
   /**
-   * Members of prev whose processes are about to end: they need their leases no more and relinquish
-   * beside it (PROTOCOL 2.5).
+   * Members of the previous epoch that are shutting down. These members no longer need their leases, and relinquish
+   * them in parallel (PROTOCOL 2.5).
    */
   goingDown: readonly NodeId[],
-  /** Something better may turn up meanwhile. */
+  /** Whether to abandon the step when a better plan becomes possible. */
   isInterruptible: boolean,
 ): Step<Entered | (AttemptResult & { kind: 'abandoned' })> {
   const r: Epoch = message.epoch
   const begunAt = env.now
   const targets = new Map<NodeId, Target>()
   for (const { id } of message.members) {
-    // A target whose uncommitted end nobody else sealed cuts it off, and must not be accused of
-    // that when this attempt fails.
+    // A target may truncate uncommitted entries that the source does not have. That must not count as data loss if this
+    // attempt fails.
     env.detector.mayCut(message.prev, id, message.start)
     targets.set(id, { reply: undefined, answeredAt: env.now, bytes: -1, progressAt: env.now })
   }
@@ -62,7 +62,8 @@ export function* enter(
   const problems = (): [NodeId, string][] =>
     [...targets]
       .map(([id, t]): [NodeId, string | undefined] => {
-        // Known dead; one that was installing may be busy rebuilding its state.
+        // Silence counts only before the first reply, because a target that is installing may be busy rebuilding its
+        // state.
         if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'is silent']
         return [id, problem(env.now, t, patience, message.params)]
       })
@@ -78,7 +79,7 @@ export function* enter(
       if (reply.kind === 'relinquished' && reply.epoch >= r && goingDown.includes(from)) released.add(from)
       const t = targets.get(from)
       if (t === undefined || entered(t) || reply.kind !== 'enterReply') return
-      // An answer to another attempt says nothing about this one.
+      // A reply to another attempt does not count for this one.
       if (reply.epoch !== r || reply.checkpointId !== message.checkpointId) return
       t.answeredAt = env.now
       if (reply.bytes !== t.bytes || reply.how !== t.reply?.how) t.progressAt = env.now
@@ -109,7 +110,7 @@ export function* enter(
   }
 }
 
-/** The message as it is said again after `ms`: time goes on meanwhile. */
+/** The message for a retransmission after `ms`, with the log's time advanced accordingly. */
 function later(message: EnterMessage, ms: Millis): EnterMessage {
   const { time, params } = message
   if (time === undefined || ms === 0) return message
@@ -117,21 +118,19 @@ function later(message: EnterMessage, ms: Millis): EnterMessage {
   return { ...message, time: { ...time, elapsedMs } }
 }
 
-/** Why a target is not waited for any longer. */
+/** The reason to stop waiting for a target, if any. */
 function problem(now: number, t: Target, patience: Patience, params: Params): string | undefined {
   const { reply } = t
   if (reply?.ok === true) return undefined
   if (reply !== undefined && !reply.busy) return `refused to enter: ${reply.reason}`
-  // A copy of the whole state would stop all writes for its time: this target joins later,
-  // prepared.
+  // Writes would be paused for the whole state transfer, so this target joins later in a planned change.
   if (reply?.how === 'full' && patience === 'brief') return 'needs a full copy'
   const silence =
     patience === 'brief' ? params.failMs / 2 : patience === 'normal' ? 2 * params.failMs : 5 * params.failMs
-  // Who has brought a whole state says nothing while it loads that.
+  // A target that has received a whole state is silent while it loads that state.
   const loadingMs = reply?.how === 'full' && patience !== 'brief' ? reply.bytes / LOADED_BYTES_PER_MS : 0
   if (now - t.answeredAt >= silence + loadingMs) return 'did not answer ENTER'
-  // Writes are stopped meanwhile. Progress is seen a record at a time, so the largest one must have
-  // the time to arrive.
+  // Writes are paused meanwhile. Progress is visible only per record, so the timeout must allow for the largest record.
   const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : params.failMs + LARGEST_RECORD_MS
   return now - t.progressAt >= stuck ? 'makes no progress while it installs' : undefined
 }

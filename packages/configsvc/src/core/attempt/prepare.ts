@@ -1,10 +1,9 @@
-// PREPARE (PROTOCOL 2.2): while the old epoch runs, the targets are checked and new members learn
-// snapshot and log, so that ENTER ships little. Nothing is stopped yet: any failure abandons the
-// attempt and leaves the old epoch untouched.
+// PREPARE (PROTOCOL 2.2): while the old epoch runs, the targets are checked and new members fetch the snapshot and the
+// log, so that ENTER has little to transfer. Any failure abandons the attempt and leaves the old epoch untouched.
 //
-// A learner says itself that it has all there is, which under steady writes is a matter of chance:
-// something more is committed always. So learning is also watched in rounds, each up to what was
-// committed when it began (Raft, section 4.2.1): a short round is near enough.
+// A learner reports when it has caught up, but under steady writes that happens only by chance. Learning is therefore
+// also measured in rounds, each up to the commit index at its start (Raft, section 4.2.1). A learner with a short round
+// is close enough.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { CatchUp, ConfigState, ConfigToReplica, Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import {
@@ -19,7 +18,7 @@ import { lackOfRoom } from '../liveness/detector.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 
-/** What a new member was shipped before anything was stopped. */
+/** The data that a new member received before writes were paused. */
 export interface Learned {
   readonly how: CatchUp['how']
   readonly bytes: number
@@ -28,25 +27,25 @@ export interface Learned {
 
 interface Prepared {
   readonly kind: 'prepared'
-  /** By new member. */
+  /** One entry for each new member. */
   readonly learned: ReadonlyMap<NodeId, Learned>
 }
 
 interface Learner {
   ready: boolean
-  /** How long it took until it was. */
+  /** The time that the learner needed to become ready. */
   readyMs: Millis
   how: CatchUp['how']
   bytes: number
   nextIndex: number
   progressAt: number
   round: Round
-  /** The shortest round so far, ms, and how many since then were no shorter. */
+  /** The shortest round so far in ms, and the number of later rounds that were not shorter. */
   shortestMs: Millis
   noShorter: number
 }
 
-/** From what the learner had to what was committed when it began. */
+/** A round covers the entries from the learner's end of log to the commit index at the round's start. */
 interface Round {
   readonly begunAt: Millis
   readonly from: Index
@@ -64,13 +63,13 @@ export function* prepare(
     const full = prev.members.includes(id) ? undefined : lackOfRoom(env.detector, id)
     if (full !== undefined) return abandoned(`server ${id} ${full}`, [id])
   }
-  // D1: another machine gives other answers to the same operations. Found out at ENTER it would
-  // have stopped the group for nothing.
+  // D1: another state machine would give other results for the same operations. Detecting that only at ENTER would
+  // pause the group for nothing.
   const digest = prev.members.map((id) => env.detector.report(id)?.digest).find((d) => d !== undefined)
   for (const id of plan.next) {
     const report = env.detector.report(id)
     if (digest === undefined || report === undefined || prev.members.includes(id)) continue
-    // Its own state may go by an older version; the log takes it to the group's.
+    // The learner's state may use an older version; the log will switch it to the group's version.
     const has = report.versions ?? [report.digest]
     if (has.includes(digest)) continue
     return abandoned(`server ${id} runs state machine ${has.join(', ')}, the group runs ${digest}`, [id])
@@ -97,7 +96,7 @@ export function* prepare(
     pending: () => {
       const sources = sourcesOf(env, prev)
       const message = { kind: 'learn', group: prev.group, attempt: tag, epoch: prev.epoch } as const
-      // Those that are ready, too: they go on, so as not to fall behind while the others learn.
+      // Learners that are ready continue too, so that they do not fall behind while the others learn.
       const learn = [...learners.keys()].map((id, i) => {
         return [id, { ...message, source: entryOf(prev, sources[i % sources.length]!) }] as const
       })
@@ -107,7 +106,7 @@ export function* prepare(
       const learner = learners.get(from)
       if (learner === undefined || message.kind !== 'learnReply' || message.attempt !== tag) return
       if (message.state === 'failed') failure ??= abandoned(`server ${from} could not learn: ${message.reason}`, [from])
-      // It goes on learning while others do: time counts while there was need.
+      // The learner continues while others learn, but only the time until it was ready is recorded.
       if (!learner.ready) learner.readyMs = env.now - begunAt
       learner.ready ||= message.state === 'ready'
       if (message.bytes !== learner.bytes || message.nextIndex !== learner.nextIndex) learner.progressAt = env.now
@@ -140,8 +139,8 @@ export function* prepare(
 }
 
 /**
- * Whom learners bring their logs from, in turn: each ships to as few as can be. A backup has more
- * time than the primary; its commit follows within a message.
+ * The sources that are assigned to learners in turn, to spread the load. Backups are preferred because they are less
+ * busy than the primary, and their commit index lags by only one message.
  */
 function sourcesOf(env: AttemptEnv, prev: ConfigState): readonly NodeId[] {
   const [primary, ...backups] = prev.members
@@ -149,15 +148,15 @@ function sourcesOf(env: AttemptEnv, prev: ConfigState): readonly NodeId[] {
   return running.length > 0 ? running : [primary!]
 }
 
-/** Begins the next round if this one is over. Answers why the learner will never be near enough. */
+/** Starts the next round if the current one is complete. Returns a reason if the learner will never be close enough. */
 function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | undefined {
   const { round, nextIndex } = l
   const begin = (): void => {
     l.round = { begunAt: env.now, from: nextIndex, to: env.detector.committed(prev.epoch) }
   }
-  // The first answer, or one of a log that was cut back; or nobody reported a commit index yet.
+  // The round restarts on the first reply, after a truncation, and while no commit index has been reported.
   if (nextIndex < round.from || round.to === 0) begin()
-  // What it had may be the end of another history, unless it goes on from there.
+  // The learner's old entries may belong to another history, so they count only once it has appended to them.
   if (nextIndex <= l.round.from || nextIndex < l.round.to) return undefined
   const tookMs = env.now - round.begunAt
   begin()
@@ -166,8 +165,8 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   l.noShorter = tookMs < l.shortestMs ? 0 : l.noShorter + 1
   l.shortestMs = Math.min(l.shortestMs, tookMs)
   if (l.noShorter < LONGER_ROUNDS) return undefined
-  // It will not come any nearer. ENTER ships what a round ships, with all writes stopped: as long
-  // as clerks can well wait.
+  // The learner gets no closer. ENTER will transfer one round's worth with writes paused, which is acceptable if clerks
+  // can wait that long.
   l.ready ||= tookMs <= MAX_ROUND_FACTOR * prev.params.failMs
   return l.ready
     ? undefined

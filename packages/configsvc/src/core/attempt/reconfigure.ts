@@ -1,6 +1,5 @@
-// One attempt at a new epoch, through the steps of PROTOCOL 2 in their order: RESERVE, PREPARE,
-// DRAIN, SEAL, ENTER, RELINQUISH, ACTIVATE. It ends activated or abandoned. Once its activation is
-// proposed, it cannot be abandoned any more.
+// One attempt at a new epoch, through the steps of PROTOCOL 2: RESERVE, PREPARE, DRAIN, SEAL, ENTER, RELINQUISH,
+// ACTIVATE. An attempt is either activated or abandoned, and cannot be abandoned once its activation has been proposed.
 import { GENESIS_LINEAGE, GENESIS_NEXT, MAX_ADMIN_RESULTS, configurationOf } from '@coppice/protocol'
 import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId } from '@coppice/protocol'
 import { MAX_HISTORY } from '../bounds.js'
@@ -16,7 +15,7 @@ import { outlast, relinquish } from './relinquish.js'
 import { seal, sealedByDrain } from './seal.js'
 import type { SealReply } from './seal.js'
 
-/** Where the new epoch begins, and from whom its members get what they miss. */
+/** The start of the new epoch, and the sources from which its members fetch missing entries. */
 interface Beginning {
   readonly start: Index
   readonly lineage: Lineage
@@ -36,7 +35,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const r = prev.reservedEpoch
   const checkpointId = `e${r}-b${env.ballot.round}-${env.ballot.node.slice(0, 32)}`
 
-  // 2 PREPARE: nothing is stopped yet.
+  // 2 PREPARE: writes continue.
   let learned: ReadonlyMap<NodeId, Learned> = new Map()
   let stoppedAt = env.now
   let answer: SealReply | undefined
@@ -44,7 +43,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     const prepared = yield* prepare(env, plan, prev, r, checkpointId)
     if (prepared.kind === 'abandoned') return prepared
     learned = prepared.learned
-    // A planned change drains first, so that nobody has to wait.
+    // A planned change drains first, to keep the write pause short.
     const drained = yield* drain(env, plan, prev, r, checkpointId)
     if (drained.kind === 'abandoned') return drained
     stoppedAt = drained.since
@@ -63,7 +62,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const { next, start, shippers } = begun
   if (losesRestoredState(prev, start))
     return abandoned(`group ${prev.group} starts from a backup, so its first primary must be the restored replica`)
-  // Where ENTER changes marks only.
+  // In this case ENTER changes only metadata.
   const isShort = next.every((id) => shippers.some((shipper) => shipper.id === id))
   const outlasted = isShort ? yield* outlast(env, prev, r, next) : []
 
@@ -84,7 +83,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     ...(begun.time === undefined ? {} : { time: begun.time }),
   }
   const goingDown = plan.cause === 'leave' ? prev.members.filter((id) => !next.includes(id)) : []
-  // Nobody waits for a group that has not begun.
+  // A group that has not started has no writes to delay.
   const patience = prev.epoch === 0 && start > GENESIS_NEXT ? 'long' : patienceFor(plan, next)
   const entered = yield* enter(env, message, patience, goingDown, plan.bySpares === true)
   if (entered.kind === 'abandoned') return giveUp(entered)
@@ -92,7 +91,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   // 5 RELINQUISH: from here on the old epoch gets no lease.
   yield* relinquish(env, prev, r, [...next, ...outlasted, ...entered.released])
 
-  // 6 ACTIVATE: proposed once, repeated by the proposer until it is chosen; there is no way back.
+  // 6 ACTIVATE: the proposer repeats the proposal until it is chosen, and it cannot be withdrawn.
   env.stage('activate', { epoch: r })
   const summary = summaryOf(plan, r, next, start, learned, entered)
   const chosen = yield* choose((s) => activation(s, prev, r, start, checkpointId, summary, plan))
@@ -100,7 +99,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
 
   env.pauses.activated(chosen)
 
-  // 7 Pushed at once; every later grant and answer carries it again.
+  // 7 The activation is sent at once. Every later grant and answer repeats it.
   const configuration = configurationOf(chosen)
   for (const id of next) {
     env.out.send(id, { kind: 'activate', group: prev.group, configuration })
@@ -112,20 +111,23 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     env.pauses.granted(env.now, r)
     env.out.send(id, { kind: 'grant', group: prev.group, epoch: r, nonce, configuration })
   }
-  // Whoever is a member no longer tells those that still ask it where to go.
+  // Former members need the new configuration to redirect their clients.
   for (const id of prev.members)
     if (!next.includes(id)) env.out.send(id, { kind: 'activate', group: prev.group, configuration })
   return { kind: 'activated', state: chosen }
 }
 
-/** They are not when the group ended meanwhile: then its epoch is 0, as before it began. */
+/**
+ * False if the group was removed meanwhile. The epoch does not show that, because it is 0 both before the start and
+ * after the removal.
+ */
 function areRegistered({ servers }: ConfigState, ids: readonly NodeId[]): boolean {
   return ids.every((id) => servers.some((s) => s.id === id))
 }
 
 /**
- * P7: epoch 1 begins at genesis, where every store is, or where the state ends that was restored from a
- * backup: all members bring that before they enter.
+ * P7: the first epoch starts at genesis, or at the end of a state that was restored from a backup. All members fetch
+ * that state before they enter.
  */
 function bootstrap(env: AttemptEnv, plan: AttemptPlan): Beginning {
   const { digest = '', nextIndex: start = GENESIS_NEXT } = env.detector.report(plan.next[0]!) ?? {}
@@ -139,7 +141,7 @@ function* sealPrevious(
   plan: AttemptPlan,
   prev: ConfigState,
   r: Epoch,
-  /** Of the primary, drained. */
+  /** The answer of the drained primary. */
   drained: SealReply | undefined,
 ): Step<Beginning | (AttemptResult & { kind: 'abandoned' })> {
   env.stage('seal', { epoch: r, prev: prev.epoch, members: prev.members })
@@ -148,11 +150,10 @@ function* sealPrevious(
   if (sealed.kind === 'abandoned') return sealed
   const unfit = plan.next.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))
-  // A member that is not known dead but did not answer joins later, if the failover can do without
-  // it.
+  // A member that did not answer but is not known to be dead joins later, if the failover can succeed without it.
   const answered = able.filter((id) => sealed.fit.includes(id))
   const targets = plan.cause === 'failover' && answered.length >= plan.least ? answered : able
-  // Amnesia or lost data: it may come back later as a new member, never as an old one.
+  // A server that has lost its store or its data can return only as a new member.
   if (targets.length < plan.least) return abandoned(`${unfit.join(', ')} has lost data`, unfit)
   const next = plan.cause === 'failover' ? failoverOrder(prev, targets, sealed.fit) : targets
   const { answer, shippers, time } = sealed
@@ -160,8 +161,8 @@ function* sealPrevious(
 }
 
 /**
- * The old primary if it answered, else the member that has most; then who answered, then who did
- * not yet.
+ * The primary is the old one if it answered, otherwise the member with the longest log. Members that answered come
+ * next, and the others last.
  */
 function failoverOrder(prev: ConfigState, targets: readonly NodeId[], fit: readonly NodeId[]): NodeId[] {
   const old = prev.members[0]!
@@ -176,7 +177,7 @@ function patienceFor(plan: AttemptPlan, next: readonly NodeId[]): Patience {
   return next.length > plan.least ? 'brief' : 'long'
 }
 
-/** The value that activates r, or nothing when the register moved on without us. */
+/** The value that activates epoch r, or undefined if the register has changed in a way that forbids it. */
 function activation(
   s: ConfigState,
   prev: ConfigState,

@@ -1,11 +1,10 @@
-// RELINQUISH (PROTOCOL 2.5): the leases of the old epoch end. Those of members that are dead end by
-// themselves, in their time (L4).
+// RELINQUISH (PROTOCOL 2.5): the leases of the old epoch end. The leases of dead members must expire (L4).
 import type { ConfigState, Epoch, Millis, NodeId } from '@coppice/protocol'
 import { ENTER_MS, REPEAT_MS } from '../bounds.js'
 import { repeatUntil } from './attempt.js'
 import type { AttemptEnv, Step } from './attempt.js'
 
-/** PROTOCOL 2.5 and L4: returns when no member of prev can hold a lease of prev any more. */
+/** PROTOCOL 2.5 and L4: returns when no member can hold a lease of the previous epoch any more. */
 export function* relinquish(env: AttemptEnv, prev: ConfigState, r: Epoch, done: readonly NodeId[]): Step<void> {
   env.leases.closed = true // L2: no grant at or past RELINQUISH
   env.stage('relinquish', { epoch: r })
@@ -21,13 +20,12 @@ export function* relinquish(env: AttemptEnv, prev: ConfigState, r: Epoch, done: 
 }
 
 /**
- * Before ENTER: waits until the leases of dead members are nearly over. They must be waited for in any
- * case, and the others answer reads under theirs until they enter. Answers who is back and has
- * relinquished.
+ * Delays ENTER until the leases of dead members have nearly expired. That wait is needed in any case, and the other
+ * members serve reads until they enter. Returns the members that came back and relinquished.
  */
 export function* outlast(env: AttemptEnv, prev: ConfigState, r: Epoch, next: readonly NodeId[]): Step<NodeId[]> {
   const dead = prev.members.filter((id) => !next.includes(id) && env.detector.silent(env.now, id))
-  // As it is now: one that lives behind a proxy renews its lease.
+  // The expiry is recomputed each time, because a member that is alive behind a proxy renews its lease.
   const until = Math.max(-Infinity, ...dead.map((id) => env.leases.overAt(id, prev.params))) - ENTER_MS
   const back = new Set<NodeId>()
   yield* askToRelinquish(env, prev, r, dead, back, {
@@ -37,7 +35,7 @@ export function* outlast(env: AttemptEnv, prev: ConfigState, r: Epoch, next: rea
   return [...back]
 }
 
-/** Those of `ids` that have relinquished are added to `released`. */
+/** Adds the servers in `ids` to `released` as they relinquish. */
 function askToRelinquish(
   env: AttemptEnv,
   prev: ConfigState,

@@ -17,21 +17,21 @@ export interface Sealed {
   readonly source: NodeId
   readonly answer: SealReply
   /**
-   * Sealed members whose logs end where the source's ends, the source first: each can ship [base,
+   * The sealed members whose logs end at the same index as the source's, with the source first. Each can supply [base,
    * start).
    */
   readonly shippers: readonly { readonly id: NodeId; readonly base: Index }[]
   /** Members that answered and may be part of the next epoch, best first. */
   readonly fit: readonly NodeId[]
-  /** Members that answered with amnesia or lost data. */
+  /** Members whose answers show that they have lost their epoch or their data. */
   readonly unfit: readonly NodeId[]
   readonly time: EnterMessage['time']
 }
 
 /**
- * What the drained primary's answer alone says (PROTOCOL 2.3: one answer is enough): nobody else
- * proposes in prev and all it proposed is committed, so no member has more, and who has less is
- * shipped it. Undefined: it is not fit to be the source, so the others are asked.
+ * Derives the seal from the drained primary's answer alone (PROTOCOL 2.3). Only that primary proposes in the previous
+ * epoch and all its proposals are committed, so no member has more, and members with less fetch the rest. Returns
+ * undefined if the primary cannot be the source; the other members are then asked.
  */
 export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealReply): Sealed | undefined {
   const source = prev.members[0]!
@@ -44,8 +44,8 @@ export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealRe
 }
 
 /**
- * `next`: members aimed at. Those of prev among them must enter anyway, so they are waited for
- * longer than the others. `least`: fewer cannot go on.
+ * `next` lists the intended members. The leader waits longer for those that are in the previous epoch, because they
+ * must enter anyway. `least` is the minimum number of members.
  */
 export function* seal(
   env: AttemptEnv,
@@ -78,9 +78,9 @@ export function* seal(
     },
     finished: () => {
       if (overtakenBy !== undefined || env.now >= giveUpAt) return true
-      // PROTOCOL 2.3: every member not known dead is waited for, at most sealWaitMs; one of the
-      // next epoch longer, because a source chosen without its answer could make it cut its log and
-      // rebuild its state.
+      // PROTOCOL 2.3: the leader waits up to sealWaitMs for every member that is not known to be dead. It waits longer
+      // for members of the next epoch, because a source chosen without their answers could force them to truncate and
+      // rebuild.
       const waited = prev.members.every((id) => {
         const untilAt = next.includes(id) ? nextOverAt : overAt
         return answers.get(id)?.ok === true || env.detector.silent(env.now, id) || env.now >= untilAt
@@ -89,7 +89,7 @@ export function* seal(
     },
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
   })
-  // Another attempt got further than this one: its number is higher, so ours cannot end well.
+  // An attempt with a higher number has made more progress, so this one cannot succeed.
   if (overtakenBy !== undefined) return abandoned(`${overtakenBy} is sealed for a later epoch already`)
   const fit = ranked(env, prev, answers)
   const unfit = [...answers.keys()].filter((id) => !fit.includes(id))
@@ -108,8 +108,8 @@ export function* seal(
 }
 
 /**
- * After an outage of all the first that is back cannot say alone how long it was (vouched-time.ts).
- * Nothing is lost by waiting for as many as must enter anyway.
+ * After an outage of all members, the first one to return cannot determine its length alone (vouched-time.ts). Waiting
+ * for as many members as must enter anyway costs nothing.
  */
 function canTellTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): boolean {
   const wasAway = ({ time }: SealReply): boolean => time !== undefined && time.keptMs > time.sureMs
@@ -117,16 +117,16 @@ function canTellTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): bo
 }
 
 /**
- * An answer that is no mere refusal of the moment: taken, but not fit; or its durable epoch is
- * below prev.
+ * Whether an answer shows a permanent loss and not a temporary rejection: the member accepted the seal but is unfit, or
+ * its durable epoch is below the previous one.
  */
 function hasLost(prev: ConfigState, answer: SealReply): boolean {
   return answer.ok || answer.ownEpoch < prev.epoch
 }
 
 /**
- * Members that may be a source, the greatest (last epoch, next) first; members of prev keep their
- * order among equals.
+ * The members that may be a source, by descending (last epoch, next index). Ties keep their order in the previous
+ * epoch.
  */
 function ranked(env: AttemptEnv, prev: ConfigState, answers: ReadonlyMap<NodeId, SealReply>): NodeId[] {
   const committed = Math.max(0, ...[...answers.values()].filter((a) => a.ok).map((a) => a.commitIndex))

@@ -1,18 +1,18 @@
-// What the members of an epoch say together of the log's time when it ends (PROTOCOL 6, time goes
-// on while nobody leads). One clock that ran all the while is believed alone; what machines' clocks
-// say of the time when no process ran, only where a majority says so.
+// Combines the members' estimates of the log's time at the end of an epoch (PROTOCOL 6; time continues while there is
+// no primary). The clock of one process that ran throughout is trusted alone. Host clocks, which cover periods without
+// a process, count only if a majority agrees.
 import { epochAt } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import type { EnterMessage } from './enter.js'
 import type { SealReply } from './seal.js'
 
-/** An answer to SEAL, and when it came. */
+/** An answer to SEAL, with its arrival time. */
 export interface HeardReply {
   readonly answer: SealReply
   readonly at: Millis
 }
 
-/** The log's time by one member's count, and the word it counts from. */
+/** One member's estimate of the log's time, and the primary's timestamp on which it is based. */
 interface Counted {
   readonly elapsedMs: Millis
   readonly wordMs: Millis
@@ -21,8 +21,8 @@ interface Counted {
 const latestFirst = (a: Counted, b: Counted): number => b.elapsedMs - a.elapsedMs
 
 /**
- * The log's time and true time now, each at the least, where `source` ends; undefined: nobody can
- * say, and the log's time stands still.
+ * Lower bounds for the log's time and for true time now, at the end of the log of `source`. Undefined if no member can
+ * estimate them; the log's time then does not advance.
  */
 export function vouchedTime(
   prev: ConfigState,
@@ -37,8 +37,8 @@ export function vouchedTime(
   for (const id of prev.members) {
     const heard = answers.get(id)
     const time = heard?.answer.time
-    // Time may have stood still before the newest epoch that has entries: whoever did not hear of
-    // its primary knows nothing of that.
+    // Time may have stalled before the newest epoch with entries. A member that never received a message from that
+    // epoch's primary cannot know this.
     if (heard?.answer.ok !== true || time === undefined || time.epoch < newest) continue
     const since = (now - heard.at) / (1 + prev.params.drift)
     sure.push({ elapsedMs: time.sureMs + since, wordMs: time.sureWordMs })

@@ -1,7 +1,6 @@
-// Decides whether the primary should move to the zone that most writes come from. A zone must be
-// far ahead in each part of a window. The primary then stays for a while, and longer where an
-// operator put it. Nothing of this is stored: a new leader waits as if the latest change had just
-// happened.
+// Decides whether the primary should move to the zone with the most writes. A zone must be far ahead in each part of a
+// window. The primary then stays for a while, and longer if an operator chose it. None of this is stored: a new leader
+// waits as if the last change had just happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
 import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'
@@ -11,24 +10,21 @@ type Counts = ReadonlyMap<string, number>
 
 export interface Favoured {
   readonly to: NodeId
-  /** Plain words, for the history of epochs. */
+  /** A message for the history of epochs. */
   readonly detail: string
 }
 
 export class PrimaryAffinity {
-  /** Nothing is proposed before. */
+  /** No handover is proposed before this time. */
   #restUntil: Millis
-  /**
-   * What the primary of the chosen epoch counted since it leads; undefined: it has told nothing
-   * yet.
-   */
+  /** The totals that the current primary has reported, or undefined before its first report. */
   #newest: Counts | undefined
-  /** Where the part that is under way began. */
+  /** The time and the totals at the start of the current part. */
   #from: { readonly at: Millis; readonly counts: Counts } | undefined
-  /** Operations by zone in the newest whole parts. */
+  /** Operations by zone, in the newest complete parts. */
   #parts: Counts[] = []
 
-  /** This server was elected. */
+  /** Created when this server is elected. */
   constructor(now: Millis, chosen: ConfigState) {
     const { pauseMs, operatorMs } = chosen.params.affinity
     this.#restUntil = now + (chosenByOperator(chosen) ? Math.max(pauseMs, operatorMs) : pauseMs)
@@ -37,7 +33,7 @@ export class PrimaryAffinity {
   onReport(now: Millis, { server, epoch, leading, writes }: Report, chosen: ConfigState): void {
     if (chosen.params.affinity.mode === 'off') return this.#forget()
     if (writes === undefined || !leading || epoch !== chosen.epoch || server.id !== chosen.members[0]) return
-    // A report may be overtaken by a later one; counts only grow.
+    // Reports can arrive out of order, and the totals only grow.
     const counts = new Map(this.#newest)
     for (const { zone, operations } of writes) counts.set(zone, Math.max(operations, counts.get(zone) ?? 0))
     this.#newest = counts
@@ -49,14 +45,11 @@ export class PrimaryAffinity {
     this.#from = { at: now, counts }
   }
 
-  /**
-   * The member that should lead instead; undefined: all is well as it is, or it is too early to
-   * say.
-   */
+  /** The member that should become the primary, or undefined if no change is needed or it is too early to decide. */
   favoured(now: Millis, chosen: ConfigState, detector: Detector): Favoured | undefined {
     if (chosen.params.affinity.mode === 'off' || now < this.#restUntil || this.#parts.length < AFFINITY_PARTS)
       return undefined
-    // Everybody must take part in the change.
+    // All members must take part in the change.
     if (!chosen.members.every((id) => near(now, chosen, detector, id))) return undefined
     const zoneById = new Map(chosen.servers.map(({ id, zone }) => [id, zone ?? '']))
     const [primary, ...backups] = chosen.members
@@ -70,12 +63,12 @@ export class PrimaryAffinity {
     return { to, detail }
   }
 
-  /** A hand-over is tried; whatever comes of it, the next one waits. */
+  /** Records the start of a handover. The next one is delayed whether or not this one succeeds. */
   begun(now: Millis, chosen: ConfigState): void {
     this.#rest(now + chosen.params.affinity.pauseMs)
   }
 
-  /** An epoch was activated: its primary counts from nothing. */
+  /** Resets the totals, because the primary of a new epoch counts from zero. */
   activated(now: Millis, chosen: ConfigState): void {
     this.#forget()
     if (chosen.history.at(-1)?.cause === 'operator') this.operatorChose(now, chosen)
@@ -107,17 +100,14 @@ export class PrimaryAffinity {
   }
 }
 
-/** An operator named the primary, and it leads since. */
+/** Whether an operator chose the current primary. */
 function chosenByOperator({ history, members }: ConfigState): boolean {
   for (let i = history.length - 1; i >= 0 && history[i]!.members[0] === members[0]; i--)
     if (history[i]!.cause === 'operator') return true
   return false
 }
 
-/**
- * It is well and serves the chosen epoch; what is committed it has, for that is what committed
- * means.
- */
+/** Whether a member is healthy and serves the chosen epoch. Such a member has every committed entry. */
 function near(now: Millis, chosen: ConfigState, detector: Detector, id: NodeId): boolean {
   const report = detector.freshReport(now, id)
   if (report === undefined || unwell(detector, now, id) !== undefined || report.trouble !== undefined) return false

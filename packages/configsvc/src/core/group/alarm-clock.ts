@@ -1,5 +1,5 @@
-// When the leader looks at its groups again. Most of many rest: such a group is left alone until something
-// is said of it, or a process that hosts it falls silent.
+// Schedules the leader's work on its groups. Most groups of a large cluster are quiescent, and are skipped until a
+// message concerns them or one of their processes falls silent.
 import type { GroupName, Millis, StoreId } from '@coppice/protocol'
 import type { GroupController } from './controller.js'
 import type { Processes, Voucher } from '../liveness/processes.js'
@@ -8,11 +8,11 @@ export class AlarmClock {
   readonly #controllerByGroup: ReadonlyMap<GroupName, GroupController>
   readonly #processes: Processes
   /**
-   * Groups that do not rest, and when each wants to be looked after. It is found out anew once something has happened to
-   * the group, or it was looked after: only then it may rest.
+   * The active groups, with the time at which each needs attention. The time is recomputed after an event or a tick,
+   * and only then can the group become quiescent.
    */
   readonly #wakeAtByGroup = new Map<GroupName, Millis | 'touched' | 'looked after'>()
-  /** Of each process that speaks for groups at rest what is asked of it most. */
+  /** For each process that hosts quiescent groups, the strictest liveness requirement among them. */
   readonly #voucherByProcess = new Map<StoreId, Voucher>()
 
   constructor(controllerByGroup: ReadonlyMap<GroupName, GroupController>, processes: Processes) {
@@ -20,12 +20,12 @@ export class AlarmClock {
     this.#processes = processes
   }
 
-  /** Something has happened to this group, or it is new. */
+  /** Wakes a group that is new or has had an event. */
   touch(group: GroupName): void {
     if (this.#controllerByGroup.has(group)) this.#wakeAtByGroup.set(group, 'touched')
   }
 
-  /** Something has happened that may matter to all. */
+  /** Wakes all groups. */
   touchAll(): void {
     this.#voucherByProcess.clear()
     for (const group of this.#controllerByGroup.keys()) this.#wakeAtByGroup.set(group, 'touched')
@@ -46,16 +46,16 @@ export class AlarmClock {
     return Math.min(at, this.#restUntil)
   }
 
-  /** Groups to look after now. */
+  /** The groups that need a tick now. */
   awake(now: Millis): readonly GroupController[] {
-    // Whose process is silent is found out group by group.
+    // Each group determines separately whether one of its processes is silent.
     if (now >= this.#restUntil) this.touchAll()
     const groups = [...this.#wakeAtByGroup.keys()]
     for (const group of groups) this.#wakeAtByGroup.set(group, 'looked after')
     return groups.map((group) => this.#controllerByGroup.get(group)!)
   }
 
-  /** No group at rest needs anything before. */
+  /** The earliest time at which a quiescent group needs attention. */
   get #restUntil(): Millis {
     let until = Infinity
     for (const voucher of this.#voucherByProcess.values()) until = Math.min(until, this.#silentAt(voucher))
@@ -66,7 +66,7 @@ export class AlarmClock {
     return this.#processes.vouchedAt(process, reportedAt) + failMs
   }
 
-  /** Lets a group rest if its processes speak. Answers whether. */
+  /** Lets a group sleep if its processes are alive, and returns whether it does. */
   #lay(vouchers: readonly Voucher[] | undefined, now: Millis): boolean {
     if (vouchers === undefined || vouchers.some((v) => this.#silentAt(v) <= now)) return false
     for (const { process, reportedAt, failMs } of vouchers) {

@@ -1,6 +1,6 @@
-// The controller of one group, alive while its server leads (PROTOCOL 2). It watches the members,
-// decides when a new epoch is needed, and runs one attempt at a time. It stores nothing: a new
-// leader begins from the register and from the members' reports.
+// The controller of one group, which exists while its server is the leader (PROTOCOL 2). It monitors the members,
+// decides when a new epoch is needed, and runs one attempt at a time. It stores nothing: a new leader starts from the
+// register and the members' reports.
 import { backoffMs, configurationOf, firstStoreOf, unreachable } from '@coppice/protocol'
 import type {
   AdminResult,
@@ -78,23 +78,23 @@ export interface ControllerHost {
 
 interface Running {
   readonly plan: AttemptPlan
-  /** Members of the epoch before. */
+  /** The members of the previous epoch. */
   readonly members: readonly NodeId[]
   readonly steps: Step<AttemptResult>
   readonly begunAt: Millis
   stage: Stage
-  /** What the attempt waits for; undefined while a proposal of its own is in flight. */
+  /** The deadline of the attempt's current wait, or undefined while its proposal is in flight. */
   until: Millis | undefined
 }
 
 export class GroupController {
   readonly leases: Leases
   readonly detector: Detector
-  /** What an operator should know about this group; '' when all is well. */
+  /** A notice for the operator, or '' if the group is healthy. */
   note = ''
   readonly #host: ControllerHost
   readonly #pauses = new Pauses()
-  /** Stores that may not register, and when that was told last. */
+  /** Stores whose registration was rejected, with the time at which that was last logged. */
   readonly #strangers = new Map<string, Millis>()
   readonly #measured = new MeasuredLines()
   readonly #distrust = new RejoinBackoff()
@@ -108,7 +108,7 @@ export class GroupController {
   /** Members left out of failovers since the last activation. */
   readonly #leftOut = new Set<NodeId>()
   #retryAt: Millis = 0
-  /** When servers that were not heard in this term are asked again: one word may be lost. */
+  /** When to contact again the servers that have not reported in this term, in case the first message was lost. */
   #greetAt: Millis
   #failures = 0
   #tooFewSince: Millis | undefined
@@ -133,7 +133,10 @@ export class GroupController {
     return Math.min(planAt, this.#measured.dueAt, ...deaths)
   }
 
-  /** Who speaks for its servers while nothing happens in the group and nothing is to be done; undefined: something is. */
+  /**
+   * The processes that prove the liveness of this group's servers while it is quiescent, or undefined if the group has
+   * work to do.
+   */
   get vouchers(): readonly Voucher[] | undefined {
     const { now, chosen } = this.#host
     if (this.#running !== undefined || this.#planAgainAt !== Infinity || this.#operators.head !== undefined)
@@ -143,12 +146,12 @@ export class GroupController {
     return vouchers.length === chosen.servers.length ? vouchers : undefined
   }
 
-  /** Nobody serves the group any more, and its name is not used again. */
+  /** Whether the group has been removed. The name is never reused. */
   get hasEnded(): boolean {
     return hasEnded(this.#host.chosen)
   }
 
-  /** How the group stands. */
+  /** The group's statistics. */
   get figures(): GroupFigures {
     const { now, chosen } = this.#host
     const { epoch, wanted, members, servers } = chosen
@@ -192,25 +195,22 @@ export class GroupController {
     if (this.#running === undefined && this.#measured.isDue(now)) this.#update((s) => s)
   }
 
-  /** PROTOCOL 2: after its own stall the detector counts anew. */
+  /** PROTOCOL 2: the detector restarts its timers after the leader itself has stalled. */
   onStall(sleptMs: Millis): boolean {
     if (sleptMs <= this.#host.chosen.params.failMs / 4) return false
     this.detector.countAnew(this.#host.now)
     return true
   }
 
-  /**
-   * P6: a server that is not heard may know only config servers that are gone; it is told who
-   * leads.
-   */
+  /** P6: announces this leader to silent servers, which may know only config servers that no longer exist. */
   callSilent(): void {
     for (const { id } of this.#host.chosen.servers)
       if (!this.detector.alive(this.#host.now, id)) this.#sayAnswer(id, '', 'it was not heard')
   }
 
   /**
-   * Its process seems to be dead, so nobody waits for T_fail. That is a reason for a new epoch, and proves
-   * nothing: what it was granted is waited for as always (L4).
+   * The server's process appears to be dead, so the failover starts without waiting for T_fail. This proves nothing, so
+   * its lease must still expire (L4).
    */
   onServerGone(server: ServerStore): void {
     if (!this.#isIn(server) || !this.detector.onGone(this.#host.now, server.id)) return
@@ -222,8 +222,7 @@ export class GroupController {
   onMessage(from: Sender, message: ReplicaToConfig): void {
     if (message.kind === 'report') return this.#onReport(from, message)
     const entry = this.#host.chosen.servers.find((s) => s.id === from.id)
-    // Only the registered store speaks for its id; another one under the same id knows nothing of
-    // what was asked.
+    // Only the registered store counts for its id. Another store with the same id never received the requests.
     if (entry?.storeId !== from.storeId) return
     this.detector.onHeard(this.#host.now, from.id)
     if (this.#running !== undefined && this.#running.until !== undefined)
@@ -237,12 +236,12 @@ export class GroupController {
     return this.#host.chosen.servers.some((s) => s.id === id && firstStoreOf(s.storeId) === first)
   }
 
-  /** Whether this very server is registered. */
+  /** Whether this server is registered with this store. */
   knows({ id, storeId }: ServerStore): boolean {
     return this.#host.chosen.servers.some((s) => s.id === id && s.storeId === storeId)
   }
 
-  /** Whether a server with this id speaks here that is another one than the one with this store. */
+  /** Whether a live server with this id and another store is registered in this group. */
   hearsOther(id: NodeId, storeId: StoreId): boolean {
     const { now, chosen } = this.#host
     const entry = chosen.servers.find((s) => s.id === id)
@@ -268,7 +267,7 @@ export class GroupController {
     const registration = registrationOf(chosen, report, this.#running !== undefined)
     switch (registration.kind) {
       case 'refused':
-        // A stranger under a known name is told why, and counts for nothing.
+        // An unknown store with a registered id receives the reason, and is otherwise ignored.
         this.#noteStranger(report.server, registration.reason)
         return this.#sayAnswer(from.id, report.nonce, registration.reason)
       case 'register':
@@ -291,7 +290,7 @@ export class GroupController {
     if (report.leaving === true) this.#maybeLetGo(from.id)
   }
 
-  /** Now and then, as long as it tries: an operator has to see to it. */
+  /** Logs the rejection periodically for as long as the server retries, because an operator must intervene. */
   #noteStranger({ id, storeId, address }: Report['server'], reason: string): void {
     const { now, chosen, out } = this.#host
     if (now < (this.#strangers.get(storeId) ?? -Infinity) + TELL_STRANGER_MS) return
@@ -309,8 +308,8 @@ export class GroupController {
   }
 
   /**
-   * L2: granted only after a round that began after the request arrived, and only if it is still
-   * right then.
+   * L2: a lease is granted only after a round that started after the request arrived, and only if the conditions still
+   * hold then.
    */
   #leaseRequest(from: Sender, report: Report): void {
     const { nonce, epoch, group } = report
@@ -328,7 +327,7 @@ export class GroupController {
     this.#host.afterRound(grant) // L2: a confirm round begun after the request arrived
   }
 
-  /** A server that goes down need not wait when the group runs without it, or cannot. */
+  /** A server that is shutting down may exit once the group runs without it, or if the group cannot do so. */
   #maybeLetGo(id: NodeId): void {
     const { chosen, now } = this.#host
     const gone = leavers(chosen, this.detector, now)
@@ -336,7 +335,7 @@ export class GroupController {
     if (!chosen.members.includes(id) || cannot) this.#host.out.send(id, { kind: 'mayLeave', group: chosen.group })
   }
 
-  /** The new primary admits: what its epoch cost becomes part of its line. */
+  /** Once the new primary admits writes, the measured pauses are added to the epoch's history line. */
   #maybeMeasured({ server, epoch, leading }: Report): void {
     const { now, chosen } = this.#host
     if (!leading || epoch !== chosen.epoch || server.id !== chosen.members[0]) return
@@ -344,7 +343,7 @@ export class GroupController {
     if (pauses !== undefined) this.#measured.add(now, pauses)
   }
 
-  /** A new value, with what epochs cost that is not written yet. */
+  /** Proposes a new value, together with any measured pauses that are not stored yet. */
   #update(mutate: Mutate, done: Done = () => {}): void {
     const host = this.#host
     const measured = this.#measured
@@ -372,7 +371,7 @@ export class GroupController {
     this.#host.out.send(to, { kind: 'answer', group: chosen.group, ...told })
   }
 
-  /** Told to members with every answer, so that the one who leads knows. */
+  /** Included in every answer to a member, so that the primary learns it. */
   get #noSpace(): { readonly noSpace?: string } {
     const noSpace = groupIsFull(this.#host.chosen, this.detector)
     return noSpace === undefined ? {} : { noSpace }
@@ -419,7 +418,7 @@ export class GroupController {
     this.#noteTooFew(planned)
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
     if (planned.answer !== undefined) {
-      // That the primary shall be who it is, is a choice, too.
+      // A request that names the current primary also counts as the operator's choice.
       const { affinity, unregister } = this.#operators.head ?? {}
       if (planned.answer.ok && affinity === undefined && unregister === undefined)
         this.#affinity.operatorChose(now, chosen)
@@ -433,10 +432,10 @@ export class GroupController {
     if (planned.tooFew) {
       if (this.#tooFewSince === undefined)
         this.#host.out.event('tooFewServers', { group: this.#host.chosen.group, note: planned.note })
-      // Members that were back for a while get their time again.
+      // The grace period restarts if enough members were back in between.
       if (this.#tooFewSince === undefined || this.#enoughSince !== undefined) this.#tooFewSince = this.#host.now
       this.#enoughSince = undefined
-      // Whoever was left out may be all there is.
+      // The members that were left out may be the only ones left.
       this.#leftOut.clear()
     } else if (this.#tooFewSince !== undefined) {
       this.#enoughSince ??= this.#host.now
@@ -506,13 +505,11 @@ export class GroupController {
     })
     for (const id of result.failed) {
       if (chosen.members.includes(id)) this.#leftOut.add(id)
-      // A member left out of a failover may join again as soon as it can; one that failed to join
-      // may not at once.
+      // A member that was left out of a failover may rejoin as soon as it can. A server that failed to join must wait.
       if (plan.cause !== 'failover' || !chosen.members.includes(id)) this.#distrust.add(now, id)
     }
     if (plan.adminId !== undefined) this.#operatorFailed(plan.adminId, result)
-    // A failover that only leaves a member out goes on at once; what fails again and again is tried
-    // ever more slowly.
+    // The first failure is retried at once. Repeated failures back off exponentially.
     this.#failures++
     const again = backoffMs(this.#failures, RETRY_MIN_MS, RETRY_MAX_MS)
     this.#retryAt = now + (this.#failures === 1 || result.overtaken ? 0 : again)
@@ -533,7 +530,7 @@ export class GroupController {
     const host = this.#host
     const pauses = this.#pauses
     const before = leavers(host.chosen, detector, host.now)
-    // A failover goes first, and so does a member that goes down: it will not wait for long.
+    // A failover takes priority, and so does a member that is shutting down, because it will not wait for long.
     const interrupted = (): string | undefined => {
       const trigger = failoverTrigger(host.chosen, detector, host.now)
       if (plan.bySpares === true) return enoughAgain(trigger)

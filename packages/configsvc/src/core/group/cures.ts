@@ -1,29 +1,28 @@
-// What helps a group that runs although the disk or the memory of a member is nearly full: a primary
-// takes nothing then that needs room, and a backup will end. First the lead goes to a member with
-// room, which takes moments; then a spare with room takes the place. Where there is none, the group
-// goes on without the member before that ends by itself; and where too few have room, nothing is
-// taken that needs some. Pure judgement over the chosen value and the reports.
+// Plans for a running group in which a member is nearly out of disk space or memory. A full primary rejects writes that
+// need space, and a full backup will exit. First the primary role moves to a member with free space, which is quick.
+// Then a spare with free space replaces the full member. Without a spare, the group drops the member before it exits.
+// If too few members have free space, writes that need space are rejected. These functions are pure.
 import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { lackOfRoom, type Detector } from '../liveness/detector.js'
 import { membersWithout, minReplicas } from './triggers.js'
 
 /**
- * Who takes over has so much more than the watermark: two that are both nearly full must not hand
- * over to each other again and again.
+ * A successor needs this multiple of the watermark, so that two nearly full members do not hand over to each other
+ * repeatedly.
  */
 const ROOMY_FACTOR = 5 / 4
-/** With less than this part of the watermark a member is about to end. */
+/** A member with less than this fraction of the watermark is about to exit. */
 const ENDING_PART = 1 / 2
 
 export interface Cure {
   /** Members of the next epoch, primary first. */
   readonly next: readonly NodeId[]
-  /** Plain words, for the history of epochs. */
+  /** A message for the history of epochs. */
   readonly detail: string
 }
 
-/** Members that are short of room, with what is wrong, in plain words. */
+/** The members that are low on space, each with a message. */
 export function fullMembers(s: ConfigState, detector: Detector): readonly (readonly [NodeId, string])[] {
   return s.members.flatMap((id) => {
     const why = lackOfRoom(detector, id)
@@ -32,8 +31,8 @@ export function fullMembers(s: ConfigState, detector: Detector): readonly (reado
 }
 
 /**
- * The lead, for a member with room; undefined: the primary has room itself, or nobody has more.
- * `able`: who may be trusted with it.
+ * A handover to a member with free space. Undefined if the primary has enough, or no other member has more. `able`
+ * lists the trusted members.
  */
 export function handOverFromFull(s: ConfigState, detector: Detector, able: readonly NodeId[]): Cure | undefined {
   const [primary, ...backups] = s.members
@@ -44,8 +43,8 @@ export function handOverFromFull(s: ConfigState, detector: Detector, able: reado
 }
 
 /**
- * Spares with room in the places of full members; undefined: there is none of either. `spares`:
- * healthy ones, best first.
+ * Replaces full members by spares with free space. Undefined if there are no full members or no such spares. `spares`
+ * lists the healthy spares, best first.
  */
 export function replaceFull(s: ConfigState, detector: Detector, spares: readonly NodeId[]): Cure | undefined {
   const roomy = spares.filter((id) => isRoomy(detector, id))
@@ -61,8 +60,7 @@ export function replaceFull(s: ConfigState, detector: Detector, spares: readonly
 }
 
 /**
- * The group without members that are about to end for want of room; undefined: there are none, or it
- * needs them.
+ * Drops the members that are about to exit for lack of space. Undefined if there are none, or if the group needs them.
  */
 export function leaveOutFull(s: ConfigState, detector: Detector, now: Millis): Cure | undefined {
   const ending = s.members.filter((id) => lackOfRoom(detector, id) !== undefined && roomAt(detector, id) < ENDING_PART)
@@ -72,10 +70,7 @@ export function leaveOutFull(s: ConfigState, detector: Detector, now: Millis): C
   return { next, detail: `${words}: the group goes on without` }
 }
 
-/**
- * Why the group takes nothing that needs room, in plain words; undefined: it does, or will in a
- * moment, when another member leads.
- */
+/** The reason why the group rejects writes that need space. Undefined if it accepts them, or will after a handover. */
 export function groupIsFull(s: ConfigState, detector: Detector): string | undefined {
   const full = fullMembers(s, detector)
   if (full.length === 0) return undefined
@@ -90,7 +85,7 @@ function isRoomy(detector: Detector, id: NodeId): boolean {
   return roomAt(detector, id) >= ROOMY_FACTOR
 }
 
-/** As a multiple of the watermark. */
+/** A server's free space, as a multiple of the watermark. */
 function roomAt(detector: Detector, id: NodeId): number {
   const report = detector.report(id)
   return report === undefined ? 0 : roomOf(report)

@@ -1,8 +1,10 @@
-// The end of a group (PROTOCOL P7). Its register stays, so that its name is never used again: clients and
-// servers that knew the group would take another one under that name for it.
+// The removal of a group (PROTOCOL P7). The register is kept so that the name is never reused, because clients and
+// servers of the old group would mistake a new group of that name for it.
 import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
 
-/** The register once the group has ended: as before its first epoch, but that nobody can register. */
+/**
+ * The register of a removed group. The value is like that before the first epoch, except that no server can register.
+ */
 export function ended(s: ConfigState): ConfigState {
   const reservedEpoch = Math.max(s.reservedEpoch, 1)
   return { ...s, reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', servers: [], history: [] }
@@ -16,7 +18,7 @@ export function hasEnded({ epoch, reservedEpoch, servers }: ConfigState): boolea
   return epoch === 0 && reservedEpoch > 0 && servers.length === 0
 }
 
-/** Servers whose first group it is: they cannot go on without it. */
+/** The servers that were started for this group, and cannot run without it. */
 export function startedFor({ servers }: ConfigState): readonly NodeId[] {
   return servers.filter(({ storeId }) => firstStoreOf(storeId) === storeId).map(({ id }) => id)
 }

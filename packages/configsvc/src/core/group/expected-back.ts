@@ -1,5 +1,5 @@
-// Members that were stopped in order. Nobody takes their place for a while, because they usually
-// come back soon and need only what they missed.
+// Tracks members that shut down cleanly. These members are not replaced for a while, because they usually return soon
+// and need only the entries that they missed.
 import type { Millis, NodeId } from '@coppice/protocol'
 import { RETURN_MS } from '../bounds.js'
 
@@ -10,7 +10,7 @@ export class ExpectedBack {
     this.#untilById.set(id, now + RETURN_MS)
   }
 
-  /** Who is waited for, and until when. */
+  /** The members that are expected back, with their deadlines. */
   expected(now: Millis): ReadonlyMap<NodeId, Millis> {
     for (const [id, until] of this.#untilById) if (now >= until) this.#untilById.delete(id)
     return this.#untilById

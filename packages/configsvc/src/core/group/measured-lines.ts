@@ -1,12 +1,15 @@
-// Adds what an epoch cost to its line in the register. This waits for the next value that the group
-// needs anyway, or for a short time, because servers and disks are busy right after a change.
+// Adds an epoch's measured pauses to its line in the register. The write waits briefly for another update to join,
+// because servers and disks are busy right after a change.
 import type { ConfigState, Millis } from '@coppice/protocol'
 import { MEASURED_AFTER_MS } from '../bounds.js'
 import type { MeasuredPauses } from '../liveness/pauses.js'
 
 export class MeasuredLines {
   #waiting: MeasuredPauses[] = []
-  /** When they go by themselves; Infinity: none waits, or a value that takes them is on its way. */
+  /**
+   * When the pending measurements get a proposal of their own. Infinity if there are none, or if an update that
+   * includes them is queued.
+   */
   dueAt: Millis = Infinity
 
   add(now: Millis, pauses: MeasuredPauses): void {
@@ -15,8 +18,8 @@ export class MeasuredLines {
   }
 
   /**
-   * Whether they are to go by themselves now: said once, for a value may take its time to be
-   * chosen.
+   * Whether the measurements need their own proposal now. Returns true only once, because the proposal may take a
+   * while.
    */
   isDue(now: Millis): boolean {
     if (now < this.dueAt) return false
@@ -24,7 +27,7 @@ export class MeasuredLines {
     return true
   }
 
-  /** The value with all that waits, and that: nothing waits any more. */
+  /** Returns the value with all pending measurements added, and those measurements. Nothing is pending afterwards. */
   write(s: ConfigState): { readonly value: ConfigState; readonly written: readonly MeasuredPauses[] } {
     const written = this.#waiting
     this.#waiting = []

@@ -1,6 +1,5 @@
-// The queue of operators' requests to one group. Each request is carried out once, after the one
-// before it; everybody who asked gets the answer, and the register remembers it under the request's
-// name.
+// The queue of operator requests for one group. Requests are carried out once each, in order. Every client that sent a
+// request gets the result, and the register stores it under the request's id.
 import { MAX_ADMIN_RESULTS } from '@coppice/protocol'
 import type { AdminResult, Affinity, ClientToConfig, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../bounds.js'
@@ -9,33 +8,33 @@ import { ended } from './ended.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
 
-/** Who waits for the answer. */
+/** A client that waits for the result. */
 export interface Asker {
   readonly connection: ConnectionId
   readonly requestId: number
 }
 
-/** A request taken up by this leader and not answered yet. */
+/** A request that this leader has accepted and not yet answered. */
 export interface PendingAdmin {
   readonly adminId: string
   readonly to: readonly NodeId[]
   /** `to` names the next primary only; the members stay. */
   readonly handover: boolean
-  /** Whether the primary shall follow its writers; then nothing else is asked for. */
+  /** The affinity mode to set. A request with this field changes nothing else. */
   readonly affinity: Affinity['mode'] | undefined
-  /** The group ends; then nothing else is asked for. */
+  /** Whether to remove the group. A request with this field changes nothing else. */
   readonly remove: boolean
-  /** Lost replicas to remove from the register; then nothing else is asked for. */
+  /** Lost replicas to remove from the register. A request with this field changes nothing else. */
   readonly unregister: readonly NodeId[] | undefined
   readonly askers: Asker[]
-  /** Times a failover overtook it. */
+  /** The number of times that a failover has interrupted the request. */
   overtaken: number
 }
 
 export class Operators {
   readonly #host: ControllerHost
   readonly #waiting: PendingAdmin[] = []
-  /** Their results are proposed, and not chosen yet. */
+  /** Requests whose results have been proposed and are not chosen yet. */
   readonly #concluding: PendingAdmin[] = []
 
   constructor(host: ControllerHost) {
@@ -86,7 +85,7 @@ export class Operators {
     }
   }
 
-  /** This server leads no longer: whoever waits asks the next leader, under the same name. */
+  /** This server is no longer the leader. Waiting clients retry at the next leader with the same request id. */
   stop(leader: NodeId): void {
     for (const { askers } of this.#unanswered) {
       for (const { connection, requestId } of askers) {
@@ -95,7 +94,7 @@ export class Operators {
     }
   }
 
-  /** Makes a result part of the register, then answers whoever waits for it; `then` runs last. */
+  /** Stores a result in the register, answers the waiting clients, and finally calls `then`. */
   conclude(whole: AdminResult, then: () => void): void {
     const result = brief(whole)
     const admin = this.#take(result.requestId)
@@ -111,7 +110,7 @@ export class Operators {
     )
   }
 
-  /** The activation that was chosen carries the result. */
+  /** Answers a request whose result was chosen together with the activation. */
   concludeFrom(state: ConfigState, adminId: string): void {
     const result = state.adminResults.find((r) => r.requestId === adminId)
     const admin = result === undefined ? undefined : this.#take(adminId)
@@ -119,8 +118,8 @@ export class Operators {
   }
 
   /**
-   * A failover that went first does not end a request, unless that happens again and again. Answers
-   * whether it waits on.
+   * Records an interruption by a failover, and returns whether the request stays queued. Only repeated interruptions
+   * end it.
    */
   overtaken(adminId: string): boolean {
     const admin = this.#waiting.find((a) => a.adminId === adminId)
@@ -144,9 +143,7 @@ export class Operators {
   }
 }
 
-/**
- * What is wrong with the list of servers itself, naming it; undefined when an attempt may begin.
- */
+/** Validates the list of servers. Returns a message, or undefined if an attempt may start. */
 export function adminProblem(s: ConfigState, to: readonly NodeId[]): string | undefined {
   if (to.length === 0) return 'no server is named; name at least one'
   for (const [i, id] of to.entries()) if (to.indexOf(id) !== i) return `server ${id} is named twice`
@@ -175,7 +172,7 @@ function asAsked(s: ConfigState, { to, handover, affinity, remove, unregister }:
   return handover ? s : { ...s, wanted: to.length }
 }
 
-/** As long as the register takes: a value that acceptors cannot read would never be chosen. */
+/** Truncates the result to the register's limits, because a value that acceptors cannot parse would never be chosen. */
 function brief(result: AdminResult): AdminResult {
   return { ...result, message: result.message.slice(0, 2_000) }
 }

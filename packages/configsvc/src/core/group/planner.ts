@@ -1,6 +1,6 @@
-// Decides what a group needs next (PROTOCOL 2): a first epoch, a failover, an operator's change, a
-// change without members that are about to end, more members, or a primary nearer to its writers.
-// It also says why an operator's request cannot be carried out. Pure: the controller acts on it.
+// Decides what a group needs next (PROTOCOL 2): a first epoch, a failover, an operator's change, the removal of members
+// that are shutting down, more members, or a primary closer to its writers. It also explains why an operator's request
+// cannot be carried out. These functions are pure, and the controller acts on their result.
 import { DEFAULT_GROUP, type AdminResult, type ConfigState, type Millis, type NodeId } from '@coppice/protocol'
 import type { PrimaryAffinity } from './affinity.js'
 import type { AttemptPlan } from '../attempt/attempt.js'
@@ -35,7 +35,7 @@ export interface Situation {
   readonly chosen: ConfigState
   readonly detector: Detector
   readonly distrust: RejoinBackoff
-  /** Who went down in order and is expected back, and until when. */
+  /** The members that shut down cleanly and are expected back, with their deadlines. */
   readonly expected: ReadonlyMap<NodeId, Millis>
   readonly leftOut: ReadonlySet<NodeId>
   readonly affinity: PrimaryAffinity
@@ -43,23 +43,23 @@ export interface Situation {
   readonly admin: PendingAdmin | undefined
   /** The member whose disk slows all writes down. */
   readonly slow: SlowDisk | undefined
-  /** Since when there are too few members to go on. */
+  /** The time since which there have been too few members to continue. */
   readonly tooFewSince: Millis | undefined
-  /** Since when there are enough members again, after there were too few. */
+  /** The time since which there have been enough members again. */
   readonly enoughSince: Millis | undefined
 }
 
 export interface Planned {
   readonly plan: AttemptPlan | undefined
-  /** The operator's request ends without an attempt. */
+  /** The result of an operator's request that needs no attempt. */
   readonly answer: AdminResult | undefined
   readonly note: string
-  /** The group cannot go on by itself. */
+  /** The group cannot continue without help. */
   readonly tooFew: boolean
   readonly troubled: readonly NodeId[]
-  /** Since when the chosen epoch can commit nothing; undefined: it can. */
+  /** The time since which the chosen epoch cannot commit, or undefined if it can. */
   readonly stoppedAt: Millis | undefined
-  /** Ask again then, even if nothing happens. */
+  /** The time at which to plan again even if nothing happens. */
   readonly waitUntil: Millis | undefined
 }
 
@@ -79,7 +79,7 @@ export function nextPlan(at: Situation): Planned {
   const trigger = failoverTrigger(chosen, at.detector, at.now)
   if (trigger !== undefined) {
     const planned = { ...failover(at, trigger), stoppedAt: trigger.stoppedAt }
-    // Where the group cannot help itself, the operator may.
+    // An operator may repair a group that cannot continue automatically.
     if (planned.tooFew && at.admin !== undefined)
       return { ...operator(at, at.admin, false), note: planned.note, tooFew: true, stoppedAt: trigger.stoppedAt }
     return planned
@@ -94,8 +94,8 @@ export function nextPlan(at: Situation): Planned {
 }
 
 /**
- * A spare takes the place of a member that will not go on for long. What nobody can cure the
- * operator is told.
+ * Replaces a member that will soon fail by a spare. If no automatic repair exists, the result has a notice for the
+ * operator.
  */
 function replaceIll(at: Situation): Planned {
   const { chosen, detector, now } = at
@@ -112,7 +112,7 @@ function replaceIll(at: Situation): Planned {
   return { ...NOTHING, note, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
 }
 
-/** A spare that is clearly faster takes the place of the member for whose disk everybody waits. */
+/** Replaces the member whose disk delays all writes by a clearly faster spare. */
 function replaceSlow(at: Situation): Planned {
   const { chosen, detector, now, slow } = at
   if (slow === undefined || !chosen.members.includes(slow.id)) return NOTHING
@@ -127,16 +127,16 @@ function replaceSlow(at: Situation): Planned {
 }
 
 function cure(at: Situation, { next, detail }: Cure): Planned {
-  // The register has a word for it that every release reads.
+  // The cause `restore` is used because every release can parse it.
   return planOf({ cause: 'restore', detail, next, least: next.length, planned: true, wanted: at.chosen.wanted })
 }
 
-/** P7: by itself, once `wanted` servers have registered. */
+/** P7: the first epoch starts automatically once `wanted` servers have registered. */
 function bootstrap(at: Situation): Planned {
   const { wanted, group } = at.chosen
   if (hasEnded(at.chosen)) return NOTHING
   const restored = restoredServers(at.chosen, at.detector)
-  // No two restored states begin at one index: these were made by two commands.
+  // Each restore picks its own first index, so different indexes come from different restores.
   if (new Set(restored.map((id) => at.detector.report(id)!.nextIndex)).size > 1) {
     const note = `group ${group} cannot begin: ${restored.join(' and ')} were each restored from a backup; give all but one an empty data directory`
     return { ...NOTHING, note }
@@ -161,8 +161,8 @@ function bootstrap(at: Situation): Planned {
     const known = servers.length === 0 ? 'none yet' : `${servers.length} so far (${servers.join(', ')})`
     return { ...NOTHING, note: `group ${group} waits for ${wanted} servers to register: ${known}` }
   }
-  // Servers that start together register within moments: give the others one report's time, so that
-  // chance does not choose.
+  // Servers that start together register within moments. Waiting one report interval keeps their start order from
+  // determining the members.
   const firsts = servers.map((id) => at.detector.firstReportAt(id)).sort((a, b) => a - b)
   const waitUntil = firsts[wanted - 1]! + at.chosen.params.renewMs
   if (at.now < waitUntil) return { ...NOTHING, waitUntil }
@@ -172,14 +172,14 @@ function bootstrap(at: Situation): Planned {
   return planOf({ cause: 'bootstrap', detail, next, least: wanted, planned: false, wanted })
 }
 
-/** Members of prev only, and no copy is waited for, unless too few are left. */
+/** A failover uses only members of the previous epoch and waits for no state transfer, unless too few are left. */
 function failover(at: Situation, trigger: Trigger): Planned {
   const { chosen, detector, now } = at
   const least = fewestAfterFailover(chosen)
   const able = membersLeft(chosen, detector, trigger)
   const next = able.length - countOf(able, at.leftOut) >= least ? able.filter((id) => !at.leftOut.has(id)) : able
-  // Not heard since this leader was elected, but not known dead either: it may be on its way back
-  // with all it has.
+  // A member that has not reported to this leader, and is not known to be dead, may be about to return with all its
+  // data.
   const unheard = chosen.members.filter((id) => !trigger.condemned.has(id) && !detector.heard(id))
   if (unheard.length > 0) {
     const waitUntil = Math.min(...unheard.map((id) => detector.silentAt(id)))
@@ -192,11 +192,11 @@ function failover(at: Situation, trigger: Trigger): Planned {
     const note = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, next, least, trigger)
     return { ...bySpares(at, trigger, next, least), tooFew: true, note }
   }
-  // After there were too few, those that return one by one get a moment to return together.
+  // After a shortage of members, the leader waits briefly so that several returning members join in one epoch.
   const waitUntil = at.enoughSince === undefined ? undefined : at.enoughSince + chosen.params.failMs / 2
   if (waitUntil !== undefined && now < waitUntil && next.length < chosen.members.length)
     return { ...NOTHING, waitUntil }
-  // The old primary first if it can be; else the member that has most.
+  // The old primary stays if it can. Otherwise the member with the longest log becomes the primary.
   const primary = next.includes(chosen.members[0]!) ? chosen.members[0]! : mostAdvanced(next, detector)
   const order = [primary, ...next.filter((id) => id !== primary)]
   const { detail, troubled } = trigger
@@ -207,8 +207,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
 }
 
 /**
- * One member is enough for all that was acknowledged, so spares can copy it and take the places of
- * the others. The group stands still meanwhile: first the others get a moment to return.
+ * One member has every acknowledged write, so spares can copy its state and replace the others. The group is stalled
+ * meanwhile, so the missing members first get some time to return.
  */
 function bySpares(at: Situation, { detail }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
@@ -220,12 +220,12 @@ function bySpares(at: Situation, { detail }: Trigger, left: readonly NodeId[], l
   return planOf({ cause: 'failover', detail, next, least, planned: false, bySpares: true, wanted: chosen.wanted })
 }
 
-/** Spares and returning servers join by a second, prepared attempt. */
+/** Spares and returning servers join in a second, planned attempt. */
 function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
   const healthy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
-  // The places of those that are expected back are kept for them.
+  // Members that are expected back keep their places.
   const away = [...at.expected].filter(([id]) => !members.includes(id) && !healthy.includes(id))
   const joining = trusted(at, healthy).slice(0, Math.max(wanted - members.length - away.length, 0))
   if (joining.length === 0 && away.length > 0) {
@@ -242,10 +242,7 @@ function restore(at: Situation): Planned {
   return planOf({ cause: 'restore', detail, next, least: next.length, planned: true, wanted })
 }
 
-/**
- * Members whose processes are about to end: the group goes on without them before they are silent.
- * They come back by a restore.
- */
+/** Removes members that are shutting down before they fall silent. `restore` adds them again when they return. */
 function leaving(at: Situation): Planned | undefined {
   const { chosen, detector, now } = at
   const gone = leavers(chosen, detector, now)
@@ -255,7 +252,7 @@ function leaving(at: Situation): Planned | undefined {
   return planOf({ cause: 'leave', detail, next, least: next.length, planned: true, wanted: chosen.wanted })
 }
 
-/** Of all changes the last: nothing is wrong, it only saves writers a way. */
+/** Affinity has the lowest priority, because it only reduces write latency. */
 function followWriters({ now, chosen, affinity, detector }: Situation): AttemptPlan | undefined {
   const favoured = affinity.favoured(now, chosen, detector)
   const next = favoured === undefined ? undefined : handedTo(chosen, favoured.to)
@@ -264,7 +261,10 @@ function followWriters({ now, chosen, affinity, detector }: Situation): AttemptP
   return { cause: 'affinity', detail, next, least: next.length, planned: true, wanted: chosen.wanted }
 }
 
-/** A leader that was just elected has not heard from everybody yet: when that is known of one more. */
+/**
+ * A new leader does not have reports from all servers yet. Returns the next time at which one of `ids` will count as
+ * silent, or undefined if the state of all is known.
+ */
 function heardBy({ detector, now }: Situation, ids: readonly NodeId[]): Millis | undefined {
   const unheard = ids.filter((id) => !detector.heard(id) && !detector.silent(now, id))
   return unheard.length === 0 ? undefined : Math.min(...unheard.map((id) => detector.silentAt(id)))
@@ -304,7 +304,7 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     const why = stays ? unable(at.detector, at.now, id) : unwell(at.detector, at.now, id)
     if (why !== undefined) return answer(false, `server ${id} ${why}, so it cannot become a member`)
   }
-  // One that leads already may go on: the change may be what helps it.
+  // A full primary may stay the primary, because the change may be meant to help it.
   const full = running && to[0] !== chosen.members[0] ? lackOfRoom(at.detector, to[0]!) : undefined
   if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot lead`)
   return planOf({
@@ -347,7 +347,7 @@ function unregistration(
   return planOf({ cause: 'operator', detail, next, least: next.length, planned: false, wanted, adminId })
 }
 
-/** The same members with `id` as primary; undefined when it is none of them. */
+/** The same members with `id` as the primary, or undefined if `id` is not a member. */
 function handedTo(chosen: ConfigState, id: NodeId): readonly NodeId[] | undefined {
   return chosen.members.includes(id) ? [id, ...chosen.members.filter((other) => other !== id)] : undefined
 }

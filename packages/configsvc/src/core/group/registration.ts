@@ -1,6 +1,5 @@
-// Registers replicas in a group's register (PROTOCOL P7). A server is (id, storeId): an id that
-// comes back with another store is another server, and does not take the lost one's place while
-// that is a member.
+// Registers replicas in a group's register (PROTOCOL P7). A server is identified by (id, storeId). An id that returns
+// with another store is another server, and cannot replace the lost one while that is a member.
 import type { ConfigState, Epoch, GroupName, Report, ServerEntry } from '@coppice/protocol'
 import { MAX_SERVERS } from '../bounds.js'
 import { hasEnded } from './ended.js'
@@ -11,9 +10,7 @@ export type Registration =
   | { readonly kind: 'register'; readonly entry: ServerEntry }
   | { readonly kind: 'refused'; readonly reason: string }
 
-/**
- * `busy`: an attempt runs whose targets are resolved already, so no id may change its store now.
- */
+/** `busy` means that a running attempt has resolved its targets, so no id may change its store now. */
 export function registrationOf(s: ConfigState, report: Report, busy: boolean): Registration {
   const { server } = report
   const held = s.servers.find((e) => e.id === server.id)
@@ -36,8 +33,8 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
 }
 
 /**
- * The register with the entry; undefined when it is there already or may not be any more. `wanted`: how many
- * members the group shall have, if this is the first server of a new one.
+ * The register with the entry added, or undefined if the entry is present or no longer allowed. `wanted` sets the
+ * number of members if this is the first server of a new group.
  */
 export function register(s: ConfigState, entry: ServerEntry, wanted?: number): ConfigState | undefined {
   const held = s.servers.find((e) => e.id === entry.id)
@@ -51,7 +48,9 @@ export function register(s: ConfigState, entry: ServerEntry, wanted?: number): C
   return { ...s, servers: s.servers.map((e) => (e.id === entry.id ? entry : e)) }
 }
 
-/** P7: whether the server missed the end, or was told to begin another group. */
+/**
+ * P7: the message depends on whether the server missed the removal, or tries to create a new group with the same name.
+ */
 function endedWords(group: GroupName, epoch: Epoch): string {
   return epoch > 0
     ? `group ${group} was removed; remove it here too: coppice group rm ${group} --yes`

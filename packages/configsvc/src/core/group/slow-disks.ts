@@ -1,20 +1,20 @@
-// Finds the one member whose disk slows all writes down: every write waits for the disks of all
-// members. It is clearly slower than each other member for a while without a break; when all are
-// slow, the load is the reason, and nobody is blamed. Volatile, like all that a leader watches.
+// Finds the member whose disk slows down all writes, since every write waits for all members. That member must be
+// clearly slower than every other one for a continuous period. If all are slow, load is the cause and no member is
+// blamed. Like all of the leader's observations, this state is not stored.
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { SLOW_DISK_AFTER_MS, SLOW_DISK_FACTOR, SLOW_DISK_MS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'
 
 export interface SlowDisk {
   readonly id: NodeId
-  /** Plain words, for operators and the history of epochs. */
+  /** A message for operators and for the history of epochs. */
   readonly why: string
 }
 
 export class SlowDisks {
   #suspect: { readonly id: NodeId; readonly since: Millis } | undefined
 
-  /** Answers the member that has been clearly the slow one for long enough. */
+  /** Returns the member that has been clearly the slowest for long enough. */
   look(now: Millis, s: ConfigState, detector: Detector): SlowDisk | undefined {
     const found = slowest(now, s, detector)
     if (found?.id !== this.#suspect?.id) this.#suspect = found === undefined ? undefined : { id: found.id, since: now }
@@ -32,7 +32,7 @@ export function isClearlyFaster(detector: Detector, id: NodeId, slow: NodeId): b
 function slowest(now: Millis, { members }: ConfigState, detector: Detector): SlowDisk | undefined {
   const took = members.map((id) => ({ id, ms: detector.freshReport(now, id)?.diskMs ?? Infinity }))
   const [first, second] = took.sort((a, b) => b.ms - a.ms)
-  // Who says nothing is of the first release, or has no disk: then nobody can be compared.
+  // A member that reports no disk time runs 0.1.0 or has no disk, so no comparison is possible.
   if (first === undefined || second === undefined || first.ms === Infinity) return undefined
   if (first.ms < SLOW_DISK_MS || first.ms < SLOW_DISK_FACTOR * second.ms) return undefined
   const [slow, next] = [first.ms, second.ms].map((ms) => (ms < 10 ? ms.toFixed(1) : ms.toFixed(0)))

@@ -1,11 +1,11 @@
-// What the operator is told of a group that cannot go on by itself: why, and a way that works.
+// Notices for the operator of a group that cannot continue automatically. Each gives the reason and a remedy.
 import { groupOptionOf, type ConfigState, type Millis, type NodeId } from '@coppice/protocol'
 import type { Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
 /**
- * Every member forgot epochs that ran: a backup was restored. None may be a source, so no change of
- * members can help.
+ * Every member has lost epochs that were active, which happens when old copies of the directories are put back. No
+ * member may be a source, so no reconfiguration can help.
  */
 export function tooOldNote({ group, epoch, members }: ConfigState, detector: Detector): string | undefined {
   const remembered = members.map((id) => detector.report(id)?.epoch ?? Infinity)
@@ -20,8 +20,8 @@ export function tooOldNote({ group, epoch, members }: ConfigState, detector: Det
 }
 
 /**
- * Some members forgot epochs that ran, and others have the newest one. These may have been among
- * the first a moment ago: it is what they report now that counts here, and SEAL checks it again.
+ * Some members have lost epochs that were active, and others have the newest one. Only the current reports count, even
+ * if a member was outdated a moment ago; SEAL checks again.
  */
 export function partlyOldNote(
   { group, epoch, members }: ConfigState,

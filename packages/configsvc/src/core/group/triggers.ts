@@ -1,43 +1,44 @@
-// Says when a group needs a new epoch, and which members it can have (PROTOCOL 2). Pure judgement
-// over the chosen value and the detector's knowledge.
+// Decides when a group needs a new epoch, and which members it can have (PROTOCOL 2). These are pure functions of the
+// chosen value and the failure detector's state.
 import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { lackOfRoom, type Detector } from '../liveness/detector.js'
 
 export interface Trigger {
-  /** Plain words, for the history of epochs. */
+  /** A message for the history of epochs. */
   readonly detail: string
   /** Members that may not be part of the next epoch. */
   readonly condemned: ReadonlySet<NodeId>
   /**
-   * Members that fsync or acks condemned while they still talk: not to be trusted again at once.
+   * Members that still respond, but have a stuck fsync or withhold acknowledgements. These members are not trusted
+   * again at once.
    */
   readonly troubled: readonly NodeId[]
   /**
-   * Since when nothing can have been committed, as far as this leader can tell: a member was heard
-   * last, or an operation waits.
+   * The time since which nothing can have committed, as far as this leader knows: the last message of a silent member,
+   * or the start of a waiting operation.
    */
   readonly stoppedAt: Millis
 }
 
-/** Fewest members an automatic change may leave. */
+/** The minimum number of members after an automatic change. */
 export function minReplicas(s: ConfigState): number {
   return s.params.minReplicas ?? Math.floor(s.wanted / 2) + 1
 }
 
-/** Fewest members that a failover may go on with. */
+/** The minimum number of members after a failover. */
 export function fewestAfterFailover(s: ConfigState): number {
   return Math.min(minReplicas(s), s.members.length)
 }
 
-/** Members that a failover may go on with. */
+/** The members with which a failover may continue. */
 export function membersLeft(s: ConfigState, detector: Detector, { condemned }: Trigger): NodeId[] {
   return s.members.filter((id) => !condemned.has(id) && detector.heard(id))
 }
 
 /**
- * Why the chosen epoch cannot go on as it is, or undefined. Asked while no attempt runs, or while
- * one only prepares.
+ * The reason why the chosen epoch cannot continue, or undefined. Called while no attempt runs, or while one is only
+ * preparing.
  */
 export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis): Trigger | undefined {
   const condemned = new Set<NodeId>()
@@ -64,7 +65,7 @@ export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis)
   for (const id of s.members) {
     const report = detector.report(id)
     if (report === undefined || condemned.has(id)) continue
-    // Marks of an attempt that never was activated: its controller died, or gave up.
+    // The member has metadata of an attempt that was never activated, because its controller died or abandoned it.
     if (report.epoch > s.epoch) reasons.push(`${id} has entered epoch ${report.epoch}`)
     else if (report.sealedFor > s.epoch) reasons.push(`${id} is sealed for epoch ${report.sealedFor}`)
     // PROTOCOL 2.7: a restarted primary never proposes again in its epoch.
@@ -75,7 +76,7 @@ export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis)
   return { detail: reasons.join('; '), condemned, troubled: [...troubled], stoppedAt }
 }
 
-/** Whom a member's report of a stuck fsync or of missing acks condemns. */
+/** The members to blame for one member's report of a stuck fsync or of missing acknowledgements. */
 function blame(
   s: ConfigState,
   detector: Detector,
@@ -86,10 +87,10 @@ function blame(
   const report = detector.freshReport(now, reporter)
   const trouble = report?.trouble
   if (report === undefined || trouble === undefined || condemned.has(reporter)) return []
-  // Trouble of an older epoch, or younger than T_fail, may pass by itself.
+  // Trouble in an older epoch, or trouble shorter than T_fail, may resolve without a change.
   if (report.epoch !== s.epoch || trouble.sinceMs < s.params.failMs) return []
-  // One that promised a later epoch cannot acknowledge in this one: a reason for a new epoch, not
-  // against the member.
+  // A member that has promised a later epoch cannot acknowledge in this one. That calls for a new epoch, but is not the
+  // member's fault.
   const promised = (id: NodeId): boolean => {
     const own = detector.report(id)
     return own !== undefined && (own.epoch > s.epoch || own.sealedFor > s.epoch)
@@ -98,7 +99,7 @@ function blame(
     (id) => s.members.includes(id) && !condemned.has(id) && (trouble.kind === 'fsync' || !promised(id)),
   )
   const left = s.members.length - condemned.size - waitingFor.length
-  // One that waits for too many others is more likely cut off itself.
+  // A member that waits for too many others is probably partitioned itself.
   if (left < minReplicas(s) && !waitingFor.includes(reporter) && waitingFor.length > 1) {
     return [[reporter, `waits for ${waitingFor.join(', ')} for ${Math.round(trouble.sinceMs)} ms`]]
   }
@@ -106,14 +107,14 @@ function blame(
   return waitingFor.map((id) => [id, `${why} for ${Math.round(trouble.sinceMs)} ms`])
 }
 
-/** Members that said lately that their processes are about to end. */
+/** The members that have recently reported that they are shutting down. */
 export function leavers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
   return s.members.filter((id) => detector.freshReport(now, id)?.leaving === true)
 }
 
 /**
- * The members that stay without `gone`, the primary first if it stays; undefined when the group may
- * not, or cannot, go on with them.
+ * The members that remain without `gone`, with the primary first if it remains. Undefined if the group may not or
+ * cannot continue with them.
  */
 export function membersWithout(
   s: ConfigState,
@@ -125,15 +126,15 @@ export function membersWithout(
   if (stay.length === 0 || stay.length < minReplicas(s)) return undefined
   if (stay.some((id) => unable(detector, now, id) !== undefined)) return undefined
   if (stay[0] === s.members[0]) return stay
-  // Who leads next needs room for what is written.
+  // The next primary needs free space for writes.
   return stay.toSorted(
     (a, b) => Number(lackOfRoom(detector, a) !== undefined) - Number(lackOfRoom(detector, b) !== undefined),
   )
 }
 
 /**
- * Whether the group surely cannot go on without `gone`: too few would stay, or one that stays is
- * not well. One that a new leader has not heard from yet may be well: it has its time to say so.
+ * Whether the group certainly cannot continue without `gone`, because too few members would remain or one of them is
+ * unhealthy. A member that has not reported to a new leader yet counts as possibly healthy until its timeout.
  */
 export function cannotDoWithout(s: ConfigState, detector: Detector, now: Millis, gone: readonly NodeId[]): boolean {
   const stay = s.members.filter((id) => !gone.includes(id))
@@ -142,13 +143,10 @@ export function cannotDoWithout(s: ConfigState, detector: Detector, now: Millis,
   return stay.some((id) => unable(detector, now, id) !== undefined && !mayBeWell(id))
 }
 
-/**
- * Registered servers that are well: heard, with room, without trouble of their own. In the
- * order in which they are preferred.
- */
+/** The registered servers that respond, have free space and report no trouble, in order of preference. */
 export function healthyServers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
   const healthy = s.servers.map((e) => e.id).filter((id) => unwell(detector, now, id) === undefined)
-  // Who has most of the log needs least of it; a former member comes before an empty spare.
+  // The server with the longest log has the least to fetch, so a former member is preferred to an empty spare.
   return healthy.sort((a, b) => {
     const [x, y] = [detector.report(a)!, detector.report(b)!]
     return y.epoch - x.epoch || y.nextIndex - x.nextIndex || (a < b ? -1 : 1)
@@ -160,7 +158,7 @@ export function unwell(detector: Detector, now: Millis, id: NodeId): string | un
   return unable(detector, now, id) ?? lackOfRoom(detector, id)
 }
 
-/** Why a member may not stay one in a planned change, or undefined. */
+/** The reason why a member cannot remain one in a planned change, or undefined. */
 export function unable(detector: Detector, now: Millis, id: NodeId): string | undefined {
   if (!detector.alive(now, id)) return 'is not answering'
   const report = detector.report(id)
@@ -171,8 +169,8 @@ export function unable(detector: Detector, now: Millis, id: NodeId): string | un
 }
 
 /**
- * P7: servers of which epoch 1 may consist: those that hold what was restored from a backup, then empty
- * stores, in the order of their names; all with the machine of the first.
+ * P7: the candidates for the first epoch. Servers with a restored state come first, then empty stores by id. All must
+ * have the state machine of the first.
  */
 export function bootstrapServers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
   const healthy = healthyServers(s, detector, now)
@@ -187,8 +185,8 @@ export function bootstrapServers(s: ConfigState, detector: Detector, now: Millis
 }
 
 /**
- * Servers that hold a state although their group has not begun: one that was restored from a backup, and
- * those that have copied it, perhaps for an epoch 1 that was given up. In the order of their names.
+ * The servers that hold a state although their group has not started, sorted by id: one that was restored from a
+ * backup, and any that copied from it for a first epoch that may have been abandoned.
  */
 export function restoredServers({ servers }: ConfigState, detector: Detector): NodeId[] {
   return servers

@@ -1,38 +1,39 @@
-// The failure detector of one group (PROTOCOL 2): who has been silent for too long, and which
+// The failure detector of one group (PROTOCOL 2). It tracks which servers have been silent for too long, and which
 // members report stuck disks or missing acknowledgements.
 import { firstStoreOf, shortageOf } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
 import { Processes, type Voucher } from './processes.js'
 
-/** So often within the patience with the silent is one asked that rests beside others. */
+/** The number of times per T_fail that a quiescent server is probed while other members are active. */
 const ASKED_PER_FAIL_MS = 4
 
 interface Known {
   firstReportAt: Millis
   heardAt: Millis
-  /** When nobody listened at its address any more; undefined: it was heard since, or is there. */
+  /**
+   * The time at which the server's port refused a connection, or undefined if that has not happened since its last
+   * message.
+   */
   goneAt: Millis | undefined
   report: Report | undefined
   reportedAt: Millis
   /**
-   * Since when its process does not speak for it, though it rests: a member beside it was awake. Until it says a word
-   * itself; undefined: its process does.
+   * The time since which this quiescent server must prove its own liveness, because another member is active. Its next
+   * message clears the field. While the field is undefined, its process proves liveness for it.
    */
   doubtedAt: Millis | undefined
-  /** When it was asked for that. */
+  /** The time at which the server was last probed. */
   askedAt: Millis
-  /** A SEAL showed that it lacks what it or another member had reported in this epoch. */
+  /** A SEAL showed that the server lacks entries that it or another member had reported in this epoch. */
   lostData: boolean
-  /**
-   * Since when it reports an epoch below the chosen one without a break; undefined: it does not.
-   */
+  /** The time since which the server has continuously reported an epoch below the chosen one, or undefined. */
   behindSince: Millis | undefined
   /**
-   * Since when it reports a durable index below `durableIndex` without a break, though nobody may
-   * have cut its log.
+   * The time since which the server has continuously reported a durable index below `durableIndex`, although no
+   * truncation was ordered.
    */
   shrunkSince: Millis | undefined
-  /** Highest durable index it reported in `durableEpoch`. */
+  /** The highest durable index that the server has reported, and the epoch in which it did so. */
   durableEpoch: Epoch
   durableIndex: Index
 }
@@ -41,12 +42,9 @@ export class Detector {
   readonly #failMs: number
   readonly #processes: Processes
   readonly #knownById = new Map<NodeId, Known>()
-  /** Where members of an epoch were told that they may cut their logs. */
+  /** The index at which each member of an epoch was allowed to truncate its log. */
   readonly #cuts = new Map<NodeId, { readonly epoch: Epoch; readonly at: Index }>()
-  /**
-   * Silence is counted from here at the earliest: this leader's election, or the end of its own
-   * last stall.
-   */
+  /** Silence is measured from this time at the earliest: this leader's election, or the end of its last stall. */
   #countFrom: Millis
   /** Highest commit index any member reported in `commitEpoch`. */
   #commitEpoch: Epoch = 0
@@ -58,15 +56,12 @@ export class Detector {
     this.#processes = processes
   }
 
-  /**
-   * This process stood still: others may have spoken meanwhile, so everybody gets a full T_fail
-   * again.
-   */
+  /** This process has stalled and may have missed messages, so every server gets a full T_fail again. */
   countAnew(now: Millis): void {
     this.#countFrom = now
   }
 
-  /** Any message of a server whose store is the registered one. */
+  /** Records any message from a server with its registered store. */
   onHeard(now: Millis, id: NodeId): void {
     const k = this.#known(id)
     k.heardAt = now
@@ -74,7 +69,7 @@ export class Detector {
     k.doubtedAt = undefined
   }
 
-  /** It is silent from now on, until it is heard again. Answers whether that is news. */
+  /** Treats the server as silent until its next message. Returns whether that is a change. */
   onGone(now: Millis, id: NodeId): boolean {
     const k = this.#knownById.get(id)
     if (k === undefined || this.silent(now, id)) return false
@@ -90,8 +85,8 @@ export class Detector {
     k.reportedAt = now
     const isMember = chosen.members.includes(report.server.id)
     if (report.rests === undefined && isMember) this.#doubtThoseAtRest(now)
-    // A member that reports an older epoch forgot it, unless the report is older than the
-    // activation: only if it goes on.
+    // A member that reports an older epoch has lost data, unless the report predates the activation. The loss therefore
+    // counts only if such reports continue.
     const behind = report.epoch < chosen.epoch && isMember
     k.behindSince = behind ? (k.behindSince ?? now) : undefined
     if (report.cut !== undefined) this.mayCut(report.cut.epoch, report.server.id, report.cut.at)
@@ -101,8 +96,8 @@ export class Detector {
       k.durableIndex = 0
       k.shrunkSince = undefined
     }
-    // R4: what it acked is gone, unless the report is an older one that came late: only if it goes
-    // on. A sealed log may be cut by ENTER.
+    // R4: acknowledged entries are missing, unless this is a delayed older report. The loss therefore counts only if
+    // such reports continue. ENTER may truncate a sealed log.
     const shrunk = report.durableIndex < k.durableIndex && report.sealedFor <= report.epoch
     k.shrunkSince = shrunk ? (k.shrunkSince ?? now) : undefined
     k.durableIndex = Math.max(k.durableIndex, report.durableIndex)
@@ -113,7 +108,7 @@ export class Detector {
     this.#commitIndex = Math.max(this.#commitIndex, report.commitIndex)
   }
 
-  /** Forgets what another store said under this id. */
+  /** Forgets the reports of an earlier store with this id. */
   forget(id: NodeId): void {
     this.#knownById.delete(id)
   }
@@ -122,12 +117,12 @@ export class Detector {
     return this.#knownById.get(id)?.report
   }
 
-  /** When `id` reported for the first time in this term; Infinity: it has not. */
+  /** The time of the first report from `id` in this term, or Infinity. */
   firstReportAt(id: NodeId): Millis {
     return this.#knownById.get(id)?.firstReportAt ?? Infinity
   }
 
-  /** Heard in this term and not silent: may become a member. */
+  /** Whether the server has sent a message in this term and is not silent. Only such a server may become a member. */
   alive(now: Millis, id: NodeId): boolean {
     return this.#knownById.has(id) && !this.silent(now, id)
   }
@@ -136,28 +131,28 @@ export class Detector {
     return this.#knownById.has(id)
   }
 
-  /** T_fail without a word: known dead. */
+  /** Whether the server has been silent for T_fail, and counts as dead. */
   silent(now: Millis, id: NodeId): boolean {
     return now >= this.silentAt(id)
   }
 
-  /** When `id` becomes known dead if it says nothing more. */
+  /** The time at which `id` will count as dead unless it sends a message. */
   silentAt(id: NodeId): Millis {
     return Math.min(this.silentSince(id) + this.#failMs, this.isGone(id) ? this.#knownById.get(id)!.goneAt! : Infinity)
   }
 
-  /** When `id` was heard last, or when it was first listened for. */
+  /** The time of the last message from `id`, or the time at which monitoring began. */
   silentSince(id: NodeId): Millis {
     const k = this.#knownById.get(id)
     return Math.max(this.#countFrom, k?.heardAt ?? -Infinity, this.#vouchedAt(k))
   }
 
-  /** It says nothing while nothing happens in the group, and its process lives. */
+  /** Whether the server is quiescent and its process is alive. */
   rests(now: Millis, id: NodeId): boolean {
     return this.#knownById.get(id)?.report?.rests === true && !this.silent(now, id)
   }
 
-  /** Servers at rest that should say again that they are there. */
+  /** The quiescent servers that are due for a probe. */
   unasked(now: Millis): readonly NodeId[] {
     const due = [...this.#knownById].filter(
       ([id, k]) => k.doubtedAt !== undefined && this.#isLongAgo(now, k.askedAt) && !this.silent(now, id),
@@ -166,7 +161,7 @@ export class Detector {
     return due.map(([id]) => id)
   }
 
-  /** Who speaks for it while it rests; undefined: it does not. */
+  /** The process that proves the server's liveness while it is quiescent, or undefined if it is not quiescent. */
   voucherOf(now: Millis, id: NodeId): Voucher | undefined {
     if (!this.rests(now, id)) return undefined
     const { report, reportedAt, doubtedAt } = this.#knownById.get(id)!
@@ -174,24 +169,24 @@ export class Detector {
     return { process: firstStoreOf(report!.server.storeId), reportedAt, failMs: this.#failMs }
   }
 
-  /** Nobody listens at its address. */
+  /** Whether the server's port refuses connections. */
   isGone(id: NodeId): boolean {
     const k = this.#knownById.get(id)
     return k?.goneAt !== undefined && this.#vouchedAt(k) <= k.goneAt
   }
 
-  /** A report that is recent enough to say how things are. */
+  /** The server's newest report, if it is recent enough to be trusted. */
   freshReport(now: Millis, id: NodeId): Report | undefined {
     const k = this.#knownById.get(id)
     return k !== undefined && (now - k.reportedAt < this.#failMs || this.rests(now, id)) ? k.report : undefined
   }
 
-  /** R4: it lacks what it had, so it is no member until it joined anew. */
+  /** R4: the server has lost data, and cannot be a member until it joins again. */
   markLost(id: NodeId): void {
     this.#known(id).lostData = true
   }
 
-  /** It entered a new epoch with all that belongs to it. */
+  /** The server has entered a new epoch with all its data. */
   markWhole(id: NodeId): void {
     const k = this.#known(id)
     k.lostData = false
@@ -200,8 +195,8 @@ export class Detector {
   }
 
   /**
-   * It lost data, or goes on reporting less than it had, or an older epoch than the one it is a
-   * member of.
+   * Whether the server has lost data, or keeps reporting a shorter log than before or an older epoch than the one it
+   * belongs to.
    */
   lostData(now: Millis, id: NodeId): boolean {
     const k = this.#knownById.get(id)
@@ -211,20 +206,19 @@ export class Detector {
   }
 
   /**
-   * An ENTER that begins at `start` was sent to a member of `epoch`, or the member says that one
-   * made it cut its log there: it lacks nothing by that, for a sealed member of `epoch` has nothing
-   * above and never will.
+   * Records that a member of `epoch` was sent an ENTER at `start`, or reports that one truncated its log there. That is
+   * not data loss, because a sealed member of `epoch` has no entries above `start` and never will.
    */
   mayCut(epoch: Epoch, id: NodeId, start: Index): void {
     const before = this.#cuts.get(id)
-    // What comes late, of an epoch that is over, says nothing of this one.
+    // A delayed message from an older epoch does not affect this one.
     if (before !== undefined && before.epoch > epoch) return
     this.#cuts.set(id, { epoch, at: before?.epoch === epoch ? Math.min(before.at, start) : start })
   }
 
   /**
-   * Below this index in `epoch` a source has lost data: reported as committed by anybody, or as
-   * durable by `id` itself.
+   * A source whose log in `epoch` ends below this index has lost data. The index was reported as committed by any
+   * member, or as durable by `id` itself.
    */
   leastNext(epoch: Epoch, id: NodeId): Index {
     const k = this.#knownById.get(id)
@@ -240,8 +234,8 @@ export class Detector {
   }
 
   /**
-   * A member is awake, and may need the others: a replica can end while its process goes on, and nobody would miss
-   * it.
+   * An active member may need the quiescent ones. These must now prove their own liveness, because a replica can fail
+   * while its process continues.
    */
   #doubtThoseAtRest(now: Millis): void {
     for (const k of this.#knownById.values())
@@ -252,7 +246,7 @@ export class Detector {
     return now - at >= this.#failMs / ASKED_PER_FAIL_MS
   }
 
-  /** When its process spoke for it, if it rests. */
+  /** The last time at which the process of a quiescent server proved its liveness. */
   #vouchedAt(k: Known | undefined): Millis {
     if (k?.report?.rests !== true) return -Infinity
     return Math.min(this.#processes.vouchedAt(k.report.server.storeId, k.reportedAt), k.doubtedAt ?? Infinity)

@@ -1,5 +1,5 @@
-// The granter's side of leases in one group (PROTOCOL L2, L4). Volatile: a new leader waits out
-// what its predecessors may have granted.
+// The granting side of leases in one group (PROTOCOL L2, L4). This state is not stored: a new leader waits until any
+// lease from its predecessors has expired.
 import type { ConfigState, Epoch, Millis, NodeId, Params, ServerStore } from '@coppice/protocol'
 
 export class Leases {
@@ -14,8 +14,8 @@ export class Leases {
   }
 
   /**
-   * L2: why no lease may be granted, or undefined. Asked when the request arrives and again after
-   * its round.
+   * L2: the reason why no lease may be granted, or undefined. Checked when the request arrives, and again after its
+   * confirm round.
    */
   refusal(chosen: ConfigState, from: ServerStore, epoch: Epoch): string | undefined {
     if (epoch !== chosen.epoch) return `epoch ${epoch} is not the chosen epoch ${chosen.epoch}` // L2: the chosen epoch only
@@ -26,15 +26,12 @@ export class Leases {
     return undefined
   }
 
-  /** A grant leaves now (L2). */
+  /** Records that a grant is being sent now (L2). */
   granted(now: Millis, member: NodeId): void {
     this.#grantedAtByMember.set(member, now)
   }
 
-  /**
-   * L4: the time at which no lease of `member` can be valid any more: granted by this leader or by
-   * one before it.
-   */
+  /** L4: the time at which every lease of `member` has expired, whether this leader or an earlier one granted it. */
   overAt(member: NodeId, params: Params): Millis {
     const byOthers = this.#electedAt + params.leaseMs // L4: H_L ≥ electedAt + D
     const granted = this.#grantedAtByMember.get(member)

@@ -1,5 +1,5 @@
-// Measures what a change of epoch costs the users of a group: how long nobody could write, and how
-// long no member held a lease. The numbers are known once the new primary admits operations.
+// Measures the cost of an epoch change for a group's clients: how long writes were paused, and how long no member held
+// a lease. Both are known once the new primary admits operations.
 import type { ConfigState, Epoch, Millis, NodeId } from '@coppice/protocol'
 
 export interface MeasuredPauses {
@@ -11,39 +11,33 @@ export interface MeasuredPauses {
 interface Open {
   readonly epoch: Epoch
   readonly leaseReads: boolean
-  /** The last member of the epoch before gave up its lease; undefined: there was none. */
+  /** The time at which the last member of the previous epoch gave up its lease, or undefined if there was none. */
   readonly readsStoppedAt: Millis | undefined
   readsResumedAt: Millis | undefined
 }
 
 export class Pauses {
-  /**
-   * When a member of the chosen epoch was sealed first; attempts that are given up do not undo
-   * that.
-   */
+  /** The time at which the first member of the chosen epoch was sealed. Abandoned attempts do not reset it. */
   #sealedAt: Millis | undefined
-  /** Since when the chosen epoch could not commit for another reason, while that lasts. */
+  /** The time since which the chosen epoch has been unable to commit for another reason, while that lasts. */
   #troubleAt: Millis | undefined
-  /** The same, of an epoch that was replaced for it. */
+  /** The value of `#troubleAt` for an epoch that was replaced because of that trouble. */
   #stoppedByTrouble: Millis | undefined
   /**
    * When each member of the chosen epoch gave up its lease for good: relinquished, or entered a
    * later epoch.
    */
   readonly #releasedAt = new Map<NodeId, Millis>()
-  /** The epoch that was activated last, while its primary has not said that it leads. */
+  /** The most recently activated epoch, until its primary reports that it leads. */
   #open: Open | undefined
 
-  /**
-   * The members of the chosen epoch are told to seal, or the primary to admit nothing: it commits
-   * nothing from `at` on.
-   */
+  /** Records that the members were asked to seal, or the primary to drain. The epoch commits nothing from `at` on. */
   writesStopped(at: Millis): void {
     this.#sealedAt ??= at
   }
 
   /**
-   * The chosen epoch needs a failover and has committed nothing since `at`; undefined: it needs
+   * Records that the chosen epoch needs a failover and has committed nothing since `at`. Undefined means that it needs
    * none.
    */
   trouble(at: Millis | undefined): void {
@@ -55,14 +49,14 @@ export class Pauses {
     if (!this.#releasedAt.has(id)) this.#releasedAt.set(id, at)
   }
 
-  /** An attempt ended with its epoch chosen: what is wrong from now on is wrong with this one. */
+  /** Records an activation. Any later trouble is attributed to the new epoch. */
   activated({ epoch, params }: ConfigState): void {
     if (this.#troubleAt !== undefined)
       this.#stoppedByTrouble = Math.min(this.#stoppedByTrouble ?? Infinity, this.#troubleAt)
     this.#troubleAt = undefined
     const released = this.#releasedAt.size === 0 ? undefined : Math.max(...this.#releasedAt.values())
     const before = this.#open
-    // An epoch that granted nothing ended no pause of reads.
+    // An epoch that granted no lease did not end the read pause.
     const readsStoppedAt = before?.readsResumedAt === undefined ? (before?.readsStoppedAt ?? released) : released
     this.#releasedAt.clear()
     this.#open = { epoch, leaseReads: params.leaseReads, readsStoppedAt, readsResumedAt: undefined }
@@ -73,11 +67,11 @@ export class Pauses {
     if (this.#open?.epoch === epoch) this.#open.readsResumedAt ??= at
   }
 
-  /** The primary of `epoch` admits operations. Answers what that ended, once. */
+  /** Records that the primary of `epoch` admits operations. Returns the measured pauses once. */
   leads(at: Millis, epoch: Epoch): MeasuredPauses | undefined {
     const open = this.#open
     if (open === undefined || open.epoch !== epoch) return undefined
-    // Without a lease a read asks all members, or is an operation: it waits as long as those do.
+    // Without leases a read contacts all members or goes through the log, so it waits as long as writes do.
     if (open.leaseReads && open.readsResumedAt === undefined) return undefined
     const stoppedAt = Math.min(this.#sealedAt ?? at, this.#stoppedByTrouble ?? at)
     const writePauseMs = at - stoppedAt

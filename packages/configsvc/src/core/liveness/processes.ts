@@ -1,17 +1,20 @@
-// When each server's process was heard last, whichever of its groups spoke: those that rest say nothing.
+// Tracks the last message from each server process, from any of its groups, because quiescent groups send nothing.
 import { firstStoreOf, type Millis, type StoreId } from '@coppice/protocol'
 
-/** Processes that are remembered; a cluster has fewer, but anybody may report. */
+/** The maximum number of processes that are tracked. A cluster has fewer, but unregistered servers can report too. */
 const MAX_PROCESSES = 4_096
-/** Two reports of a group that rests: without them it may not run any more where another one does, ms. */
+/**
+ * Two report intervals of a quiescent group, in ms. After this long without a report, the group may have failed
+ * although its process is alive.
+ */
 const MAX_REST_MS = 600_000
 
-/** Why a member of a group at rest may say nothing: its process speaks. */
+/** The liveness of a process, which stands in for that of its quiescent member. */
 export interface Voucher {
   readonly process: StoreId
-  /** When the member itself was heard last: its process speaks for it for a time. */
+  /** The time of the member's own last message. The process stands in for it for a limited time after that. */
   readonly reportedAt: Millis
-  /** So long its process may be silent. */
+  /** The longest time for which the process may be silent. */
   readonly failMs: Millis
 }
 
@@ -25,7 +28,9 @@ export class Processes {
     heardAt.set(first, now)
   }
 
-  /** When the process was heard last, if that says that a group is there which reported at `reportedAt`. */
+  /**
+   * The time of the process's last message, if that still proves the liveness of a group that reported at `reportedAt`.
+   */
   vouchedAt(storeId: StoreId, reportedAt: Millis): Millis {
     const heardAt = this.#heardAtByFirstStore.get(firstStoreOf(storeId)) ?? -Infinity
     return heardAt - reportedAt > MAX_REST_MS ? -Infinity : heardAt

@@ -1,11 +1,11 @@
-// The acceptor of the register (PROTOCOL 1): what this server promised and accepted, for all groups
-// under one ballot. It answers with the writes that must be durable before the reply may leave; the
-// node holds the reply back until then.
+// The acceptor of the register (PROTOCOL 1): this server's promise and its accepted values, for all groups under one
+// ballot. Each answer lists the writes that must be durable before the reply is sent, and the node delays the reply
+// until then.
 import type { Accepted, Ballot, ConfigState, ConfigToConfig, GroupName } from '@coppice/protocol'
 import { compareBallots, sameBallot } from './ballot.js'
 import type { RecoveredRegister, RegisterWrite } from '../io.js'
 
-/** `reply` leaves only when `writes`, and everything written before them, are durable. */
+/** `reply` is sent only when `writes`, and all earlier writes, are durable. */
 export interface AcceptorAnswer {
   readonly writes: readonly RegisterWrite[]
   readonly reply: ConfigToConfig
@@ -14,7 +14,7 @@ export interface AcceptorAnswer {
 const NOTHING: readonly RegisterWrite[] = []
 
 export class Acceptor {
-  /** Highest ballot promised. Never goes back. */
+  /** The highest promised ballot, which never decreases. */
   promised: Ballot
   /** Newest value accepted in each group, by (ballot, version). */
   readonly acceptedByGroup = new Map<GroupName, Accepted>()
@@ -23,24 +23,24 @@ export class Acceptor {
     this.promised = recovered.promised
     for (const a of recovered.accepted) {
       this.acceptedByGroup.set(a.value.group, a)
-      // An accepted ballot was promised by accepting it.
+      // Accepting a value implies a promise for its ballot.
       if (compareBallots(a.ballot, this.promised) > 0) this.promised = a.ballot
     }
   }
 
   /**
-   * A candidate asks for the promise of its ballot. `address`: where this server is reached, for
-   * the value that forms the cluster.
+   * Handles a candidate's request for a promise. `address` is this server's address, for the value that forms the
+   * cluster.
    */
   onPrepare(ballot: Ballot, address: string): AcceptorAnswer {
-    // A higher ballot was promised: its leader may rely on us, so the lower one gets nothing.
+    // The leader of a higher promised ballot may rely on this acceptor, so a lower ballot is rejected.
     if (compareBallots(ballot, this.promised) < 0) return this.#refuse(ballot)
     const writes = this.#promise(ballot)
     const accepted = [...this.acceptedByGroup.values()]
     return { writes, reply: { kind: 'promise', ballot, formed: accepted.length > 0, address, accepted } }
   }
 
-  /** A leader proposes a value. Nothing is answered to a late duplicate of an older version. */
+  /** Handles a leader's proposal. A delayed duplicate of an older version gets no reply. */
   onPropose(ballot: Ballot, version: number, value: ConfigState): AcceptorAnswer | undefined {
     if (compareBallots(ballot, this.promised) < 0) return this.#refuse(ballot)
     const { group } = value
@@ -59,9 +59,7 @@ export class Acceptor {
     return { writes, reply }
   }
 
-  /**
-   * P4: acknowledges a confirm round, only while `promised` is its ballot; learns what is chosen.
-   */
+  /** P4: acknowledges a confirm round only while `promised` is its ballot, and learns the chosen versions. */
   onConfirm(
     ballot: Ballot,
     round: number,

@@ -1,5 +1,5 @@
-// Ballots: the attempts of the config servers' Paxos, in a total order (PROTOCOL 1). A ballot
-// belongs to one candidacy of one server.
+// The totally ordered ballots of the config servers' Paxos (PROTOCOL 1). A ballot belongs to one candidacy of one
+// server.
 import type { Ballot } from '@coppice/protocol'
 
 /** Below every ballot of a candidate. */

@@ -7,7 +7,7 @@ import type { RegisterWrite } from '../io.js'
 interface Pending {
   readonly token: number
   readonly begunAt: Millis
-  /** Without it this server may forget whom it follows. */
+  /** Whether the write contains a promise. Losing it could make this server forget its leader. */
   readonly isPromise: boolean
   readonly waiting: (() => void)[]
 }
@@ -24,7 +24,7 @@ export class DurableWrites {
     this.#fsyncs = fsyncs
   }
 
-  /** Something is not durable yet. */
+  /** Whether any write is not durable yet. */
   get busy(): boolean {
     return this.#pending.length > 0
   }
@@ -36,8 +36,8 @@ export class DurableWrites {
   }
 
   /**
-   * Runs `then` when `writes`, and every promise before them, are durable. P4: a confirmation says nothing of
-   * values, so a leader of many groups is not lost for a disk that is busy with them.
+   * Runs `then` when `writes`, and all earlier promises, are durable. P4: a confirmation does not depend on accepted
+   * values, so a disk that is busy with the values of many groups does not make the leader step down.
    */
   afterPromises(now: Millis, writes: readonly RegisterWrite[], then: () => void): void {
     if (writes.length > 0) this.#write(now, writes, then)

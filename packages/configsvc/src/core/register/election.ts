@@ -28,16 +28,16 @@ export interface ElectionHost {
   /** Highest ballot this server's own acceptor promised. */
   readonly promised: Ballot
   readonly voters: Voters
-  /** The newest value of `main` this server accepted, for those that missed it. */
+  /** The newest value of `main` that this server has accepted, for servers that missed it. */
   readonly standing: Standing
-  /** Voters by the newer of the own value and a candidate's. */
+  /** The voters in this server's value or the candidate's, whichever is newer. */
   votersBy(standing: Standing): Voters
-  /** Its process is about to end: it leads no more. */
+  /** The process is shutting down, and must not become the leader. */
   readonly leaving: boolean
-  /** Without a vote nobody stands: asks what is chosen instead. */
+  /** Asks for the chosen values. A server without a vote does this instead of becoming a candidate. */
   askChosen(): void
   readonly out: Outbox
-  /** Lets the own acceptor promise `ballot`; `then` runs when that is durable. */
+  /** Makes this server's acceptor promise `ballot`, and calls `then` when that is durable. */
   promiseOwn(ballot: Ballot, then: (promised: Promised) => void): void
   onElected(ballot: Ballot, won: Won): void
 }
@@ -49,7 +49,7 @@ type Role =
       readonly kind: 'candidate'
       readonly ballot: Ballot
       readonly promises: Map<NodeId, Promised>
-      /** Who is asked for a promise: grows when a promise tells of newer config servers. */
+      /** The servers that are asked for a promise. The set grows when a promise names newer config servers. */
       readonly asked: Set<NodeId>
       repeatAt: Millis
     }
@@ -57,9 +57,9 @@ type Role =
 
 export class Election {
   #role: Role = { kind: 'follower' }
-  /** When this server stands (again) unless it hears a leader. */
+  /** The time at which this server becomes a candidate, unless a leader's message arrives first. */
   #deadline: Millis
-  /** Who led when last heard, and when that was. */
+  /** The last known leader, and the time of its last message. */
   #heardLeader: { readonly id: NodeId; readonly at: Millis } | undefined
   /** Whether the leader's last two messages were further apart than its regular heartbeat. */
   #leaderIsIdle = false
@@ -69,7 +69,7 @@ export class Election {
 
   constructor(host: ElectionHost, now: Millis) {
     this.#host = host
-    // A first election need not wait long: who hears a leader refuses the pre-vote.
+    // The first election can start early, because servers that have a leader reject the pre-vote.
     this.#deadline = now + host.random.between(host.params.heartbeatMs, host.params.timeoutMs)
   }
 
@@ -87,7 +87,7 @@ export class Election {
     return this.#role.kind === 'candidate' ? Math.min(this.#role.repeatAt, this.#deadline) : this.#deadline
   }
 
-  /** Who leads, as far as this server knows; '' if it has not heard a leader lately. */
+  /** The leader as far as this server knows, or '' if none has been seen recently. */
   leaderHint(now: Millis): NodeId {
     if (this.#role.kind === 'leader') return this.#host.self.id
     if (this.#heardLeader === undefined || now - this.#heardLeader.at > 2 * this.#host.params.stepDownMs) return ''
@@ -100,7 +100,7 @@ export class Election {
     if (this.#role.kind === 'candidate' && now >= this.#role.repeatAt) this.#sayPrepare(now)
   }
 
-  /** A message of a leader whose ballot this server's acceptor did not refuse. */
+  /** Records a message from a leader whose ballot this server's acceptor has not rejected. */
   onLeader(now: Millis, id: NodeId): void {
     this.#leaderIsIdle = now - (this.#heardLeader?.at ?? now) > 2 * this.#host.params.heartbeatMs
     this.#heardLeader = { id, at: now }
@@ -108,12 +108,15 @@ export class Election {
     this.#follow(now)
   }
 
-  /** Somebody says who leads: known to clients and replicas as a hint, no reason to wait. */
+  /**
+   * Records another server's hint about the leader. The hint is passed on to clients and replicas, but does not delay
+   * an election.
+   */
   onHint(now: Millis, id: NodeId): void {
     this.#heardLeader = { id, at: now }
   }
 
-  /** This server's acceptor promised somebody else's ballot: give that candidate its time. */
+  /** This server has promised another candidate's ballot, and gives that candidate time to win. */
   onPromisedOther(now: Millis): void {
     this.#follow(now)
   }
@@ -125,8 +128,8 @@ export class Election {
   }
 
   /**
-   * This leader gave up. `soon`: nobody else is known to lead, and it may stand again at once with
-   * a higher ballot.
+   * This server has stepped down. With `soon`, no other leader is known, and it may run again at once with a higher
+   * ballot.
    */
   stepDown(now: Millis, soon: boolean): void {
     this.#role = { kind: 'follower' }
@@ -135,8 +138,8 @@ export class Election {
   }
 
   /**
-   * P5: the leader goes away and asks for it. No pre-vote, for there is nobody to be disturbed; an
-   * election like any other.
+   * P5: starts an ordinary election at the request of a departing leader. The pre-vote is skipped, because there is no
+   * leader to disturb.
    */
   standAtOnce(now: Millis): void {
     if (this.#role.kind !== 'leader' && isVoter(this.#host.voters, this.#host.self)) this.#campaign(now)
@@ -148,7 +151,7 @@ export class Election {
 
   onPreVoteReply(now: Millis, from: Sender, round: number, granted: boolean): void {
     if (this.#role.kind !== 'preCandidate' || this.#role.round !== round) return
-    // A store that is not the recorded one has amnesia; its opinion does not count.
+    // A store other than the recorded one has lost its promises, so its answer does not count.
     if (!granted || !isVoter(this.#host.voters, from)) return
     this.#role.granted.add(from.id)
     if (this.#role.granted.size >= majorityOf(this.#host.voters)) this.#campaign(now)
@@ -169,8 +172,7 @@ export class Election {
     if (this.#role.kind === 'leader') return false
     // A wiped store, or a server that was removed, must not disturb the others.
     if (!isVoter(this.#host.votersBy(standing), from)) return false
-    // P5: while a leader is heard nobody needs another; the leader itself may ask after it stepped
-    // down.
+    // P5: no election is needed while the leader is responsive. The leader itself may ask after it has stepped down.
     const heard = this.#heardLeader
     return heard === undefined || heard.id === from.id || now - heard.at >= this.#host.params.timeoutMs
   }
@@ -185,8 +187,8 @@ export class Election {
   #stand(now: Millis): void {
     this.#deadline = now + this.#timeout()
     if (this.#host.leaving) return
-    // Removed, not added yet, or the own store is not the one the cluster recorded: that one has
-    // lost its memory and never votes again under this id.
+    // This server was removed, is not added yet, or has another store than the recorded one. A server that lost its
+    // store never votes again under this id.
     if (!isVoter(this.#host.voters, this.#host.self)) {
       this.#role = { kind: 'follower' }
       return this.#host.askChosen()
@@ -205,8 +207,8 @@ export class Election {
     const asked = new Set(this.#host.voters.servers.map((s) => s.id))
     this.#role = { kind: 'candidate', ballot, promises: new Map(), asked, repeatAt: Infinity }
     this.#deadline = now + this.#timeout()
-    // The own promise is durable before anybody hears of the ballot, so that no later incarnation
-    // uses it again.
+    // The server's own promise is durable before the ballot is sent, so that it cannot reuse the ballot after a
+    // restart.
     this.#host.promiseOwn(ballot, (promised) => {
       if (this.#role.kind !== 'candidate' || !sameBallot(this.#role.ballot, ballot)) return
       this.#sayPrepare(now)
@@ -225,7 +227,7 @@ export class Election {
     }
   }
 
-  /** P6: a promise may tell of config servers that were added meanwhile. */
+  /** P6: a promise may name config servers that were added meanwhile. */
   #askMore(now: Millis, voters: Voters): void {
     if (this.#role.kind !== 'candidate') return
     const { asked } = this.#role

@@ -1,17 +1,14 @@
-// Counts majorities while a server leads (PROTOCOL P6). The config servers that count are those of
-// the newest value of `main` that this leader proposed, for the registers of all groups.
+// Counts quorums while a server is the leader (PROTOCOL P6). For all groups, the voters are those in the newest value
+// of `main` that this leader has proposed.
 import type { ConfigServerEntry, NodeId, Sender, ServerStore, StoreId } from '@coppice/protocol'
 import { isVoter, majorityOf } from './formation.js'
 import type { Voters } from './formation.js'
 
-/**
- * A server that is brought up to date before it is added: it is told everything and counts for
- * nothing.
- */
+/** A server that catches up before it is added. It receives all messages, but its answers do not count. */
 export interface Learner {
   readonly id: NodeId
   readonly address: string
-  /** Its store, once it answered; answers of another one are another server's. */
+  /** The learner's store id, once it has answered. Answers with another store id come from another server. */
   storeId: StoreId | undefined
 }
 
@@ -19,7 +16,8 @@ export class Electorate {
   learner: Learner | undefined
   #voters: Voters
   /**
-   * Voters of the value before: they are told of the newest value as well, to learn that they left.
+   * The voters of the previous value. These servers also receive the newest value, so that removed ones learn of their
+   * removal.
    */
   #before: readonly ConfigServerEntry[] = []
 
@@ -39,12 +37,12 @@ export class Electorate {
     if (this.learner !== undefined && servers.some((s) => s.id === this.learner!.id)) this.learner = undefined
   }
 
-  /** The change is over: those that left are told nothing more. */
+  /** Stops sending to removed servers, once the change is complete. */
   forgetLeft(): void {
     this.#before = []
   }
 
-  /** Who is told of proposals and rounds. */
+  /** The recipients of proposals and rounds. */
   get audience(): readonly NodeId[] {
     const ids = [...this.servers, ...this.#before].map((s) => s.id)
     return [...new Set(this.learner === undefined ? ids : [...ids, this.learner.id])]
@@ -56,7 +54,7 @@ export class Electorate {
   }
 
   /**
-   * Whether a sender's answers are noted: a voter's, or those of the learner, which count once it
+   * Whether a sender's answers are recorded. That is true for voters, and for the learner, whose answers count once it
    * is a voter.
    */
   notes(from: Sender): boolean {

@@ -1,18 +1,18 @@
-// What a register keeps of its past. All of them go to a new leader in one message, so of many groups each has a
-// bound.
+// Limits the history in a register. A new leader receives all registers in one message, so each is limited when there
+// are many groups.
 import type { ConfigState } from '@coppice/protocol'
 
-/** Up to so many groups keep all that the schema allows. */
+/** Up to this many groups, a register keeps as much as the schema allows. */
 export const UNBOUNDED_GROUPS = 64
-/** A value among more groups, as JSON. */
+/** The maximum size of a value as JSON, when there are more groups. */
 const MAX_VALUE_CHARS = 16 * 1024
 
-/** The value, without the oldest lines of its past where it would be too long for one of `groups`. */
+/** Drops the oldest history entries and results until the value fits the limit for a cluster with `groups` groups. */
 export function fitted(value: ConfigState, groups: number): ConfigState {
   if (groups <= UNBOUNDED_GROUPS) return value
   let { history, adminResults } = value
   let excess = JSON.stringify(value).length - MAX_VALUE_CHARS
-  // The newest of each is always there: it may still be added to, or asked for again.
+  // The newest entry of each list is always kept, because it may still be updated or requested again.
   while (excess > 0 && (history.length > 1 || adminResults.length > 1)) {
     const fromHistory = history.length >= adminResults.length
     const [oldest] = fromHistory ? history : adminResults

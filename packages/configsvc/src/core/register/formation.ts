@@ -1,6 +1,6 @@
-// Who may vote, and how a cluster comes into being (PROTOCOL P7; reasons in
-// docs/design/config-service.md). Before anything was accepted, a candidate needs the promises of
-// all configured servers. The first value records their stores, and from then on only those count.
+// Determines the voters, and forms a new cluster (PROTOCOL P7; the reasons are in docs/design/config-service.md).
+// Before any value has been accepted, a candidate needs promises from all configured servers. The first value records
+// their store ids, and from then on only those stores count.
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type {
   Accepted,
@@ -23,16 +23,13 @@ export interface Voters {
   readonly servers: readonly ConfigServerEntry[]
 }
 
-/** Voters as the register says, or as configured while there is no register. */
+/** The voters in the register, or the configured servers while there is no register. */
 export function votersOf(main: ConfigState | undefined, peers: readonly { id: NodeId; address: string }[]): Voters {
   if (main !== undefined) return { formed: true, servers: main.configServers }
   return { formed: false, servers: peers.map((p) => ({ ...p, storeId: '' })) }
 }
 
-/**
- * Whether a message of this sender counts: a known id whose store is the recorded one. Another
- * store under the id has amnesia.
- */
+/** Whether the sender is a known id with its recorded store. Another store with that id has lost its promises. */
 export function isVoter(voters: Voters, sender: ServerStore): boolean {
   return voters.servers.some((s) => s.id === sender.id && (!voters.formed || s.storeId === sender.storeId))
 }
@@ -65,18 +62,15 @@ export interface Promised {
   readonly accepted: readonly Accepted[]
 }
 
-/** What a candidate's promises add up to. */
+/** The outcome of counting a candidate's promises. */
 export type Tally =
-  /** `voters`: who is to be asked, as far as the promises tell. */
+  /** `voters` lists the servers to ask, as far as the promises show. */
   | { readonly kind: 'waiting'; readonly voters: Voters }
-  /** The newest value says that the candidate is no config server. */
+  /** The newest value does not list the candidate as a config server. */
   | { readonly kind: 'noVote' }
   /** Elected over an existing register: P2's value of each group, to be recommitted. */
   | { readonly kind: 'adopt'; readonly values: ReadonlyMap<GroupName, ConfigState> }
-  /**
-   * Elected by everybody and nobody ever accepted anything: the cluster is formed from these
-   * stores.
-   */
+  /** All servers have promised and none has ever accepted a value, so the cluster is formed from these stores. */
   | { readonly kind: 'form'; readonly configServers: readonly ConfigServerEntry[] }
 
 export type Won = Extract<Tally, { kind: 'adopt' | 'form' }>
@@ -89,8 +83,7 @@ export function tally(
   const main = highest(promises.values(), DEFAULT_GROUP)
   const voters = votersOf(main?.value, peers)
   if (!voters.formed) {
-    // P7: with no value anywhere, everybody must say so; a majority could overlook the store that
-    // holds one.
+    // P7: all servers must confirm that they have no value. A quorum could miss the one store that holds a value.
     if (!voters.servers.every((s) => promises.has(s.id))) return { kind: 'waiting', voters }
     const configServers = voters.servers.map((s) => {
       const p = promises.get(s.id)!
@@ -102,9 +95,9 @@ export function tally(
   if (!isVoter(voters, self)) return { kind: 'noVote' }
   const counted = new Map([...promises].filter(([id, p]) => isVoter(voters, { id, storeId: p.storeId })))
   if (counted.size < majorityOf(voters)) return { kind: 'waiting', voters }
-  // P2, over all promises: what a server without a vote accepted was proposed on top of everything
-  // chosen before it, and the newest value of `main` must be adopted whoever holds it, for its
-  // voters were just counted.
+  // P2 is applied to all promises. A value that a server without a vote has accepted was proposed on top of all values
+  // chosen before it. The newest value of `main` must be adopted wherever it is held, because its voters were just
+  // counted.
   const groups = new Set([...promises.values()].flatMap((p) => p.accepted.map((a) => a.value.group)))
   const values = new Map<GroupName, ConfigState>()
   for (const group of groups) values.set(group, highest(promises.values(), group)!.value)

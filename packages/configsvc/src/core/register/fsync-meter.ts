@@ -4,9 +4,9 @@ import { Durations, type Millis } from '@coppice/protocol'
 
 const WINDOW = 500
 
-/** Keeps the worst of the last 500 to 1,000 durations, which stands for their p99.9. */
+/** Keeps the maximum of the last 500 to 1,000 durations as an estimate of their 99.9th percentile. */
 export class FsyncMeter {
-  /** All of them. */
+  /** The distribution of all measured durations. */
   readonly durations = new Durations()
   #count = 0
   #worstNow = 0

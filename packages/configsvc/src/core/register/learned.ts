@@ -12,7 +12,7 @@ export class Learned {
   get groups(): readonly GroupName[] {
     return [...this.#byGroup.keys()]
   }
-  /** The value that says who votes. */
+  /** The value of `main`, which lists the voters. */
   get main(): ConfigState | undefined {
     return this.#byGroup.get(DEFAULT_GROUP)
   }
@@ -20,7 +20,7 @@ export class Learned {
     return this.#byGroup.get(group)
   }
 
-  /** Answers whether the value is news. */
+  /** Returns whether the value is newer than the known one. */
   learn(value: ConfigState): boolean {
     const known = this.#byGroup.get(value.group)
     if (known !== undefined && known.version >= value.version) return false
@@ -32,19 +32,19 @@ export class Learned {
     return { kind: 'askChosen', known: [...this.#byGroup.values()].map((v) => [v.group, v.version]) }
   }
 
-  /** What is newer than `known`; undefined: nothing to tell. */
+  /** The values that are newer than `known`, or undefined if there are none. */
   answer(known: Question['known'], leader: NodeId): Answer | undefined {
     const versions = new Map(known)
     const values = [...this.#byGroup.values()].filter((v) => v.version > (versions.get(v.group) ?? 0))
     return values.length === 0 && leader === '' ? undefined : { kind: 'chosen', leader, values }
   }
 
-  /** For a server that stands without a vote: the value that says so is enough. */
+  /** The answer to a candidate without a vote. The value of `main` is enough to show that. */
   refusal(leader: NodeId): Answer | undefined {
     return this.main === undefined ? undefined : { kind: 'chosen', leader, values: [this.main] }
   }
 
-  /** Values of this cluster alone; '' is a server that has not been told its cluster. */
+  /** The values that belong to this cluster. A server that does not know its cluster yet passes ''. */
   ofCluster(values: readonly ConfigState[], clusterId: ClusterId): readonly ConfigState[] {
     return values.filter((v) => clusterId === '' || v.clusterId === clusterId)
   }

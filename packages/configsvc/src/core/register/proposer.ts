@@ -7,16 +7,16 @@ import { fitted } from './fitted.js'
 import type { Electorate } from './electorate.js'
 
 /**
- * Makes the next value out of the newest chosen one (the version is set by the proposer);
- * undefined: nothing to propose.
+ * Derives the next value from the newest chosen one, or returns undefined to propose nothing. The proposer sets the
+ * version.
  */
 export type Mutate = (chosen: ConfigState) => ConfigState | undefined
 /** Called with the chosen value, or with undefined when `mutate` proposed nothing. */
 export type Done = (chosen: ConfigState | undefined) => void
 
 /**
- * First and longest pause before a server is told the same again, ms. One that is behind has much to do: told the
- * values of many groups ten times a second, it would never come to confirm its leader.
+ * The first and the longest backoff before a proposal is resent to a server, in ms. A lagging server that received the
+ * values of many groups ten times a second would never get to confirm its leader.
  */
 const AGAIN_AFTER_MS = 50
 const MAX_RESEND_DELAY_MS = 1_600
@@ -26,11 +26,11 @@ export interface ProposerHost {
   readonly now: Millis
   readonly electorate: Electorate
   readonly out: Outbox
-  /** How many there are in the cluster. */
+  /** The number of groups in the cluster. */
   readonly groups: number
   /** A value is about to be proposed: the electorate follows it if it is one of `main`. */
   onProposing(value: ConfigState): void
-  /** A value is chosen; called before whoever proposed it hears of it. */
+  /** Called when a value is chosen, before the proposal's own callback. */
   onChosen(value: ConfigState): void
 }
 
@@ -40,16 +40,16 @@ export class Proposer {
   chosen: ConfigState | undefined
   readonly #ballot: Ballot
   readonly #host: ProposerHost
-  /** P1: the one proposal in flight. Its value never changes. */
+  /** P1: the single proposal in flight, whose value never changes. */
   #inFlight: { readonly value: ConfigState; readonly done: Done } | undefined
   /** Stores that accepted the newest proposal, in flight or chosen. */
   #holders = new Set<StoreId>()
-  /** When each server may be told the newest proposal again, and the pause that came before. */
+  /** For each server, the earliest time to resend the newest proposal, and the current backoff. */
   readonly #againById = new Map<NodeId, { readonly at: Millis; readonly pauseMs: Millis }>()
   readonly #queue: { readonly mutate: Mutate; readonly done: Done }[] = []
   readonly #first: ConfigState
 
-  /** `first`: the adopted value unchanged (P3), or the genesis of a group that never was. */
+  /** `first` is the adopted value, unchanged (P3), or the initial value of a new group. */
   constructor(ballot: Ballot, first: ConfigState, host: ProposerHost) {
     this.group = first.group
     this.#ballot = ballot
@@ -57,12 +57,12 @@ export class Proposer {
     this.#first = first
   }
 
-  /** Proposes the first value. Once. */
+  /** Proposes the first value. Must be called exactly once. */
   begin(): void {
     this.#propose(this.#first, () => {})
   }
 
-  /** Proposes what `mutate` makes of the newest chosen value, after everything queued before it. */
+  /** Queues a proposal of the value that `mutate` derives from the newest chosen one. */
   update(mutate: Mutate, done: Done): void {
     this.#queue.push({ mutate, done })
     this.#pump()
@@ -85,11 +85,11 @@ export class Proposer {
   }
 
   /**
-   * P1: in doubt the same proposal again, to those that did not accept it. `chosen`: also one that
-   * is chosen.
+   * P1: resends the same proposal to the servers that have not accepted it. With `chosen`, it does so even if the value
+   * is already chosen.
    */
   repeat(chosen: boolean): void {
-    // What became a majority because the voters changed is chosen, too.
+    // A change of the voters can turn the existing acceptances into a quorum.
     this.#maybeChosen()
     if (this.#inFlight === undefined && !(chosen && !this.settled)) return
     const { electorate } = this.#host
@@ -135,7 +135,7 @@ export class Proposer {
     this.#holders = new Set()
     this.#host.onProposing(value)
     this.#againById.clear()
-    // One message to all: it is encoded once.
+    // All servers get the same message object, so it is encoded once.
     const message = this.#proposal(value)
     for (const id of this.#host.electorate.audience) {
       this.#host.out.send(id, message)

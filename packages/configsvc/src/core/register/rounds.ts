@@ -1,14 +1,14 @@
-// Confirm rounds (PROTOCOL P4) prove that no higher ballot was elected before a moment, without a
-// disk write. All who wait share them. They are also the heartbeat, and a leader without a
-// confirmed round steps down (P5).
+// Confirm rounds (PROTOCOL P4) prove, without a disk write, that no higher ballot was elected before a given moment.
+// All waiting requests share a round. Rounds also serve as the heartbeat, and a leader without a confirmed round steps
+// down (P5).
 import type { Millis, Sender, StoreId } from '@coppice/protocol'
 import type { Electorate } from './electorate.js'
 
 export class ConfirmRounds {
-  /** Newest round begun and newest that a majority acknowledged. */
+  /** The newest round that has started, and the newest that a quorum has acknowledged. */
   begun = 0
   confirmed = 0
-  /** When the newest confirmed round began: until then, at least, nobody else was elected. */
+  /** The start of the newest confirmed round. No other leader was elected before this time. */
   confirmedSince: Millis
   readonly #electorate: Electorate
   readonly #begunAtByRound = new Map<number, Millis>()
@@ -30,27 +30,27 @@ export class ConfirmRounds {
   }
 
   /**
-   * Runs `run` when a round begun after this call is confirmed. True: no round is under way, begin
-   * one at once.
+   * Calls `run` when a round that starts after this call is confirmed. Returns true if no round is in flight, so that
+   * the caller must start one.
    */
   afterRound(run: () => void): boolean {
     this.#waiting.push({ round: this.begun + 1, run }) // P4: a round begun before the request proves nothing about it
     return this.begun === this.confirmed
   }
 
-  /** When a store acknowledged a round for the last time; -Infinity: never. */
+  /** The time of a store's last acknowledgement, or -Infinity. */
   heardAt(store: StoreId): Millis {
     return this.#heardAtByStore.get(store) ?? -Infinity
   }
 
-  /** The version of the protocol that a store's server spoke when it was heard last; undefined: never. */
+  /** The protocol version in the last message from a store's server, or undefined if there was none. */
   versionOf(store: StoreId): number | undefined {
     return this.#versionByStore.get(store)
   }
 
   /**
-   * A voter, or the learner, acknowledged a round. Answers true when somebody waits for a round
-   * that has not begun yet.
+   * Records an acknowledgement from a voter or the learner. Returns true if a request is waiting for a round that has
+   * not started yet.
    */
   onConfirmed(now: Millis, from: Sender, round: number): boolean {
     if (round > this.begun || round <= (this.#ackedByStore.get(from.storeId) ?? 0)) return false
