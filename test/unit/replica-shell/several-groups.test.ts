@@ -11,6 +11,7 @@ import { vkvParts } from '@coppice/vkv/server'
 import { expect, test } from 'vitest'
 import { backupAt, targetAt } from '../../../packages/server/src/backup/backup-file.js'
 import { fetchBackup } from '../../../packages/cli/src/backup/fetch-backup.js'
+import { planBackup } from '../../../packages/cli/src/backup/plan-backup.js'
 import { httpWayTo } from '../../../packages/cli/src/base/ask-http.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { ServerEvents, type SeenEvent } from '../../../packages/cli/src/events/server-events.js'
@@ -101,9 +102,13 @@ test('backup_isOfTheGroupThatIsNamed_andAnotherOneIsRefused', async () => {
   await untilFormed(config, 'main')
   const path = join(freshDir(), 'a.backup')
   const settings = settingsOf({ group: 'orders', config }, {})
-  const fetchFrom = (from: string | undefined): Promise<unknown> =>
-    fetchBackup(settings, from, targetAt(path), new AbortController().signal)
-  expect(await fetchFrom(undefined)).toMatchObject({ head: { group: 'orders' } })
+  const plan = await planBackup(settings, { oneGroup: true, withCaKey: false })
+  const fetchFrom = (from: string): Promise<unknown> => {
+    const sources = new Map([['orders', { ...plan.sources.get('orders')!, addresses: [from] }]])
+    return fetchBackup(settings, { ...plan, sources }, targetAt(path), new AbortController().signal)
+  }
+  expect(plan.sources.get('orders')?.addresses).toEqual([address])
+  expect(await fetchFrom(address)).toMatchObject({ heads: [{ group: 'orders' }] })
   expect(await readBackupHead(backupAt(path))).toMatchObject({ group: 'orders', from: 'r1' })
   // It knows nothing of groups, as an older version.
   const older = createServer((_, response) => {
