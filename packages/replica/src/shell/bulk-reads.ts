@@ -1,5 +1,5 @@
-// Reads what other replicas fetch from this disk (PROTOCOL 5, R6), one piece a turn, so that
-// appends and reads never wait for a whole window of questions.
+// Reads the data that other replicas fetch from this disk (PROTOCOL 5, R6), one piece per event loop turn, so that
+// appends and reads never wait for a whole window of requests.
 import { setImmediate } from '@coppice/runtime'
 
 type Read = () => void
@@ -8,13 +8,13 @@ export class BulkReads {
   #waiting: Read[] = []
   #scheduled = false
 
-  /** Runs `read` in a turn that no other one has. */
+  /** Runs `read` in an event loop turn of its own. */
   add(read: Read): void {
     this.#waiting.push(read)
     this.#schedule()
   }
 
-  /** Nobody waits for any of it. */
+  /** Drops the queued reads, whose results are no longer needed. */
   clear(): void {
     this.#waiting = []
   }

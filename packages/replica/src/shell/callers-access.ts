@@ -1,4 +1,4 @@
-// The way to the group for those who speak another protocol at this replica's port, as long as it runs.
+// Gives clients of other protocols on this replica's port access to its group, for as long as the replica runs.
 import { plainConnect } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import type { GroupAccess, HostReplicaOptions } from './options.js'
@@ -19,7 +19,7 @@ export class CallersAccess {
       dialAsServer: transport.dial,
       connect: transport.connect ?? plainConnect,
       dial: (address) => {
-        // By its own certificate it would do for them whatever they ask.
+        // With its own certificate, the replica would let these clients do anything.
         if (dialForCallers === undefined) throw new Error(`the transport of ${id} speaks for no callers`)
         return dialForCallers(address)
       },

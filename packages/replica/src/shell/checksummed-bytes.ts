@@ -1,11 +1,11 @@
-// A value with its own checksum: u32 CRC · bytes. lmdb keeps none, so everything but log records is
-// stored this way.
+// A value with its own checksum: u32 CRC · bytes. lmdb has no checksums, so everything except log records is stored
+// this way.
 import { crc32 } from 'node:zlib'
 import { readU32, writeU32 } from '@coppice/protocol'
 
 export const SEAL_BYTES = 4
 
-/** `sealed`: where to put it, SEAL_BYTES longer than the bytes. */
+/** `sealed` is the target buffer, which must be SEAL_BYTES longer than the bytes. */
 export function withChecksum(
   bytes: Uint8Array,
   sealed: Uint8Array = new Uint8Array(SEAL_BYTES + bytes.length),
@@ -15,7 +15,7 @@ export function withChecksum(
   return sealed
 }
 
-/** The bytes without their checksum; undefined when they are damaged. */
+/** Returns the bytes without their checksum, or undefined if they are corrupt. */
 export function verifyChecksum(sealed: Uint8Array): Uint8Array | undefined {
   if (sealed.length < SEAL_BYTES) return undefined
   const bytes = sealed.subarray(SEAL_BYTES)

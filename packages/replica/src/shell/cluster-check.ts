@@ -1,19 +1,19 @@
-// Notices a data directory of another cluster: its config servers refuse the link by name. A single
-// misdirected one proves nothing and a replica that was heard once belongs; but most of them saying
-// so before any has spoken means that the directory is the wrong one.
+// Detects a data directory that belongs to another cluster, whose config servers then reject the link. A single
+// rejection may come from a misdirected address, and a replica that any config server has answered belongs to the
+// cluster. But if most config servers reject it before any has answered, the directory is the wrong one.
 import type { NodeId } from '@coppice/protocol'
 import type { LogFields } from '@coppice/runtime/server'
 
 export class ClusterCheck {
-  /** With the addresses of the command line: at a former one another cluster may be by now. */
+  /** The addresses are those from the command line, because another cluster may be using a former address by now. */
   readonly #configServers: ReadonlyMap<NodeId, string>
   readonly #stored: ReadonlySet<NodeId>
   readonly #refusedBy = new Set<NodeId>()
   #belongs = false
 
   /**
-   * `configServers`: of the command line; `stored`: those that the store knows, which may have
-   * taken their place.
+   * `configServers` comes from the command line. `stored` lists those that the store knows, which may have replaced
+   * them.
    */
   constructor(
     configServers: readonly { readonly id: NodeId; readonly address: string }[],
@@ -27,7 +27,7 @@ export class ClusterCheck {
     if (!this.#belongs && (this.#configServers.has(id) || this.#stored.has(id))) this.#belongs = true
   }
 
-  /** Fields of a `linkRefused` event. Answers the reason to stop, or undefined. */
+  /** Takes the fields of a `linkRefused` event. Returns the reason to stop, or undefined. */
   onRefused({ peer, address, reason, code }: LogFields): string | undefined {
     if (this.#belongs || code !== 'WRONG_CLUSTER' || typeof peer !== 'string') return undefined
     if (this.#configServers.get(peer) !== address) return undefined

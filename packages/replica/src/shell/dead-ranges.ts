@@ -1,17 +1,16 @@
-// Finds pieces of snapshots that the manifest no longer counts, so that they can be removed a few
-// keys per transaction: dropping a large snapshot neither stops the event loop nor makes one commit
-// long.
+// Finds snapshot chunks that the manifest no longer references, so that they can be removed a few keys per transaction.
+// Dropping a large snapshot then neither blocks the event loop nor makes one commit slow.
 import type { LmdbTable } from '@coppice/runtime/server'
 import type { Manifest } from './manifest.js'
 import type { ChunkKey, StoreTables } from './store-tables.js'
 
-/** Above every key, and below. */
+/** Bounds above and below every key. */
 const LAST: ChunkKey = [Number.MAX_SAFE_INTEGER, 0]
 const FIRST: ChunkKey = [0, 0]
 
 /**
- * Inside a commit: removes up to `limit` dead keys. Returns how many there were; fewer than
- * `limit`: none is left.
+ * Removes up to `limit` dead keys, inside a commit. Returns their number; a result below `limit` means that none is
+ * left.
  */
 export function removeDead(t: StoreTables, m: Manifest, limit: number): number {
   let left = limit

@@ -1,13 +1,13 @@
-// How long this machine's disk takes for a small durable write, tried now and then on a file
-// without a name. A member waits for the disks of all others, so one slow disk slows everybody
-// down; a spare is asked, too, for it has no writes by which one could tell.
+// Measures how long this host's disk takes for a small durable write, by periodically writing to an unlinked file. A
+// write waits for the disks of all members, so one slow disk slows the whole group. Spares are measured too, because
+// they have no writes of their own to measure.
 import { open, unlink, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs } from '@coppice/runtime'
 import { Housekeeping } from '@coppice/runtime/server'
 
 const EVERY_MS = 1_000
-/** The middle of so many is told: one slow write says nothing. */
+/** The median of this many samples is reported, because one slow write proves nothing. */
 const KEPT = 5
 const PIECE = new Uint8Array(512)
 
@@ -24,7 +24,7 @@ export class DiskProbe {
     this.#everyMs = everyMs
   }
 
-  /** undefined: not known yet, or there is no disk. */
+  /** Undefined if it is not known yet, or if there is no disk. */
   get typicalMs(): number | undefined {
     return this.#tookMs.length < KEPT ? undefined : this.#tookMs.toSorted((a, b) => a - b)[Math.floor(KEPT / 2)]
   }
@@ -42,11 +42,11 @@ export class DiskProbe {
   #schedule(): void {
     if (this.#stopped) return
     this.#timer = new Housekeeping(() => {
-      // One at a time: a disk that hangs gets no more of them.
+      // Only one probe runs at a time, so a hung disk gets no further ones.
       this.#try().then(
         () => this.#schedule(),
-        // The store says by itself what is wrong with the disk. Here it is not known until that has
-        // passed: while one member does not know, the others cannot be compared with it.
+        // The store reports disk failures itself. The latency counts as unknown until the failure has passed, and
+        // meanwhile the other members are not compared with this one.
         () => {
           this.#tookMs = []
           this.#schedule()
@@ -57,7 +57,7 @@ export class DiskProbe {
 
   async #try(): Promise<void> {
     this.#file ??= await nameless(this.#dir!)
-    // It was stopped while there was no file to close.
+    // The probe was stopped before the file had been opened.
     if (this.#stopped) return this.#file.close()
     const from = monotonicMs()
     await this.#file.write(PIECE, 0, PIECE.length, 0)
@@ -66,7 +66,7 @@ export class DiskProbe {
   }
 }
 
-/** Nothing of it is left in the directory, whatever becomes of this process. */
+/** Opens a file and unlinks it, so that nothing remains in the directory however the process ends. */
 async function nameless(dir: string): Promise<FileHandle> {
   const path = join(dir, `.probe-${process.pid}`)
   const file = await open(path, 'w')

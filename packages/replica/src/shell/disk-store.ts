@@ -1,6 +1,6 @@
-// The replica's store (PROTOCOL 7): records go to log segments, everything else to lmdb. Writes of
-// the log become durable in their order. Pieces of snapshots have a lane of their own, so that the
-// log never waits for them. The first failure ends the store.
+// The replica's store (PROTOCOL 7). Records go to the segments of the write-ahead log, and everything else to lmdb. Log
+// writes become durable in order. Snapshot chunks have their own lane, so that the log never waits for them. The first
+// failure stops the store.
 import { stat } from 'node:fs/promises'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
@@ -31,20 +31,20 @@ interface Queued {
   readonly written: () => void
 }
 
-/** How many effects of each lane. */
+/** A count of effects for each lane. */
 interface Lanes {
   log: number
   bulk: number
 }
 
-/** Somebody who waits until so many are durable. */
+/** A caller that waits until this many effects are durable. */
 interface Waiting extends Readonly<Lanes> {
   readonly resolve: () => void
   readonly reject: (error: Error) => void
 }
 
 /**
- * The store of a data directory: log segments and lmdb. `openReplicaStore` makes one.
+ * The store in a data directory: log segments and lmdb. `openReplicaStore` creates one.
  * @internal
  */
 export class DiskStore implements ReplicaStorage {
@@ -57,13 +57,13 @@ export class DiskStore implements ReplicaStorage {
   readonly #files: SegmentFiles
   readonly #release: () => void
   #segments!: SegmentLog
-  /** Including what is queued in lmdb and under way. */
+  /** The store's state, including the lmdb writes that are queued or in flight. */
   readonly #image: StoreImage
-  /** What readers of the tables find. */
+  /** The state that readers of the tables see. */
   #durable: StoreView
-  /** Exclusive end of what was given to the segments; null: nothing. */
+  /** The exclusive end of the records that were passed to the segments, or null if there are none. */
   #end: Index | null = null
-  /** Effects that wait for one with marks, which runs alone. */
+  /** Effects that wait for an effect with metadata, which runs on its own. */
   readonly #lane: Queued[] = []
   #alone = false
   #recordsUnderWay = 0
@@ -72,7 +72,7 @@ export class DiskStore implements ReplicaStorage {
   readonly #completed: Lanes = { log: 0, bulk: 0 }
   #waiting: Waiting[] = []
   #sweeping = false
-  /** Who reads what was durable before: nothing of it is given back until they are done. */
+  /** The number of readers of earlier durable data. No space is reclaimed until they have finished. */
   #holds = 0
   #failure: string | undefined
   #closing = false
@@ -87,7 +87,7 @@ export class DiskStore implements ReplicaStorage {
     this.#durable = this.#image.view()
   }
 
-  /** Throws a StartupError that names what is damaged. */
+  /** Throws a StartupError that names the corrupt part. */
   static async open(lmdb: Lmdb, tables: StoreTables, files: SegmentFiles, release: () => void): Promise<DiskStore> {
     const store = new DiskStore(lmdb, tables, files, release)
     const { manifest, log } = store.#image
@@ -101,7 +101,7 @@ export class DiskStore implements ReplicaStorage {
       },
     )
     store.#end = store.#segments.end(manifest)
-    // What a crash left half swept.
+    // Finishes any cleanup that a crash interrupted.
     store.#maybeSweep()
     return store
   }
@@ -121,7 +121,7 @@ export class DiskStore implements ReplicaStorage {
   }
 
   write(token: number, writes: readonly DiskWrite[]): void {
-    // Whoever comes after the end is told nothing, and disturbs nothing.
+    // A write after the store has closed is ignored, and is never reported as durable.
     if (this.#closing) return
     const lane = isBulk(writes) ? 'bulk' : 'log'
     this.#queued[lane]++
@@ -170,7 +170,7 @@ export class DiskStore implements ReplicaStorage {
     }
   }
 
-  /** Resolves once all that was queued before is durable, whatever is queued meanwhile. */
+  /** Resolves once all writes queued before this call are durable, regardless of later ones. */
   drained(): Promise<void> {
     const { log, bulk } = this.#queued
     if (this.#failure !== undefined) return Promise.reject(failed(this.#failure))
@@ -183,8 +183,8 @@ export class DiskStore implements ReplicaStorage {
     known: string | undefined,
     onProgress: (progress: RecoveryProgress) => void,
   ): Promise<void> {
-    // Whoever was writing these is gone; of a snapshot that was being brought it is known how far
-    // it got and where it came from.
+    // The process that was writing these snapshots is gone. Only a snapshot that was being fetched is kept, because its
+    // progress and its origin are known.
     const kept = this.#image.unfinished?.snapshotId
     const orphans = this.#image.manifest.unfinished.filter(({ snapshotId }) => snapshotId !== kept)
     if (orphans.length > 0)
@@ -199,7 +199,7 @@ export class DiskStore implements ReplicaStorage {
 
   async close(): Promise<void> {
     this.#closing = true
-    // A failure was told to onFailed; the files are closed all the same.
+    // A failure has been reported to onFailed. The files are closed anyway.
     await this.#markEnd().catch(() => undefined)
     await this.#segments.close()
     await this.#lmdb.close()
@@ -209,14 +209,14 @@ export class DiskStore implements ReplicaStorage {
   async abandon(): Promise<void> {
     this.#closing = true
     this.onFailed = () => undefined
-    // Nothing that waits is begun any more.
+    // No queued write is started any more.
     this.fail(`${this.path} was abandoned`)
     await this.#segments.close()
     await this.#lmdb.close()
     this.#release()
   }
 
-  /** An orderly end says exactly where the log ends. */
+  /** A clean shutdown records exactly where the log ends. */
   async #markEnd(): Promise<void> {
     await this.drained()
     this.#queued.bulk++
@@ -232,7 +232,7 @@ export class DiskStore implements ReplicaStorage {
     if (this.#failure !== undefined) return
     this.#failure = reason
     this.onFailed(reason)
-    // Whoever waits for the disk waits in vain, and must not hold up the end.
+    // Callers that wait for the disk would wait forever, and must not delay the shutdown.
     for (const w of this.#waiting.splice(0)) w.reject(failed(reason))
   }
 
@@ -246,7 +246,7 @@ export class DiskStore implements ReplicaStorage {
       const { writes, written } = this.#lane[0]!
       const records = writes.filter((w) => w.kind === 'record')
       const marked = records.length < writes.length || writes.length === 0
-      // Marks follow what is before them, and what is behind them follows them.
+      // A metadata write starts after all earlier writes, and later writes start after it.
       if (marked && this.#recordsUnderWay > 0) return
       this.#lane.shift()
       if (!this.#checkRecords(records)) return
@@ -264,8 +264,7 @@ export class DiskStore implements ReplicaStorage {
 
   #writeMarked(writes: readonly DiskWrite[], records: readonly RecordWrite[], done: () => void): void {
     if (records.length === 0) return this.commit(writes, {}, done)
-    // The records count only once lmdb says this number (log/segment-format.ts): all of the effect
-    // is there, or nothing.
+    // The records count only once lmdb stores this number (log/segment-format.ts), which makes the whole effect atomic.
     const mixed = this.#image.log.mixed + 1
     this.#append(records, mixed, () => this.commit(writes, { mixed }, done))
   }
@@ -302,7 +301,7 @@ export class DiskStore implements ReplicaStorage {
     }
   }
 
-  /** One transaction with the marks of `writes`, and what is `known` of the log. */
+  /** Commits the metadata in `writes` and the `known` facts about the log in one transaction. */
   commit(writes: readonly DiskWrite[], known: Partial<LogMark>, durable: () => void): void {
     let after: StoreView
     let lent: readonly Uint8Array[]
@@ -313,7 +312,7 @@ export class DiskStore implements ReplicaStorage {
           lent = this.#image.put(writes, this.#segments, known)
           after = this.#image.view()
         } catch (error) {
-          // Nothing of this effect was put, and nothing after it may be.
+          // No part of this effect was written, and no later effect may be.
           this.fail(`${this.path}: ${(error as Error).message}`)
         }
       },
@@ -328,7 +327,7 @@ export class DiskStore implements ReplicaStorage {
     )
   }
 
-  /** What counts has changed. */
+  /** Called when the set of live records and chunks has changed. */
   #afterCut(): void {
     const { manifest } = this.#durable
     if (this.#recordsUnderWay === 0) this.#end = this.#segments.end(manifest)
@@ -336,7 +335,7 @@ export class DiskStore implements ReplicaStorage {
     this.#giveBackDead()
   }
 
-  /** Segments and pieces that count no more. */
+  /** Reclaims the segments and chunks that are no longer live. */
   #giveBackDead(): void {
     if (this.#holds > 0) return
     const { manifest } = this.#durable
@@ -351,7 +350,7 @@ export class DiskStore implements ReplicaStorage {
     throw damaged(this.path, `piece ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
   }
 
-  /** What was read is damaged: whoever asked gets no answer, the replica stops. */
+  /** If the data is corrupt, the caller gets no result and the replica stops. */
   #reading<T>(read: () => T): T {
     if (this.#closing) throw new Error(`${this.path} is closed`)
     try {
@@ -383,8 +382,8 @@ export class DiskStore implements ReplicaStorage {
     if (this.#closing || this.#failure !== undefined) return
     let more = true
     const remove = (): void => {
-      // What is dead by a manifest that readers do not see yet may be alive for them: try again
-      // after it is durable. And somebody may hold what was alive when this was queued.
+      // Data that is dead in a manifest which readers do not see yet may still be live for them, so this is retried
+      // once the manifest is durable. A reader may also hold data that was live when this was queued.
       if (this.#image.manifest !== this.#durable.manifest || this.#holds > 0) return
       more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
     }

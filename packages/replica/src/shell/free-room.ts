@@ -1,30 +1,27 @@
-// How much room there is for what is written: on the data directory's disk, and in memory. The disk
-// is asked in the background, because one that hangs must not stop the event loop.
+// Measures the free space on the data directory's disk, and in memory. The disk is queried in the background, because a
+// hung disk must not block the event loop.
 import { execFile } from 'node:child_process'
 import { statfs } from 'node:fs/promises'
 import type { MemoryRoom } from '@coppice/protocol'
 import { freeMemory, Housekeeping } from '@coppice/runtime/server'
 
 const EVERY_MS = 1_000
-/**
- * A file system that names this block size counts in it too; larger ones may be what it likes to be
- * read in.
- */
+/** A file system that reports this block size also counts in it. A larger value may be only its preferred I/O size. */
 const USUAL_BLOCK_BYTES = 4_096
 
 export class FreeRoom {
-  /** The newest answers. */
+  /** The latest measurements. */
   diskBytes = Number.MAX_SAFE_INTEGER
-  /** Without what the store holds. */
+  /** The free space without the space that the store has reserved. */
   bareDiskBytes = Number.MAX_SAFE_INTEGER
   memory: MemoryRoom | undefined
   readonly #dir: string | undefined
   readonly #heldBytes: () => Promise<number>
   #timer: Housekeeping | undefined
-  /** What the disk counts in; undefined: not asked yet. */
+  /** The unit of the file system's block counts, or undefined until it has been determined. */
   #unit: number | undefined
 
-  /** `heldBytes`: what the store has on the disk, and will use again. */
+  /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
   constructor(dir: string | undefined, heldBytes = async (): Promise<number> => 0) {
     this.#dir = dir
     this.#heldBytes = heldBytes
@@ -43,7 +40,7 @@ export class FreeRoom {
 
   #schedule(): void {
     this.#timer = new Housekeeping(() => {
-      // One question at a time: the next one is asked when this one is answered.
+      // Only one query runs at a time. The next is scheduled when this one has finished.
       void this.#ask().then(() => {
         if (this.#timer !== undefined) this.#schedule()
       })
@@ -58,18 +55,18 @@ export class FreeRoom {
       this.bareDiskBytes = bavail * this.#unit
       this.diskBytes = this.bareDiskBytes + (await this.#heldBytes())
     } catch {
-      // The store itself will say what is wrong with the disk; here the last answer stands.
+      // The store reports disk failures itself. The last measurement stays in use here.
     }
   }
 }
 
-/** Bytes of what `blocks` counts. Node does not tell (it is `f_frsize`), but "df" does. */
+/** Returns the size of the unit of `blocks`. Node does not expose it (it is `f_frsize`), but "df" reveals it. */
 async function unitOf(dir: string, blocks: number, bsize: number): Promise<number> {
   if (bsize <= USUAL_BLOCK_BYTES || process.platform === 'win32') return bsize
   const kilobytes = await new Promise<number>((resolve) => {
     execFile('df', ['-Pk', dir], (_, text) => resolve(Number(/\s(\d+)\s+\d+\s+-?\d+\s+\d+%/.exec(text)?.[1])))
   })
   const exact = (kilobytes * 1024) / blocks
-  // Without an answer it is as the system says.
+  // Without a usable result, the reported block size is used.
   return exact > 0 && exact < Infinity ? 2 ** Math.round(Math.log2(exact)) : bsize
 }

@@ -1,10 +1,10 @@
-// Keeps what clients say while the core is being loaded from disk. Servers repeat themselves, but a
-// client on a healthy connection does not.
+// Buffers client messages while the core is being loaded from disk. Servers repeat their messages, but a client on a
+// healthy connection does not.
 import { MAX_UNCOMMITTED_BYTES, ownOps, type ClientToReplica, type ConnectionId } from '@coppice/protocol'
 
 /**
- * Messages held, and their bytes may be MAX_UNCOMMITTED_BYTES; what comes above is dropped, and its
- * sender finds out by its own deadline.
+ * The maximum number of buffered messages, which may total MAX_UNCOMMITTED_BYTES. Further messages are dropped, and
+ * their senders time out.
  */
 const MAX_HELD = 16_384
 
@@ -46,7 +46,7 @@ function sizeOf(input: ClientInput): number {
   return input.message.ops.end - input.message.ops.start
 }
 
-/** Operations and reads are views of received bytes, which are overwritten by what comes next. */
+/** Copies operations and reads, which are views of a receive buffer that later data overwrites. */
 function ofItsOwn(message: ClientToReplica): ClientToReplica {
   if (message.kind !== 'requests' && message.kind !== 'reads') return message
   return { ...message, ops: ownOps(message.ops) }

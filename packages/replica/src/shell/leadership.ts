@@ -1,4 +1,4 @@
-// What works beside the state machine for as long as this replica leads its group.
+// Runs the state machine's background work for as long as this replica is the primary.
 import type { EventName } from '@coppice/protocol'
 import type { Leading, MakeMachine } from './options.js'
 

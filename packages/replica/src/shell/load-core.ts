@@ -1,4 +1,4 @@
-// Builds a core from what is on the disk: at start, and again on `reload`.
+// Builds a core from the disk, at startup and again on `reload`.
 import { monotonicMs, nodeBytes, systemClock } from '@coppice/runtime'
 import { StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../core/io.js'
@@ -16,28 +16,28 @@ export interface Loading {
   readonly options: ReplicaOptions
   readonly machine: MakeMachine
   /**
-   * The state of the snapshot that the store will hold after everything written so far; undefined:
-   * it is read.
+   * The state of the snapshot that the store will hold after all writes so far. If undefined, the snapshot is read from
+   * the disk.
    */
   readonly rebuilt: Rebuilt | undefined
-  /** What is known of the log's time when the core begins. */
+  /** Returns the known log time when the core starts. */
   readonly time: () => KeptTime | undefined
   readonly logger: Logger
-  /** True once nobody waits for the core any more. */
+  /** Returns true once the core is no longer needed. */
   readonly given: () => boolean
 }
 
 export interface Loaded {
   readonly core: ReplicaNode
-  /** What it took, for the log. */
+  /** The cost of loading, for the log. */
   readonly cost: LogFields
 }
 
-/** Rejects with a StartupError when the store is damaged or contradicts itself. */
+/** Rejects with a StartupError if the store is corrupt or inconsistent. */
 export async function loadCore(loading: Loading): Promise<Loaded> {
   const { store, rebuilt, logger } = loading
   const begun = monotonicMs()
-  // The marks are those of the store after everything written so far.
+  // The metadata must include all writes so far.
   await store.drained()
   const loader = new ReplicaLoader(
     loading.options,
@@ -82,15 +82,12 @@ function sinkInto(loader: ReplicaLoader, cost: Cost, { store, given }: Loading):
   }
 }
 
-/**
- * What the core or the machine cannot accept is as useless as a damaged byte, and the way out is
- * the same.
- */
+/** Data that the core or the state machine rejects is as unusable as corrupt data, and has the same remedy. */
 function refusing<T>(path: string, load: () => T): T {
   try {
     return load()
   } catch (error) {
-    // The data is sound: only the program is too old for it.
+    // The data is intact, but the program is too old for it.
     if (error instanceof UnknownVersionError)
       throw new StartupError('STORE_UNUSABLE', `${path}: ${error.message}. Start it with a program that has it`)
     throw damaged(path, (error as Error).message)

@@ -1,14 +1,14 @@
-// What a replica is told of the machine it runs on: room on its disk and in memory, and how fast the
-// disk is. The groups of one process share what is found out.
+// Monitors the replica's host: free disk space, free memory and disk latency. The groups of one process share the
+// measurements.
 import type { MemoryRoom } from '@coppice/protocol'
 import { DiskProbe } from './disk-probe.js'
 import { FreeRoom } from './free-room.js'
 
-/** The newest answers. */
+/** The latest measurements. */
 export interface MachineView {
   readonly diskBytes: number
   readonly memory: MemoryRoom | undefined
-  /** What a small durable write takes; undefined: not known yet, or there is no disk. */
+  /** The duration of a small durable write. Undefined if it is not known yet, or if there is no disk. */
   readonly diskMs: number | undefined
 }
 
@@ -16,7 +16,7 @@ export class MachineWatch implements MachineView {
   readonly #room: FreeRoom
   readonly #probe: DiskProbe
 
-  /** `heldBytes`: what the store has on the disk, and will use again. */
+  /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
   constructor(dir: string | undefined, heldBytes: () => Promise<number>) {
     this.#room = new FreeRoom(dir, heldBytes)
     this.#probe = new DiskProbe(dir)
@@ -34,7 +34,7 @@ export class MachineWatch implements MachineView {
     return this.#probe.typicalMs
   }
 
-  /** For another store on the same disk: it does not use what this one holds. */
+  /** The view for another store on the same disk, which cannot use the space that this store has reserved. */
   get forOthers(): MachineView {
     const watch = this
     return {
@@ -57,7 +57,7 @@ export class MachineWatch implements MachineView {
 
   stop(): void {
     this.#room.stop()
-    // A disk that does not answer is not waited for.
+    // Stopping does not wait for a hung disk.
     this.#probe.stop().catch(() => undefined)
   }
 }

@@ -1,10 +1,9 @@
-// Which records and which snapshot pieces count. Cutting a log or dropping a snapshot changes this
-// one small value, in the same transaction as everything else of the write effect, however much is
-// dropped; what no longer counts is swept later, a little at a time.
+// Determines which records and snapshot chunks are live. Truncating a log or dropping a snapshot changes only this
+// small value, in the same transaction as the rest of the write effect, however much data is dropped. Dead data is
+// removed later, a little at a time.
 //
-// A log is a row of stretches. A cut suffix ends the last stretch and begins another one in a new
-// segment, so that records written after the cut never meet those that were cut, though they have
-// the same indexes.
+// A log is a sequence of stretches. Truncating a suffix ends the last stretch and starts another in a new segment, so
+// that records written afterwards never mix with the truncated ones that have the same indexes.
 import { assert, type Index } from '@coppice/protocol'
 import type { SnapshotHeader, SnapshotOrigin } from '../core/io.js'
 
@@ -19,19 +18,19 @@ export interface Stretch {
 export interface Manifest {
   /** Ascending by `from` and by generation; never empty. */
   readonly stretches: readonly Stretch[]
-  /** Records that lie wholly below do not count. */
+  /** Records that lie wholly below this index are dead. */
   readonly below: Index
   readonly snapshot: { readonly slot: number; readonly header: SnapshotHeader } | null
   /**
-   * Snapshots still being written; those that are brought from another replica, `origin`, outlive
-   * the process.
+   * Snapshots that are still being written. Those fetched from another replica, which have an `origin`, survive a
+   * restart.
    */
   readonly unfinished: readonly {
     readonly snapshotId: string
     readonly slot: number
     readonly origin?: SnapshotOrigin
   }[]
-  /** Never used before: for the next slot. */
+  /** The number for the next slot. Numbers are never reused. */
   readonly nextNumber: number
 }
 
@@ -53,17 +52,14 @@ export function lastGeneration(m: Manifest): number {
   return m.stretches[m.stretches.length - 1]!.generation
 }
 
-/**
- * Exclusive end of the records of segment `number` that count: where the stretch behind its own
- * begins.
- */
+/** The exclusive end of the live records in segment `number`, which is where the next stretch begins. */
 export function limitOf(m: Manifest, number: number): Index {
   let i = m.stretches.length - 1
   while (i > 0 && m.stretches[i]!.generation > number) i--
   return endOf(m, i)
 }
 
-/** `generation`: number of the segment that the next record begins. */
+/** `generation` is the number of the segment that the next record starts. */
 export function cutSuffix(m: Manifest, from: Index, generation: number): Manifest {
   const kept = m.stretches.filter((s) => s.from < from && s.generation < generation)
   return { ...m, stretches: [...kept, { generation, from }], below: Math.min(m.below, from) }
@@ -74,7 +70,7 @@ export function cutPrefix(m: Manifest, below: Index): Manifest {
   return { ...m, stretches: m.stretches.filter((_, i) => endOf(m, i) > below), below }
 }
 
-/** The slot of an unfinished snapshot, made when it is new. */
+/** Returns the slot of an unfinished snapshot, and allocates one if the snapshot is new. */
 export function beginSnapshot(m: Manifest, snapshotId: string): { manifest: Manifest; slot: number } {
   const known = m.unfinished.find((u) => u.snapshotId === snapshotId)
   if (known !== undefined) return { manifest: m, slot: known.slot }
@@ -82,7 +78,7 @@ export function beginSnapshot(m: Manifest, snapshotId: string): { manifest: Mani
   return { manifest: { ...m, unfinished: [...m.unfinished, { snapshotId, slot }], nextNumber: slot + 1 }, slot }
 }
 
-/** A snapshot is brought under this name from now on; `resumes`: the name it had so far. */
+/** Registers a snapshot that is being fetched under this name. `resumes` is its previous name, if any. */
 export function beginCopy(
   m: Manifest,
   snapshotId: string,
@@ -105,7 +101,7 @@ export function dropSnapshot(m: Manifest, snapshotId: string): Manifest {
   return { ...m, unfinished: m.unfinished.filter((u) => u.snapshotId !== snapshotId) }
 }
 
-/** Throws unless the value can be what this code wrote; called when it is read back. */
+/** Validates a manifest that was read back, and throws if this code could not have written it. */
 export function checkManifest(m: Manifest): void {
   assert(Array.isArray(m.stretches) && m.stretches.length > 0, 'a manifest has a stretch')
   for (const [i, s] of m.stretches.entries()) {

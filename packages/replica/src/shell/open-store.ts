@@ -1,6 +1,6 @@
-// Opens the store of a data directory, or formats a fresh one; refuses a directory that is not this
-// replica's, each time naming what is wrong. A fresh store has a random storeId: an empty one never
-// stands in for a lost one (PROTOCOL P7).
+// Opens the store in a data directory, or formats a new one. A directory that does not belong to this replica is
+// rejected with the reason. A new store gets a random storeId, so an empty store can never take the place of a lost one
+// (PROTOCOL P7).
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -29,24 +29,24 @@ import {
 } from './store-marks.js'
 import { TABLES, tablesOf, type StoreTables } from './store-tables.js'
 
-/** The lmdb file in a data directory: marks and snapshots. */
+/** The lmdb file in a data directory, which holds the metadata and the snapshots. */
 export const STORE_FILE = 'replica.lmdb'
 /** Directory of the log's segments. */
 export const LOG_DIR = 'log'
 
-/** Whose store is to be opened. */
+/** Identifies the replica whose store is opened. */
 export interface StoreIdentity {
   readonly id: NodeId
   readonly group: GroupName
-  /** Refuse the store of another cluster; undefined: whichever it belongs to. */
+  /** If set, the store of any other cluster is rejected. */
   readonly clusterId?: ClusterId | undefined
-  /** The first store of the server, where this one is for a further group. */
+  /** For an additional group, the id of the server's first store. */
   readonly within?: StoreId | undefined
 }
 
 /**
- * Takes the directory for this process and opens its store. Rejects with a StartupError that says
- * why it cannot be used.
+ * Locks the directory for this process and opens its store. Rejects with a StartupError that says why it cannot be
+ * used.
  */
 export async function openReplicaStore(dataDir: string, identity: StoreIdentity): Promise<DiskStore> {
   const lock = await lockDataDir(dataDir, `replica ${identity.id}`)
@@ -62,7 +62,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
         reject(new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${reason}`))
       }
     })
-    // Once the store is open it tells of its failures by itself.
+    // Once the store is open, it reports its own failures.
     failed.catch(() => undefined)
     const logDir = join(dataDir, LOG_DIR)
     const lmdb = openLmdb(path, { tables: TABLES, onFailure, used: () => recordsIn(logDir), remedy: REMEDY })
@@ -88,7 +88,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   }
 }
 
-/** A directory with another kind of store is somebody else's, probably a mistyped path. */
+/** A directory with another kind of store belongs to another server, and the path is probably mistyped. */
 function refuseOtherStores(dataDir: string): void {
   if (existsSync(join(dataDir, STORE_FILE))) return
   const other = readdirSync(dataDir).find((name) => /^register$|\.(lmdb|mdb)$/.test(name))
@@ -100,8 +100,8 @@ function refuseOtherStores(dataDir: string): void {
 }
 
 /**
- * Never formatted, or the process ended before formatting was durable: then nothing else is there
- * either.
+ * True if the store was never formatted, or the process exited before the formatting was durable. It then has no other
+ * data either.
  */
 function isFresh(t: StoreTables): boolean {
   for (const table of [t.marks, t.chunks]) for (const _ of table.keys({ limit: 1 })) return false
@@ -111,7 +111,7 @@ function isFresh(t: StoreTables): boolean {
 function format(t: StoreTables, identity: StoreIdentity): void {
   putMark(t, 'format', { kind: STORE_KIND, format: STORE_FORMAT })
   const { id, group, within } = identity
-  // Beside the first one's half of it is enough to tell two apart.
+  // Combined with the first store's id, half a random id is enough to distinguish two stores.
   const storeId = within === undefined ? randomId() : storeIdWithin(within, randomId().slice(0, 16))
   putMark(t, 'meta', formatMeta({ id, group, storeId }))
   putMark(t, 'manifest', FRESH_MANIFEST)
@@ -138,7 +138,7 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
     refuse(
       `belongs to earlier data of ${identity.id} that has since been replaced: move it away, and the replica copies the state from the group`,
     )
-  // '' : formatted, but no config service has told it its cluster yet.
+  // An empty cluster id means that the store is formatted, but no config service has assigned it a cluster yet.
   if (clusterId !== undefined && clusterId !== '' && meta.clusterId !== '' && meta.clusterId !== clusterId) {
     refuse(`belongs to cluster ${meta.clusterId}, not to ${clusterId}`)
   }
@@ -146,10 +146,9 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
 
 function asStartupError(path: string, error: unknown): StartupError {
   if (error instanceof StartupError) return error
-  // What the system refuses (a full disk, a lacking permission) says nothing about what the store
-  // holds.
+  // An operating system error, such as a full disk or a missing permission, says nothing about the store's contents.
   if (error instanceof Error && 'syscall' in error)
     return new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${error.message}`, error)
-  // lmdb's own complaints about its pages.
+  // Any other error is lmdb's report of corrupt pages.
   return damaged(path, (error as Error).message)
 }

@@ -1,4 +1,4 @@
-// What a host says when it starts a replica, and what it gets back.
+// The options for starting a replica, and the resulting handles.
 import type { BytesPort, ClusterId, GroupName, NodeId } from '@coppice/protocol'
 import type { HttpRefusal, Keeper, Lookout, Route } from '@coppice/lookout'
 import type { Connect, Dial, Door, Transport } from '@coppice/runtime'
@@ -18,45 +18,48 @@ import type { ReplicaStorage } from './storage.js'
 import type { TimeNotes } from './time-notes.js'
 
 /**
- * Makes an empty state machine. `report`: what is to be logged about it, in words without keys and
+ * Creates an empty state machine. `report` writes a message to the replica's log, which must not contain keys or
  * values.
  */
 export interface MakeMachine {
   (bytes: BytesPort, report: (words: string) => void): StateMachine
   /**
-   * Begins what works beside the machine, in the process of the replica that leads the group; answers how
-   * to end that. For a moment two replicas may think that they lead.
+   * Starts background work in the process of the group's primary, and returns a function that stops it. For a short
+   * time, two replicas may both believe that they are the primary.
    */
   readonly whileLeading?: (where: Leading) => () => Promise<void>
   /**
-   * The same machine for clusters of developers and tests: slower, and it refuses what would part the replicas
-   * one day.
+   * A slower variant of the state machine for development and tests, which rejects commands that would make replicas
+   * diverge.
    */
   readonly inDevelopment?: MakeMachine
 }
 
-/** A replica that leads its group, as what works beside it sees it. */
+/** The primary's services for the state machine's background work. */
 export interface Leading {
   readonly group: GroupName
-  /** Addresses of the config servers that are known now. */
+  /** Returns the addresses of the currently known config servers. */
   readonly configServers: () => readonly string[]
-  /** How the replica reaches other servers, by its own certificate if it has one. */
+  /** Connects to other servers, with the replica's certificate if it has one. */
   readonly dial: Dial
-  /** Writes to the replica's log, in words without keys and values. */
+  /** Writes a message to the replica's log. It must not contain keys or values. */
   readonly warn: (words: string) => void
 }
 
-/** What another protocol is spoken with at a replica's port: a way to its group, for callers with tokens. */
+/**
+ * The services for serving another protocol on a replica's port, which give callers with access tokens a connection to
+ * its group.
+ */
 export interface GroupAccess {
   readonly id: NodeId
   readonly group: GroupName
-  /** Name of its cluster; '' until it knows it. */
+  /** Returns the cluster's id, or '' until the replica knows it. */
   readonly clusterId: () => ClusterId
-  /** Whom the replica admits. */
+  /** Returns the replica's authentication mode. */
   readonly door: () => Door
-  /** Addresses of the config servers that are known now. */
+  /** Returns the addresses of the currently known config servers. */
   readonly configServers: () => readonly string[]
-  /** Reaches servers on behalf of a caller: what that one may do is decided by their token alone. */
+  /** Connects to servers on behalf of a caller, whose token alone determines its permissions. */
   readonly dial: Dial
   /** Reaches servers with this replica's certificate. Use it only with the token of a client certificate. */
   readonly dialAsServer: Dial
@@ -68,35 +71,33 @@ export interface GroupAccess {
   readonly backup: (who: Shown) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** Records a call in the audit log. `from` is the caller's address. */
   readonly audit: (who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
-  /** `run` is called when the replica ends, which waits for it. */
+  /** Registers `run` to be called when the replica stops. The replica waits for it. */
   readonly atEnd: (run: () => Promise<void>) => void
 }
 
-/** Paths of a replica's port, and what is answered there. */
+/** Creates additional HTTP routes for a replica's port, by path. */
 export type Shows = (read: ReadAs, access: GroupAccess) => ReadonlyMap<string, Route>
 
-/** What one group has in a process that hosts several. */
+/** The components of one group in a process that hosts several. */
 export interface GroupParts extends Pick<StartReplicaOptions, 'machine' | 'shows' | 'logger'> {}
 
 /**
- * Makes the parts of a group. `machine`: the file that somebody named for it; undefined: none. `directory`:
- * where its data is. Rejects with why it cannot be hosted here.
+ * Creates the components of a group. `machine` is the state machine's file, if one was named, and `directory` is the
+ * group's data directory. Rejects with the reason if the group cannot be hosted here.
  */
 export type MakeGroup = (group: GroupName, machine: string | undefined, directory: string) => Promise<GroupParts>
 
-/** What a host says when it starts a replica. */
+/** The options of `startReplica`. */
 export interface StartReplicaOptions {
-  /**
-   * Directory of this replica's log and snapshots; made and formatted when it is missing or empty.
-   */
+  /** The directory for this replica's log and snapshots. It is created and formatted if it is missing or empty. */
   readonly dataDir: string
   readonly id: NodeId
   readonly group: GroupName
   /** host:port to listen on; port 0 takes a free one. */
   readonly listen: string
   /**
-   * host:port under which others reach it; default: what it listens on, or on all interfaces the
-   * address from which it speaks to the config servers.
+   * The host:port at which others reach the replica. Default: the listen address or, when listening on all interfaces,
+   * the local address that it uses to reach the config servers.
    */
   readonly advertise?: string
   readonly zone?: string
@@ -104,62 +105,65 @@ export interface StartReplicaOptions {
   /** Makes an empty state machine; called once at start and once per reload. */
   readonly machine: MakeMachine
   readonly logger: Logger
-  /** What connects it to others. Default: WebSockets over TCP. */
+  /** The transport to other servers and clients. Default: WebSockets over TCP. */
   readonly transport?: Transport | undefined
-  /** Who started it, for the words and buttons of its page. Default: somebody by hand. */
+  /**
+   * The supervisor that started the replica, which determines the texts and buttons of its dashboard. Default: none.
+   */
   readonly keeper?: Keeper | undefined
-  /** What it shows by HTTP of what its state machine holds, by path. */
+  /** HTTP routes that expose the state machine's data. */
   readonly shows?: Shows | undefined
-  /** Refuse a data directory that belongs to another cluster than this one. */
+  /** If set, a data directory that belongs to another cluster is rejected. */
   readonly clusterId?: ClusterId
-  /** Log bytes after which a snapshot begins, and kept behind it; defaults in limits.ts. */
+  /**
+   * The log bytes after which a snapshot starts, and the log bytes that are kept before a snapshot. The defaults are in
+   * limits.ts.
+   */
   readonly snapshotEveryBytes?: number
   readonly minLogBytesKept?: number
   /**
-   * How wrong this machine's wall clock can be at the most, ms; undefined: nobody vouches for it,
-   * and `latest` of the time is unknown.
+   * The maximum error of this host's wall clock in milliseconds. If undefined, no bound is guaranteed and the time's
+   * `latest` is unknown.
    */
   readonly clockErrorMs?: number
   /**
-   * Makes what a further group needs that this process is told to host; undefined: it hosts one group.
+   * Creates the components of each additional group that this process is told to host. If undefined, the process hosts
+   * only one group.
    */
   readonly further?: MakeGroup | undefined
   /** With `further`: whether it starts hosting the additional groups that the other replicas host. Default: false. */
   readonly adoptGroups?: boolean | undefined
-  /**
-   * Wraps the opened storage: how a host observes it, delays it or puts another one in its place.
-   */
+  /** Wraps the opened storage, for example to observe, delay or replace it. */
   readonly storage?: (opened: ReplicaStorage) => ReplicaStorage
 }
 
-/** What further groups of a process share with its first one. */
+/** The resources that the additional groups of a process share with its first group. */
 export interface Beside {
-  /** Where others reach the process. */
+  /** The address at which others reach the process. */
   readonly reached: string
   readonly machine: MachineView
   /** The HTTP interface of the first group, which serves the metrics of all groups and keeps the audit log. */
   readonly lookout?: Lookout | undefined
-  /** A place on the wire of the process. */
+  /** Attaches a group to the connections of the process. */
   join(group: GroupOnWire<'replica'>): HostWire<'replica'>
 }
 
-/** What `hostReplica` needs: a store that is open, and what connects it to others. */
+/** The options of `hostReplica`, which takes an open store. */
 export interface HostReplicaOptions extends Omit<StartReplicaOptions, 'dataDir' | 'clusterId' | 'storage' | 'further'> {
-  /**
-   * Where the store is, to be told and to be watched for its free space; undefined: nowhere on a
-   * disk.
-   */
+  /** The store's directory, for messages and for monitoring free space. Undefined if the store is not on a disk. */
   readonly dataDir?: string | undefined
   readonly store: ReplicaStorage
-  /** Where the log's time is noted for the next process; default: a file in `dataDir`. */
+  /** The place where the log's time is recorded for the next process. Default: a file in `dataDir`. */
   readonly times?: TimeNotes | undefined
-  /** Highest version of the wire protocol that it speaks. Default: the newest. */
+  /** The highest wire protocol version that the replica uses. Default: the newest. */
   readonly speaks?: number | undefined
-  /** The replica of the process that listens already; undefined: this one is the first. */
+  /**
+   * The resources of the process's first replica, which is already listening. Undefined if this replica is the first.
+   */
   readonly beside?: Beside | undefined
-  /** Its group was removed from the cluster. */
+  /** Called when the replica's group has been removed from the cluster. */
   readonly onGroupEnded?: (() => void) | undefined
-  /** Members that its group shall have when it is formed. Default: as the config servers say. */
+  /** The desired number of members when the group is formed. Default: the config servers' setting. */
   readonly wanted?: number | undefined
 }
 
@@ -169,5 +173,5 @@ export type ReplicaStopped = ServerStopped
 /** A replica that runs in this process. */
 export type RunningReplica = RunningServer
 
-/** A replica whose process its host can play. */
+/** A replica whose host can simulate the events of its process, such as a pause or a crash. */
 export type HostedReplica = HostedServer

@@ -1,12 +1,12 @@
-// One query to the state machine of this process, as whoever asks by HTTP may ask it.
+// Runs one query on this process's state machine, with the permissions of an HTTP caller.
 import type { HttpRefusal } from '@coppice/lookout'
 import { readU32, writeU32 } from '@coppice/protocol'
 import type { HostWire, Shown } from '@coppice/runtime/server'
 
-/** Asks the state machine of this replica, as somebody who has shown this. */
+/** Queries this replica's state machine with the given credentials. */
 export type ReadAs = (who: Shown, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>
 
-/** What is here may be a moment old: people look at it. */
+/** The result may be slightly stale, which is acceptable for display. */
 export async function readAs(
   wire: HostWire<'replica'>,
   who: Shown,

@@ -1,5 +1,5 @@
-// Whether this replica can serve reads now. It is asked as a client asks, for no read at all: so the
-// answer rests on a lease, or on a round of pings where there is none.
+// Determines whether this replica can serve reads now, by sending it an empty read request as a client would. The
+// answer therefore depends on a lease or, without one, on a ping round.
 import type { NodeId, ReadsMessage, RefusalReason } from '@coppice/protocol'
 import type { HostWire } from '@coppice/runtime/server'
 
@@ -19,7 +19,10 @@ const WORDS: Partial<Record<RefusalReason, string>> = {
   overloaded: 'too many reads are waiting',
 }
 
-/** Why it cannot; undefined: it can. Rejects when the replica does not answer. */
+/**
+ * Returns the reason why the replica cannot serve reads, or undefined if it can. Rejects if the replica does not
+ * answer.
+ */
 export async function whyNotReady(
   wire: Pick<HostWire<'replica'>, 'ask'>,
   id: NodeId,

@@ -1,5 +1,4 @@
-// Reads the whole store back and checks every byte, in slices that let the process's sockets and
-// timers go on.
+// Reads the whole store and verifies every byte, in slices between which the process's sockets and timers can run.
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
 import type { SegmentLog } from './log/segment-log.js'
@@ -9,7 +8,7 @@ import type { StoreView } from './store-image.js'
 import { damaged } from './store-marks.js'
 import type { StoreTables } from './store-tables.js'
 
-/** A slice ends with the first piece after this long. */
+/** A slice ends with the first piece that finishes after this long. */
 const SLICE_MS = 8
 
 type OnProgress = (progress: RecoveryProgress) => void
@@ -61,8 +60,7 @@ async function recoverLog(log: SegmentLog, view: StoreView, sink: RecoverySink, 
   let bytes = 0
   let sliceEnd = monotonicMs() + SLICE_MS
   for (const { header, record } of log.records(manifest, manifest.below)) {
-    // The snapshot, or genesis, and the log must overlap or touch: between them nothing may be
-    // missing.
+    // The log must overlap or touch the snapshot, or genesis. No entry may be missing between them.
     if (next === undefined && header.firstIndex > reached)
       throw damaged(log.path, `log records from ${reached} to ${header.firstIndex} are missing`)
     sink.record(record)

@@ -1,4 +1,4 @@
-// The cluster in the store of a replica that does not run: one of its marks.
+// Accesses the cluster id in the metadata of a replica that is not running.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
@@ -7,7 +7,10 @@ import { LOG_DIR, STORE_FILE } from './open-store.js'
 import { needMark, putMark, REMEDY } from './store-marks.js'
 import { TABLES, tablesOf } from './store-tables.js'
 
-/** undefined: no replica's store is in this directory. Rejects with a StartupError that says why it cannot be used. */
+/**
+ * Returns undefined if the directory has no replica store. Rejects with a StartupError that says why the store cannot
+ * be used.
+ */
 export async function openReplicaCluster(dir: string): Promise<StoredCluster | undefined> {
   const path = join(dir, STORE_FILE)
   if (!existsSync(path)) return undefined

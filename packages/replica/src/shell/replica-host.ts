@@ -1,5 +1,5 @@
-// One replica in this process: it ties store, core, wire and driver together. The core decides, and
-// this code carries it out. A core is loaded from disk at start and whenever it asks for it.
+// One replica in this process. It connects the store, the core, the network and the driver: the core decides, and this
+// code executes its effects. A core is loaded from disk at startup, and again whenever it requests a reload.
 import {
   Durations,
   MIN_LOG_BYTES_KEPT,
@@ -47,14 +47,14 @@ import { TimeFile, TimeKeeper } from './time-notes.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from './storage.js'
 
 const MiB = 1024 * 1024
-/** A group in which nothing happened for so long rests, ms. */
+/** An additional group quiesces after this long without work, ms. */
 const REST_AFTER_MS = 10_000
 /** The first group of a process quiesces after this long without work, ms. */
 const IDLE_AFTER_MS = 3_000
 
 type HostEffect = Extract<ReplicaEffect, { kind: 'readLog' | 'readSnapshot' | 'keepTime' | 'left' | 'reload' }>
 
-/** What only the first replica of a process has. */
+/** The resources that only the first replica of a process owns. */
 interface Own {
   readonly wire: ServerWire<'replica'>
   readonly watch: MachineWatch
@@ -66,17 +66,17 @@ export class ReplicaHost implements LivingServer {
   readonly dataDir: string | undefined
   readonly store: ReplicaStorage
   #address = ''
-  /** Where others find it; known once it listens. */
+  /** The address at which others reach the replica. It is known once the replica listens. */
   #reached: string | undefined
   readonly #startedAt = systemClock.now()
   readonly #options: HostReplicaOptions
   readonly #wire: HostWire<'replica'>
-  /** Of the first replica of a process, where others find a port and know the machine. */
+  /** Set only for the first replica of a process, whose port and host monitor the others share. */
   readonly #own: Own | undefined
   readonly #machine: MachineView
   readonly #stalls = new StallMeter()
   readonly #held = new HeldClients()
-  /** Connections outlive a core, and each one must know whom it serves. */
+  /** Connections outlive a core, and each new core must be told their identities. */
   readonly #callers = new Map<ConnectionId, Caller>()
   readonly #reads = new BulkReads()
   readonly #access = new CallersAccess()
@@ -85,16 +85,16 @@ export class ReplicaHost implements LivingServer {
   readonly #times: TimeKeeper
   readonly #leadership: Leadership
   #driver: NodeDriver<ReplicaInput, ReplicaEffect> | undefined
-  /** The one that is driven; undefined: it is being loaded. */
+  /** The current core, or undefined while it is being loaded. */
   #core: ReplicaNode | undefined
   readonly #onDurable = new Map<number, () => void>()
   #writes = 0
   /** Grows with every core, so that answers to an old one never reach its successor. */
   #generation = 0
   #loading: Promise<void> | undefined
-  /** What this process counts, whichever core it has. */
+  /** The statistics of this process, across all its cores. */
   readonly #counts = new Counts()
-  /** What the newest load cost; told with the core's own event about its recovery. */
+  /** The cost of the last load, which is logged with the core's recovery event. */
   #loadCost: LogFields = {}
 
   constructor(options: HostReplicaOptions) {
@@ -174,15 +174,15 @@ export class ReplicaHost implements LivingServer {
     this.#wire = this.#own?.wire ?? beside!.join(onWire)
     this.#machine = this.#own?.watch ?? beside!.machine
     store.onWritten = (token) => this.#onWritten(token)
-    // A full disk is the most likely reason of all.
+    // The message includes the free space, because a full disk is the most likely cause.
     store.onFailed = (reason) =>
       this.life.halt(`${reason} (${Math.floor(this.#machine.diskBytes / MiB)} MiB free on its disk)`)
   }
 
-  /** Listens, loads the core and begins. Rejects when the port is taken or the store is damaged. */
+  /** Listens, loads the core and starts it. Rejects if the port is in use or the store is corrupt. */
   async start(): Promise<string> {
-    // First, so that a taken port is told at once and peers see a server that is there, though it
-    // says nothing yet.
+    // Listening comes first, so that a port in use is reported immediately, and peers can see the server while it is
+    // still loading.
     this.#address = await this.#wire.listen()
     const { advertise, beside } = this.#options
     this.#reached = beside?.reached ?? advertise ?? (await reachableAddress(this.#address, this.#configServers))
@@ -211,12 +211,12 @@ export class ReplicaHost implements LivingServer {
     return this.#address
   }
 
-  /** Nobody waits for it any more, and its store may be closed. */
+  /** Throws if the replica was stopped while loading, because its store may be closed by now. */
   #refuseEnded(): void {
     if (this.life.ended) throw new Error('stopped while loading')
   }
 
-  /** What further groups of this process share with this one. */
+  /** The resources that additional groups of this process share with this one. */
   get forOthers(): Beside {
     const { wire, watch } = this.#own!
     return {
@@ -227,7 +227,7 @@ export class ReplicaHost implements LivingServer {
     }
   }
 
-  /** Why somebody may not change what this server hosts; undefined: they may. */
+  /** Returns the reason why a caller may not change the groups that this server hosts, or undefined if it may. */
   refusalOfAll(who: Shown): Promise<HttpRefusal | undefined> {
     return refusalOfAll(who, this.#wire)
   }
@@ -248,7 +248,7 @@ export class ReplicaHost implements LivingServer {
     return { wire, watch: new MachineWatch(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0)) }
   }
 
-  /** Addresses, as it was told and as it has learned. */
+  /** The configured and the stored addresses of the config servers. */
   get #configServers(): string[] {
     const known = [...this.#options.configServers, ...(this.store.meta.configServers ?? [])]
     return [...new Set(known.map(({ address }) => address))]
@@ -259,7 +259,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   leave(): boolean {
-    // A core that is being loaded has no part in any epoch that waits for it.
+    // While its core is being loaded, the replica has no role for the group to take over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
     this.#driver.input({ kind: 'leave' })
     return true
@@ -286,7 +286,7 @@ export class ReplicaHost implements LivingServer {
     this.#times.close()
   }
 
-  /** A core begins: it hears who is connected, and what was said meanwhile. */
+  /** Tells a new core which clients are connected, and passes it the messages that arrived meanwhile. */
   #resume(): void {
     for (const [connection, caller] of this.#callers) this.#driver?.input({ kind: 'caller', connection, caller })
     this.#held.release((input) => this.#driver?.input(input))
@@ -300,7 +300,7 @@ export class ReplicaHost implements LivingServer {
 
   #onClient(input: ClientInput): void {
     if (this.#driver === undefined || this.#loading !== undefined) return this.#held.hold(input)
-    // The answer is made of what the core knows of its clocks.
+    // The answer depends on the core's clock readings, so they are refreshed first.
     if (input.kind === 'client' && input.message.kind === 'time') this.#driver.lookNow()
     this.#driver.input(input)
   }
@@ -337,7 +337,7 @@ export class ReplicaHost implements LivingServer {
         (found) => {
           if (isWanted()) this.#driver?.input(input(found))
         },
-        // A store that cannot read has reported its failure by itself.
+        // A store that cannot read has already reported its failure.
         () => undefined,
       )
     })
@@ -375,7 +375,7 @@ export class ReplicaHost implements LivingServer {
       return found.core
     })
     this.#loading = core.then(() => undefined)
-    // Whoever asked for the core handles its failure.
+    // The caller that requested the core handles its failure.
     this.#loading.catch(() => undefined)
     return core.finally(() => (this.#loading = undefined))
   }
@@ -388,7 +388,7 @@ export class ReplicaHost implements LivingServer {
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       ...(wanted === undefined ? {} : { wanted }),
-      // The first group of a process speaks for all.
+      // The heartbeats of a process's first group prove liveness for all its groups.
       ...(this.#options.beside === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       counts: this.#counts,
       configServers,
@@ -414,7 +414,7 @@ export class ReplicaHost implements LivingServer {
 
   #health(sleptMs: number): ReplicaInput {
     this.#lookout.beat()
-    // All groups of a process stand still together.
+    // All groups of a process stall together, so only the first one logs it.
     if (sleptMs > 0 && this.#own !== undefined) this.#event('loopStalled', { sleptMs: Math.round(sleptMs) })
     const wallAfter = systemClock.now()
     const { doubtMs } = systemClock
@@ -431,7 +431,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   /**
-   * The wire tells of refused links by an event; some refusals mean that this store is not meant.
+   * The network layer reports rejected links as events. Some rejections show that this data directory is the wrong one.
    */
   #wireLogger(): Logger {
     const { logger, dataDir, transport = wsTransport } = this.#options

@@ -1,4 +1,4 @@
-// A piece of the log for whoever asks for a delta (PROTOCOL 5): whole records only.
+// Reads a piece of the log for a replica that requests a delta (PROTOCOL 5). A piece has whole records only.
 import type { Index } from '@coppice/protocol'
 import type { SegmentLog } from './log/segment-log.js'
 import type { Manifest } from './manifest.js'
@@ -7,8 +7,8 @@ import type { LogSlice } from './storage.js'
 const NOTHING = new Uint8Array(0)
 
 /**
- * Whole records from `from`, none reaching over `to`, about maxBytes, at least one; nothing when
- * `from` is no boundary.
+ * Reads whole records from `from` up to `to`: about maxBytes, and at least one record. The result is empty if `from` is
+ * not a record boundary.
  */
 export function sliceLog(log: SegmentLog, m: Manifest, from: Index, to: Index, maxBytes: number): LogSlice {
   const found: Uint8Array[] = []
@@ -21,7 +21,7 @@ export function sliceLog(log: SegmentLog, m: Manifest, from: Index, to: Index, m
     found.push(record)
     bytes += record.length
     next = end
-    // What lies behind may be of another life of the log.
+    // Records after `to` may belong to a different history of the log.
     if (next === to) break
   }
   if (found.length === 0) return { from, next: from, records: NOTHING }

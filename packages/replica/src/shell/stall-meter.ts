@@ -1,5 +1,5 @@
-// Measures how long the event loop stood still while a snapshot was captured (PROTOCOL 7), on the
-// clock and in processor time, because on a busy machine the rest belongs to other processes.
+// Measures how long the event loop stalled while a snapshot was captured (PROTOCOL 7), in both wall time and CPU time,
+// because on a busy host the difference is caused by other processes.
 import type { EventName, Millis } from '@coppice/protocol'
 import { clearInterval, monotonicMs, setInterval, type Timer } from '@coppice/runtime'
 import type { LogFields } from '@coppice/runtime/server'
@@ -48,7 +48,7 @@ export class StallMeter {
     const now = monotonicMs()
     const { user, system } = process.cpuUsage(this.#cpu)
     const stall = now - this.#at - EVERY_MS
-    // All threads of the process together, so this errs upwards.
+    // The CPU time covers all threads of the process, so it is an overestimate.
     const cpu = Math.min(stall, (user + system) / 1000)
     if (stall > this.#longestStallMs) this.#longestStallMs = stall
     if (cpu > this.#longestStallCpuMs) this.#longestStallCpuMs = cpu

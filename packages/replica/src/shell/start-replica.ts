@@ -10,8 +10,8 @@ import { ReplicaHost } from './replica-host.js'
 import type { ReplicaStorage } from './storage.js'
 
 /**
- * Resolves when the replica has loaded its state and takes part; further groups of the process come as they
- * are loaded. Rejects with a StartupError that says why it cannot.
+ * Resolves when the replica has loaded its state and is running. Additional groups of the process start as they are
+ * loaded. Rejects with a StartupError that says why the replica cannot start.
  */
 export async function startReplica(options: StartReplicaOptions): Promise<RunningReplica> {
   const { dataDir, id, group, clusterId, advertise } = options
@@ -26,14 +26,14 @@ export async function startReplica(options: StartReplicaOptions): Promise<Runnin
 }
 
 /**
- * The same for a host that brings its own store or transport, or plays the replica's process. A
- * store that is given is closed in the end.
+ * Like `startReplica`, for a host that supplies its own store or transport, or that simulates the replica's process.
+ * The store is closed when the replica stops.
  */
 export async function hostReplica(options: HostReplicaOptions): Promise<HostedReplica> {
   return new ReplicaHost(options).life.begin()
 }
 
-/** One that takes further groups, too. */
+/** Starts a replica whose process can also host additional groups. */
 async function hostSeveral(
   options: StartReplicaOptions & { readonly store: ReplicaStorage },
   further: MakeGroup,

@@ -1,45 +1,43 @@
-// What a replica needs of a store (PROTOCOL 7). Tests and hosts may wrap or replace it.
+// The storage interface of a replica (PROTOCOL 7). Tests and hosts may wrap or replace it.
 import type { Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../core/io.js'
 
-/**
- * Whole records [from, next), concatenated; empty, with next = from, when there is nothing to give.
- */
+/** The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
 export interface LogSlice {
   readonly from: Index
   readonly next: Index
   readonly records: Uint8Array
 }
 
-/** One chunk of the committed snapshot; undefined: it is not there. */
+/** One chunk of the committed snapshot. The fields are undefined if it does not exist. */
 export interface SnapshotPiece {
   readonly header: SnapshotHeader | undefined
   readonly bytes: Uint8Array | undefined
 }
 
-/** Takes what recovery finds, in order: every chunk of the snapshot, then every record. */
+/** Receives the recovered data in order: every chunk of the snapshot, and then every record. */
 export interface RecoverySink {
   snapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void
   record(bytes: Uint8Array): void
 }
 
 /**
- * What was durable at one moment. It can be read until `release`, whatever is written, cut or replaced
- * meanwhile.
+ * The data that was durable at one moment. It stays readable until `release`, whatever is written, truncated or
+ * replaced meanwhile.
  */
 export interface HeldStore {
   readonly meta: ReplicaMeta
-  /** The snapshot to recover from; undefined: the log begins at genesis. */
+  /** The snapshot to recover from, or undefined if the log begins at genesis. */
   readonly snapshot: SnapshotHeader | undefined
-  /** One of its chunks. Rejects when that is damaged. */
+  /** Reads one chunk of the snapshot. Rejects if it is corrupt. */
   readSnapshot(chunk: number): Promise<Uint8Array>
-  /** As `readLog` of the store. */
+  /** Like the store's `readLog`. */
   readLog(from: Index, to: Index, maxBytes: number): Promise<LogSlice>
-  /** Idempotent. What was kept for it may go. */
+  /** Allows the held data to be reclaimed. Idempotent. */
   release(): void
 }
 
-/** How far the loading of a store has come. */
+/** The progress of loading a store. */
 export interface RecoveryProgress {
   readonly phase: 'snapshot' | 'log'
   /** Bytes given to the sink in this phase. */
@@ -48,23 +46,20 @@ export interface RecoveryProgress {
   readonly totalBytes: number
 }
 
-/**
- * What a replica needs of a disk. A host may wrap the opened one: to observe it, to delay it, to
- * let it fail.
- */
+/** The storage of a replica. A host may wrap the opened storage to observe it, delay it or inject failures. */
 export interface ReplicaStorage {
   /** Path of the store's file, for messages. */
   readonly path: string
-  /** As on the disk now. */
+  /** The metadata that is on the disk now. */
   readonly meta: ReplicaMeta
   /**
-   * What is here of a snapshot that was being brought, with everything queued so far; kept until it
-   * is dropped or another is committed.
+   * The part of a fetched snapshot that is stored here, including queued writes. It is kept until it is dropped or
+   * another snapshot is committed.
    */
   readonly unfinished: UnfinishedSnapshot | undefined
   /**
-   * Bytes that its files take on the disk and that hold nothing: the log and the next snapshot go there
-   * first. No such method: none.
+   * Returns the unused space in the store's files, which the log and the next snapshot use first. Without this method,
+   * there is none.
    */
   heldBytes?(): Promise<number>
   /**
@@ -72,31 +67,27 @@ export interface ReplicaStorage {
    * before the first write.
    */
   onWritten: (token: number) => void
-  /**
-   * Called at most once: a write failed, or what was read is damaged. Afterwards nothing is ever
-   * reported as written.
-   */
+  /** Called at most once, when a write has failed or data is corrupt. No write is reported as durable afterwards. */
   onFailed: (reason: string) => void
   /** Queues one atomic write. The bytes must not change until it is written. */
   write(token: number, writes: readonly DiskWrite[]): void
-  /** Sees the log as it is on the disk now. */
+  /** Reads the log as it is on the disk now. */
   readLog(from: Index, to: Index, maxBytes: number): Promise<LogSlice>
   /**
-   * '' asks for the committed snapshot, as it is on the disk now: appends that are under way are
-   * not waited for.
+   * An empty id selects the committed snapshot as it is on the disk now. The read does not wait for appends in flight.
    */
   readSnapshot(snapshotId: string, chunk: number): Promise<SnapshotPiece>
-  /** Holds what is durable now, for a backup. No such method: none can be taken from this store. */
+  /** Pins the currently durable data, for a backup file. Without this method, the store cannot be backed up. */
   hold?(): HeldStore
   /**
-   * Resolves when every write queued so far is durable; rejects when the store has failed, for then
-   * none may ever be.
+   * Resolves when every write queued so far is durable. Rejects if the store has failed, because the writes may then
+   * never be.
    */
   drained(): Promise<void>
   /**
-   * Gives the whole content to `sink`, checked, in slices between which the event loop runs.
-   * `known`: the snapshot that is not read, for its state is here; it must be the one on the disk.
-   * Throws a StartupError that names what is damaged.
+   * Passes the verified contents to `sink`, in slices between which the event loop runs. `known` names a snapshot whose
+   * state is already loaded and is therefore not read; it must be the one on the disk. Throws a StartupError that names
+   * the corrupt part.
    */
   recover(
     sink: RecoverySink,
@@ -105,9 +96,6 @@ export interface ReplicaStorage {
   ): Promise<void>
   /** Waits for queued writes and closes. */
   close(): Promise<void>
-  /**
-   * Ends as the death of its process would: what is not durable yet may be lost, and nothing is
-   * reported any more.
-   */
+  /** Stops the store as a crash would: writes that are not durable yet may be lost, and nothing more is reported. */
   abandon(): Promise<void>
 }

@@ -1,6 +1,5 @@
-// What the marks of the store are once everything queued so far is written: turns the writes of an
-// effect into puts, in order. Asserts on the core's side of the boundary: cuts at record
-// boundaries, snapshots with all their pieces.
+// The store's metadata as it will be once all queued writes are done. It turns the writes of an effect into lmdb puts,
+// in order, and asserts the core's contract: truncations at record boundaries, and snapshots with all their chunks.
 import { assert, CHUNK_BYTES, unreachable, type Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../core/io.js'
 import { SpareBytes } from '../core/transfer/spare-bytes.js'
@@ -45,9 +44,9 @@ export class StoreImage implements StoreView {
   }
 
   /**
-   * Inside a commit: puts all of `writes` but records, and what is known of the log. Everything is
-   * checked before the first put, so that a refused effect leaves nothing. Returns what lmdb reads
-   * until the commit is durable; then `giveBack` takes it.
+   * Inside a commit, puts all `writes` except records, and the `known` facts about the log. Everything is validated
+   * before the first put, so a rejected effect leaves no trace. Returns the buffers that lmdb reads until the commit is
+   * durable; pass them to `giveBack` afterwards.
    */
   put(writes: readonly DiskWrite[], segments: SegmentLog, known: Partial<LogMark>): readonly Uint8Array[] {
     const before = this.view()
@@ -67,7 +66,7 @@ export class StoreImage implements StoreView {
     return lent
   }
 
-  /** The newest snapshot that was being brought; undefined: none was. */
+  /** The newest snapshot that was being fetched, or undefined if there is none. */
   get unfinished(): UnfinishedSnapshot | undefined {
     const newest = this.manifest.unfinished.findLast(({ origin }) => origin !== undefined)
     if (newest?.origin === undefined) return undefined
@@ -79,7 +78,7 @@ export class StoreImage implements StoreView {
     for (const bytes of lent) this.#memory.giveBack(bytes)
   }
 
-  /** Inside a commit: what is known of the log. */
+  /** Inside a commit, puts the `known` facts about the log. */
   putLog(known: Partial<LogMark>): void {
     const before = this.log
     const log = { ...before, ...known }
@@ -121,7 +120,7 @@ export class StoreImage implements StoreView {
 
   #cutSuffix(from: Index, segments: SegmentLog): void {
     const end = segments.end(this.manifest)
-    // Nothing counts, but what was cut before may lie where the next record would go.
+    // Even without live records, earlier truncated data may lie where the next record would go.
     if (end !== null && from >= end) return
     const first = segments.first(this.manifest)
     const whole = first === undefined || from <= first

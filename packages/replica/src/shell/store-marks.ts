@@ -1,7 +1,7 @@
-// The small values beside the log: what kind of store this is, the replica's durable marks, the
-// manifest and what is known of the log. Each carries its own checksum. The end of the log is
-// written with every other mark and at an orderly close, so that a log which lost records without a
-// trace is noticed: a store that forgot what it acknowledged must never serve as a source.
+// The small values that are stored next to the log: the kind of store, the replica's durable metadata, the manifest and
+// facts about the log. Each has its own checksum. The end of the log is written with every other value and at a clean
+// shutdown, so that a log which has silently lost records is detected. A store that has lost acknowledged data must
+// never serve as a source.
 import type { Index } from '@coppice/protocol'
 import { StartupError } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../core/io.js'
@@ -11,18 +11,15 @@ import type { StoreTables } from './store-tables.js'
 
 /** Version of the layout of store-tables.ts and of the values in it. */
 export const STORE_FORMAT = 2
-/**
- * The same, of a group that changed its version: programs of the first release refuse it by this
- * number.
- */
+/** The format of a store whose group has switched its version. Release 0.1.0 rejects this number. */
 export const SWITCHED_STORE_FORMAT = 3
 export const STORE_KIND = 'coppice-replica'
 
-/** What lmdb knows of the segments. */
+/** The facts about the segments that lmdb stores. */
 export interface LogMark {
-  /** The log reached at least to here (exclusive); null: it had no record. */
+  /** The log reached at least this index (exclusive). Null if it had no record. */
   readonly end: Index | null
-  /** Number of the last effect that held records and marks, and is whole. */
+  /** The number of the last complete effect that contained both records and metadata. */
   readonly mixed: number
   /** Segments up to this number were made ready. */
   readonly prepared: number
@@ -36,17 +33,17 @@ interface Marks {
 }
 type MarkName = keyof Marks
 
-/** Inside a commit. */
+/** Must be called inside a commit. */
 export function putMark<N extends MarkName>(t: StoreTables, name: N, value: Marks[N]): void {
   t.marks.put(name, sealJson(value))
 }
 
-/** What to do about a damaged store. */
+/** The remedy for a corrupt store. */
 export const REMEDY =
   'This store cannot be trusted and is not used. If the group has other members, remove this data ' +
   'directory: the server then registers as a new one and copies the state from its peers.'
 
-/** What is on the disk cannot be trusted: names the place and says what to do. */
+/** The error for data on disk that cannot be trusted. It names the location and the remedy. */
 export function damaged(path: string, what: string): StartupError {
   return new StartupError('STORE_UNUSABLE', `${path}: ${what}. ${REMEDY}`)
 }

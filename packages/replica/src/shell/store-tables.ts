@@ -1,5 +1,5 @@
-// Where things lie in the store's lmdb environment: two tables, so that one transaction covers
-// them. Log records lie in segments (log/).
+// The layout of the store's lmdb environment. It has two tables, so that one transaction covers both. Log records are
+// in segments (log/).
 //
 //   marks    name                          a small value (store-marks.ts)
 //   chunks   [slot, chunk]                 a piece of a snapshot: u32 CRC · bytes

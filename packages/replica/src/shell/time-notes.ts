@@ -1,7 +1,6 @@
-// What outlives a process of the log's time (PROTOCOL 6): a small file beside the store says what
-// the log's time was and what the machine's clocks showed then. It is written in place and not
-// flushed: one that is older, damaged or missing costs time that stands still after an outage,
-// never time that runs ahead.
+// Preserves the log's time across restarts (PROTOCOL 6). A small file next to the store records the log's time and the
+// host's clock readings at that moment. It is written in place and not flushed. A stale, corrupt or missing file only
+// makes the log's time stall after an outage, and never makes it run ahead.
 import { closeSync, constants, openSync, readFileSync, write } from 'node:fs'
 import { join } from 'node:path'
 import type { Epoch, Millis, StoreId } from '@coppice/protocol'
@@ -10,10 +9,10 @@ import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/
 import type { KeptTime } from '../core/io.js'
 import { verifyChecksum, withChecksum } from './checksummed-bytes.js'
 
-/** The file in a data directory. Releases before it was there leave it alone. */
+/** The file's name in a data directory. Older releases ignore it. */
 export const TIME_FILE = 'time'
 const FORMAT = 1
-/** Always the same length, within one sector. */
+/** The file has a fixed length that fits into one sector. */
 const FILE_BYTES = 400
 
 /** The log's time at one moment. */
@@ -22,11 +21,11 @@ export interface NotedTime {
   readonly elapsedMs: Millis
 }
 
-/** Where notes of the log's time go, and what an earlier process left there. */
+/** Stores records of the log's time, and returns the one that an earlier process left. */
 export interface TimeNotes {
-  /** What an earlier process noted last, and how long ago that was at the least. */
+  /** Returns the last record of an earlier process, with a lower bound on its age. */
   read(): (NotedTime & { readonly agoMs: Millis }) | undefined
-  /** Does not wait; a note that cannot be written is reported once. */
+  /** Does not wait for the write. A write failure is reported once. */
   write(time: NotedTime): void
   close(): void
 }
@@ -37,14 +36,14 @@ interface Note extends NotedTime {
   readonly clocks: MachineTime
 }
 
-/** Notes in the data directory of a store. */
+/** Stores the records in a store's data directory. */
 export class TimeFile implements TimeNotes {
   readonly #path: string
   readonly #storeId: StoreId
   readonly #logger: Logger
   #fd: number | undefined
   #writing = false
-  /** The newest note that came while another was being written. */
+  /** The newest record that arrived while another was being written. */
   #next: Note | undefined
   #closed = false
   #reported = false
@@ -76,7 +75,7 @@ export class TimeFile implements TimeNotes {
 
   #writeNext(): void {
     const note = this.#next
-    // A disk that hangs gets one at a time.
+    // Only one write is in flight at a time, in case the disk hangs.
     if (note === undefined || this.#writing || this.#closed) return
     this.#next = undefined
     const sealed = withChecksum(Buffer.from(JSON.stringify(note).padEnd(FILE_BYTES), 'utf8'))
@@ -114,8 +113,8 @@ export class TimeFile implements TimeNotes {
 }
 
 /**
- * The notes of one process: what it has noted itself is measured by its own clock, and needs nobody
- * else's word.
+ * The time records of one process. A record that the process made itself is aged by its own clock, and needs no
+ * confirmation by other members.
  */
 export class TimeKeeper {
   readonly #notes: TimeNotes | undefined
@@ -125,7 +124,7 @@ export class TimeKeeper {
     this.#notes = notes
   }
 
-  /** For the core that begins now. */
+  /** The record for a core that starts now. */
   get time(): KeptTime | undefined {
     const own = this.#own
     if (own !== undefined)

@@ -54,7 +54,7 @@ export class GroupAdoption {
     if (peers === undefined || liveness === undefined) return false
     const hosted = this.#ports.hosted()
     const missing = Object.entries(liveness.groups).filter(([group]) => !hosted.includes(group))
-    // Groups on servers of their own are none of this replica's business.
+    // Groups that run on dedicated servers are not adopted.
     const shared = missing.filter(([, { up, down, members }]) =>
       peers.some(({ id }) => [...up, ...down, ...members].includes(id)),
     )

@@ -1,5 +1,5 @@
-// DATA/groups/NAME/group.json: what a server was told of a further group that it hosts. The group's own
-// store lies beside it. What is removed is only put aside.
+// DATA/groups/NAME/group.json holds the settings of an additional group that this server hosts. The group's store is in
+// the same directory. A removed group's data is only moved aside.
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { groupSpecIn, isName, textOfGroupSpec, type GroupName, type GroupSpec } from '@coppice/protocol'
@@ -25,7 +25,7 @@ export function directoryOf(dataDir: string, group: GroupName): string {
 export function groupsIn(dataDir: string): readonly GroupName[] {
   const dir = join(dataDir, GROUPS_DIR)
   const names = existsSync(dir) ? readdirSync(dir).filter(isName).sort() : []
-  // One without the file was about to be made when the process ended.
+  // A directory without the file was being created when the process exited.
   return names.filter((name) => existsSync(join(dir, name, GROUP_FILE)))
 }
 
@@ -54,13 +54,13 @@ export function writeGroup(dataDir: string, group: GroupName, spec: GroupSpec): 
   renameSync(`${path}.new`, path)
 }
 
-/** Removes what was made while somebody asked whether a group could be hosted here. */
+/** Removes the files that were created while checking whether a group could be hosted here. */
 export function clearUnborn(dataDir: string, group: GroupName): void {
   const dir = directoryOf(dataDir, group)
   if (!existsSync(join(dir, GROUP_FILE))) rmSync(dir, { recursive: true, force: true })
 }
 
-/** Puts the data of a group aside; answers where it lies then. */
+/** Moves a group's data aside, and returns its new location. */
 export function putAside(dataDir: string, group: GroupName): string {
   makeDirectory(join(dataDir, REMOVED_DIR))
   const at = new Date(wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, '')

@@ -1,5 +1,5 @@
-// /groups: which groups this process hosts, and changes of that, for whoever may have all that the server
-// stores.
+// /groups lists and changes the groups that this process hosts. It is open only to callers that may access everything
+// that the server stores.
 import { readBody } from '@coppice/runtime'
 import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
@@ -8,7 +8,7 @@ import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
 const MAX_BYTES = 10_000
 
-/** `process`: undefined until it has begun. */
+/** `process` returns undefined until the process has started. */
 export function groupRoutes(
   process: () => ReplicaProcess | undefined,
   refusalOf: (who: Shown) => Promise<HttpRefusal | undefined>,
@@ -28,7 +28,7 @@ export function groupRoutes(
     audit,
     answer: async (call) => {
       const { response, who } = call
-      // A page in somebody's browser would have to ask first for this type of content.
+      // A browser must send a CORS preflight for this content type, which prevents cross-site requests.
       if (call.request.headers['content-type'] !== 'application/json')
         return sendText(response, 'the request must have the content type application/json', 415)
       const refusal = await refusalOf(who)

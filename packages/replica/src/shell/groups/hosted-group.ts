@@ -1,5 +1,5 @@
-// One further group in this process. What goes wrong with it ends it alone, and it is tried again: the
-// other groups go on.
+// One additional group in this process. A failure stops only this group, which is then restarted, while the other
+// groups continue.
 import { backoffMs } from '@coppice/protocol'
 import type { GroupName } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
@@ -10,7 +10,7 @@ const MAX_PAUSE_MS = 60_000
 
 export class HostedGroup {
   readonly group: GroupName
-  /** Why it does not run now; undefined: it does. */
+  /** The reason why the group is not running, or undefined if it is. */
   problem: string | undefined = 'it is being started'
   readonly #start: (ended: AbortSignal) => Promise<HostedServer>
   readonly #logger: Logger
@@ -20,7 +20,7 @@ export class HostedGroup {
   readonly #ended = new AbortController()
   #starting: Promise<void> = Promise.resolve()
 
-  /** `start` gives up when its signal is aborted. `logger`: of the process. */
+  /** `start` gives up when its signal is aborted. `logger` is the process's logger. */
   constructor(group: GroupName, start: (ended: AbortSignal) => Promise<HostedServer>, logger: Logger) {
     this.group = group
     this.#start = start
@@ -34,7 +34,7 @@ export class HostedGroup {
     return started
   }
 
-  /** Resolves when it runs, or is to be tried again. */
+  /** Resolves when the group is running, or when a retry has been scheduled. */
   async keepUp(): Promise<void> {
     await this.begin().catch((error: Error) => this.#failed(error.message))
   }

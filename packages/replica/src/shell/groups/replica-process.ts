@@ -1,5 +1,6 @@
-// A process that hosts several groups. The first one has the port, the links to other servers and the
-// data directory; each further one has a store below it. They come and go while the process runs.
+// A process that hosts several groups. The first group owns the port, the links to other servers and the data
+// directory, and each additional group has a store below that directory. Groups can be added and removed while the
+// process runs.
 import { whenAborted, type GroupHere, type GroupName, type GroupSpec } from '@coppice/protocol'
 import { plainConnect } from '@coppice/runtime'
 import type { HostedServer, RunningServer, ServerStopped } from '@coppice/runtime/server'
@@ -13,7 +14,7 @@ import { clearUnborn, directoryOf, groupsIn, putAside, readGroup, writeGroup } f
 import { HostedGroup } from './hosted-group.js'
 import { readUpload, removeUploads, storePiece } from './upload.js'
 
-/** Why a group cannot be hosted here or removed from here, in words for whoever asked. */
+/** A group cannot be hosted here or removed from here. The message is meant for the requester. */
 export class GroupRefused extends Error {}
 
 export class ReplicaProcess implements RunningServer {
@@ -24,12 +25,12 @@ export class ReplicaProcess implements RunningServer {
   readonly #make: MakeGroup
   readonly #host: ReplicaHost
   readonly #first: RunningServer
-  /** What it was told of each further group; undefined: its file cannot be understood. */
+  /** The settings of each additional group, or undefined if its file is invalid. */
   readonly #specs: Map<GroupName, GroupSpec | undefined>
   readonly #further = new Map<GroupName, HostedGroup>()
-  /** Where the data of groups lies that ended while this process ran. */
+  /** The locations of the data of groups that were removed while this process was running. */
   readonly #asideByGroup = new Map<GroupName, string>()
-  /** What is hosted changes by one thing after the other. */
+  /** Changes to the hosted groups run one at a time. */
   #last: Promise<unknown> = Promise.resolve()
   #adoption: GroupAdoption | undefined
   #ended = false
@@ -43,11 +44,14 @@ export class ReplicaProcess implements RunningServer {
     this.advertised = first.advertised
     this.stopped = first.stopped
     this.#specs = new Map(groupsIn(options.dataDir).map((group) => [group, undefined]))
-    // Without its port and its links nothing here is reached.
+    // Without the first group's port and links, no other group is reachable.
     void first.stopped.then(() => this.#endFurther())
   }
 
-  /** Begins what was hosted here before; nobody waits for it, for the server can be told to end meanwhile. */
+  /**
+   * Starts the groups that were hosted here before. It does not wait for them, because the server may be told to stop
+   * meanwhile.
+   */
   resume(): void {
     removeUploads(this.#options.dataDir)
     for (const group of this.#specs.keys()) void this.#add(group).keepUp()
@@ -125,7 +129,7 @@ export class ReplicaProcess implements RunningServer {
     }
   }
 
-  /** False: it is hosted here already. */
+  /** Returns false if the group is already hosted here. */
   async #isNew(group: GroupName, spec: GroupSpec): Promise<boolean> {
     const { dataDir, id } = this.#options
     const held = this.#specs.get(group)
@@ -146,7 +150,7 @@ export class ReplicaProcess implements RunningServer {
     return true
   }
 
-  /** Ends a group here; answers where its data lies then. Rejects with GroupRefused. */
+  /** Stops hosting a group, and returns the new location of its data. Rejects with GroupRefused. */
   remove(group: GroupName): Promise<string> {
     return this.#inTurn(async () => {
       const { id, dataDir } = this.#options
@@ -163,7 +167,9 @@ export class ReplicaProcess implements RunningServer {
     })
   }
 
-  /** The config servers say that it has: nobody may have told this server, which was down then. */
+  /**
+   * The config servers report that the group was removed. This server may have missed the removal because it was down.
+   */
   #onGroupEnded(group: GroupName): void {
     const { logger } = this.#options
     this.remove(group).then(
@@ -202,7 +208,7 @@ export class ReplicaProcess implements RunningServer {
   async #start(group: GroupName, ended: AbortSignal): Promise<HostedServer> {
     const { dataDir, id, clusterId, listen, advertise, zone, transport, keeper, clockErrorMs } = this.#options
     const { configServers, snapshotEveryBytes, minLogBytesKept, storage } = this.#options
-    // Each time anew: somebody may have mended the file.
+    // The file is read on every attempt, because an operator may have repaired it.
     const spec = readGroup(dataDir, group)
     this.#specs.set(group, spec)
     const { machine, wanted } = spec
@@ -224,7 +230,7 @@ export class ReplicaProcess implements RunningServer {
       beside: this.#host.forOthers,
       onGroupEnded: () => this.#onGroupEnded(group),
     })
-    // What goes wrong then is told by `begin`.
+    // `begin` reports any resulting failure.
     const end = (): void => void host.life.stop().catch(() => undefined)
     if (ended.aborted) end()
     return host.life.begin().finally(whenAborted(ended, end))

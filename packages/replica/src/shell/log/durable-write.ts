@@ -1,10 +1,10 @@
-// One durable write into an open file, on the event loop or by another thread (disk-trust.ts).
+// One durable write to an open file, either inline on the event loop or in the thread pool (inline-sync-policy.ts).
 import { fdatasync, fdatasyncSync, writev, writevSync } from 'node:fs'
 import { monotonicMs } from '@coppice/runtime'
 import { InlineSyncPolicy } from './inline-sync-policy.js'
 import { O_DSYNC } from './segment.js'
 
-/** Larger writes take their time on any disk. */
+/** Larger writes are slow on any disk, so they never run inline. */
 const MAX_BYTES_ON_THE_SPOT = 256 * 1024
 
 export type Written = (error: Error | null) => void
@@ -13,8 +13,7 @@ export class DurableWriter {
   readonly #trust = new InlineSyncPolicy()
 
   /**
-   * Writes `buffers` one behind the other at `at`. `written` is called once they are on the disk,
-   * possibly before this returns.
+   * Writes `buffers` consecutively at `at`. `written` is called once they are durable, possibly before this returns.
    */
   write(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number, written: Written): void {
     if (bytes > MAX_BYTES_ON_THE_SPOT) return writeAside(fd, buffers, bytes, at, written)

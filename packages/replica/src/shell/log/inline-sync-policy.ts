@@ -1,19 +1,17 @@
-// Decides whether the next durable write is made on the event loop or by another thread (figures in
-// docs/design/storage.md). On the loop it costs less processor time but holds up everybody, which
-// pays while the disk is fast.
+// Decides whether the next durable write runs inline on the event loop or in the thread pool (measurements in
+// docs/design/storage.md). An inline write costs less CPU time but blocks everything else, which pays off while the
+// disk is fast.
 
-/** Mean of the last writes on the spot above which the disk is too slow for that, ms. */
+/** If recent inline writes average more than this many milliseconds, the disk is too slow for them. */
 const SLOW_MEAN_MS = 0.4
-/** One write that takes longer is enough, ms. */
+/** A single write of more than this many milliseconds has the same effect. */
 const SLOW_ONCE_MS = 10
-/** How much a write counts in the mean. */
+/** The weight of one write in the moving average. */
 const WEIGHT = 1 / 16
-/**
- * Writes by the thread before one is tried on the spot again; twice as many each time that fails.
- */
+/** The number of offloaded writes before an inline write is tried again. It doubles after each failed try. */
 const FIRST_ASIDE = 64
 const MAX_ASIDE = 4_096
-/** Writes on the spot after which the disk is as good as any. */
+/** After this many fast inline writes, earlier failures are forgotten. */
 const GOOD_AFTER = 256
 
 export class InlineSyncPolicy {
@@ -26,12 +24,12 @@ export class InlineSyncPolicy {
     return this.#aside === 0
   }
 
-  /** A write was made by the thread. */
+  /** Records an offloaded write. */
   wroteAside(): void {
     if (this.#aside > 0) this.#aside--
   }
 
-  /** A write on the spot took so long. */
+  /** Records the duration of an inline write. */
   wroteOnTheSpot(ms: number): void {
     this.#meanMs = this.#meanMs < 0 ? ms : this.#meanMs + (ms - this.#meanMs) * WEIGHT
     if (this.#meanMs <= SLOW_MEAN_MS && ms <= SLOW_ONCE_MS) {

@@ -1,23 +1,22 @@
-// Appends records to the segments, durably and in order (PROTOCOL 7). What arrives during a write
-// goes into the next one, which is one system call. The next segment is prepared while the present
-// one fills.
+// Appends records to the segments, durably and in order (PROTOCOL 7). Records that arrive during a write go into the
+// next one, which is a single system call (group commit). The next segment is prepared while the current one fills.
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
 import { DurableWriter } from './durable-write.js'
 import { FRAME_BYTES, writeFrameHead } from './segment-format.js'
 import type { Segment } from './segment.js'
 
-/** Records of one write: two buffers each, and systems take 1,024 at once. */
+/** The maximum number of records in one write. Each takes two buffers, and a system call accepts 1,024. */
 const MAX_GROUP_RECORDS = 256
 /** Bytes of one write, unless one record alone is larger. */
 const MAX_GROUP_BYTES = 4 * 1024 * 1024
 
 export interface WriterPorts {
-  /** Segment `number`, durably ready to be written; rejects when the disk does not let it. */
+  /** Returns segment `number` once it is durably prepared. Rejects on a disk error. */
   readonly next: (number: number) => Promise<Segment>
-  /** From here on records go to this one. */
+  /** Called when records start going to this segment. */
   readonly opened: (segment: Segment) => void
-  /** Called once: nothing is written afterwards. */
+  /** Called at most once. Nothing is written afterwards. */
   readonly failed: (error: Error) => void
 }
 
@@ -64,15 +63,12 @@ export class LogWriter {
     return this.#segment.empty ? this.#segment.number : this.#segment.number + 1
   }
 
-  /** Nothing more is appended to segments below `number`: the log was cut. */
+  /** After a truncation, stops appending to segments below `number`. */
   goOnAt(number: number): void {
     this.#least = number
   }
 
-  /**
-   * Nothing more is written; resolves once the disk has let go of what was under way: only then may
-   * the file be closed.
-   */
+  /** Stops writing. Resolves once the write in flight has finished, and only then may the file be closed. */
   async stop(): Promise<void> {
     this.#stopped = true
     if (this.#writing) await new Promise<void>((resolve) => (this.#whenWritten = resolve))
@@ -101,7 +97,7 @@ export class LogWriter {
     for (; to < queue.length && to - from < MAX_GROUP_RECORDS; to++) {
       const { bytes: record, marks } = queue[to]!
       const size = FRAME_BYTES + record.length
-      // A record larger than a segment makes an empty one longer.
+      // A record that is larger than a segment extends an empty segment.
       if (at + bytes + size > segment.capacity && !(segment.empty && bytes === 0)) break
       if (bytes > 0 && bytes + size > MAX_GROUP_BYTES) break
       const head = this.#heads[to - from]!
@@ -145,7 +141,7 @@ export class LogWriter {
       this.#queue = queue.slice(to)
       this.#head = 0
     }
-    // The disk works on while the completions are processed, unless it would hold them up.
+    // The next write starts while the completions are processed, unless it would block them.
     if (this.#head < this.#queue.length) this.#schedule()
     if (this.#upcoming === undefined) this.#prepare()
     for (let i = from; i < to; i++) queue[i]!.durable?.()

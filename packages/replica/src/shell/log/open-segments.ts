@@ -1,5 +1,5 @@
-// Opens the segments and finds the end of the log (PROTOCOL 7). A torn end is cut, because nobody
-// was told of it. Damage in the middle is refused by name.
+// Opens the segments and finds the end of the log (PROTOCOL 7). A torn end is truncated, because it was never
+// acknowledged. Corruption in the middle is rejected with an error that names it.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nextTurn, nodeBytes } from '@coppice/runtime'
 import { lastGeneration, limitOf, type Manifest } from '../manifest.js'
@@ -7,23 +7,23 @@ import { damaged, type LogMark } from '../store-marks.js'
 import { holdsRecords, type SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 
-/** What the marks in lmdb say of the log. */
+/** The metadata about the log in lmdb. */
 export interface LogMarks extends LogMark {
   readonly manifest: Manifest
 }
 
 /**
- * Every segment that may count, ascending, its records checked. Throws a StartupError that names
- * what is damaged.
+ * Returns every segment that may be live, in ascending order, with its records verified. Throws a StartupError that
+ * names the corrupt part.
  */
 export async function openSegments(path: string, files: SegmentFiles, marks: LogMarks): Promise<Segment[]> {
   const first = marks.manifest.stretches[0]!.generation
   const segments: Segment[] = []
   try {
     for (const number of files.numbers()) {
-      // Dead, and not given back before the process ended; or not ready when it did.
+      // The segment was dead but not yet reclaimed when the process exited, or was not ready yet.
       if (number < first || number > marks.prepared) {
-        // Nothing is written to a segment before the marks say that it is ready.
+        // Nothing is written to a segment before the metadata records it as prepared.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
           throw damaged(path, `it is older than its log, which continues in ${files.pathOf(number)}`)
         files.remove(number)
@@ -36,7 +36,7 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
     }
     checkAllThere(files, segments, marks)
     checkWhole(path, segments, marks)
-    // Only now: what is refused stays as it was found.
+    // Torn ends are removed only now, so that a rejected store stays as it was found.
     for (const segment of segments) segment.cutTorn()
     segments.findLast((segment) => !segment.empty)?.writeLastAgain()
     return segments
@@ -46,15 +46,11 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
   }
 }
 
-/**
- * Walks over the frames of a segment up to the first that is not whole, and tells damage from the
- * end.
- */
+/** Scans a segment's frames up to the first incomplete one, and distinguishes corruption from the end of the log. */
 function findEnd(segment: Segment, mixed: number): void {
   for (const { at, group, marks, record } of segment.frames(undefined, segment.capacity)) {
     const header = wholeRecord(record)
-    // Torn or damaged; or its marks did not get to the disk, so the effect it was part of never
-    // happened.
+    // The frame is torn or corrupt, or its metadata never became durable, so that its effect never happened.
     if (header === undefined || marks > mixed) break
     if (!segment.empty && header.firstIndex !== segment.end)
       throw damaged(segment.path, `log record ${segment.end} is missing (the next one is ${header.firstIndex})`)
@@ -63,7 +59,8 @@ function findEnd(segment: Segment, mixed: number): void {
   }
   for (const head of segment.headsBehind(segment.at)) {
     segment.tornTo = head.end
-    // It was written when everything up to here was durable, so what is not whole here was.
+    // This later frame was written when everything before it was durable, so the incomplete frame is corruption and not
+    // a torn end.
     if (head.group <= segment.at || head.marks > mixed) continue
     const which = segment.empty ? 'its first log record' : `log record ${segment.end}`
     throw damaged(segment.path, `${which} is damaged, and others follow it`)
@@ -81,14 +78,14 @@ function wholeRecord(record: Uint8Array): RecordHeader | undefined {
 }
 
 /**
- * Since the last cut of a suffix only segments wholly below a cut prefix were given back, so from
- * there on none is missing; what is missing before shows as a hole, or by the end that was written
- * with that cut.
+ * Since the last suffix truncation, only segments wholly below the compaction point have been reclaimed, so none may be
+ * missing from there on. An earlier missing segment shows as a hole, or through the log end that was recorded with that
+ * truncation.
  */
 function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { manifest, prepared }: LogMarks): void {
   const { below, stretches } = manifest
   const last = lastGeneration(manifest)
-  // Number of the one that must come next; Infinity: those before may have been given back.
+  // The number of the next expected segment, or Infinity if earlier ones may have been reclaimed.
   let expected = below === 0 || stretches.length > 1 ? last : Infinity
   for (const { number, empty, end } of segments) {
     if (number < last) continue
@@ -99,10 +96,7 @@ function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { mani
     throw damaged(files.pathOf(prepared), 'it is missing')
 }
 
-/**
- * Every record that counts is there, one behind the other, up to where the marks say that the log
- * was written.
- */
+/** Checks that all live records are present and contiguous, up to the end that the metadata records. */
 function checkWhole(path: string, segments: readonly Segment[], { manifest, end }: LogMarks): void {
   let next: Index | undefined
   const broken = (): Error => damaged(path, `log record ${next} is damaged or missing`)

@@ -1,5 +1,5 @@
-// The files of the log: finds them, prepares the next one before it is needed, and uses dead ones
-// again. Preparing is slow, because the file is filled with zeros and made durable.
+// Manages the log's files: finds them, prepares the next one before it is needed, and reuses dead ones. Preparing is
+// slow, because the file is filled with zeros and made durable.
 import { closeSync, existsSync, openSync, readdirSync, readSync, rmSync } from 'node:fs'
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,20 +12,20 @@ import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } fr
 import { Segment } from './segment.js'
 
 const MiB = 1024 * 1024
-/** A segment's file; the first ones are smaller, so that a small store is a small directory. */
+/** The size of a segment file. The first ones are smaller, so that a small store has a small directory. */
 const SEGMENT_BYTES = 16 * MiB
 const FIRST_SEGMENT_BYTES = MiB
 /**
- * Dead files kept to be used again, as many as a snapshot usually sets free; the rest is removed.
+ * The number of dead files that are kept for reuse, which is about as many as a snapshot frees. The rest are removed.
  */
 const MAX_IDLE_FILES = 8
 const ZEROS = new Uint8Array(MiB)
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
-/** How often a full disk is looked at. */
+/** The interval at which a full disk is checked again. */
 const LOOK_AGAIN_MS = 500
-/** What is there for a segment must be so many times its bytes: others write, too. */
+/** The free space must be this multiple of a segment's size, because other processes write too. */
 const ROOMY_FACTOR = 2
 
 function isFull(error: unknown): boolean {
@@ -38,12 +38,12 @@ async function hasRoom(dir: string, bytes: number): Promise<boolean> {
   return bavail * bsize >= ROOMY_FACTOR * bytes
 }
 
-/** Bytes of a segment's file, at the least. */
+/** The minimum size of a segment's file. */
 function sizeOf(number: number): number {
   return Math.min(SEGMENT_BYTES, FIRST_SEGMENT_BYTES * 2 ** Math.min(number - 1, 16))
 }
 
-/** Why the store of this log cannot be new, if it cannot: what is to be found in `dir`. */
+/** Describes any log data in `dir` that proves that its store is not new. */
 export function recordsIn(dir: string): string | undefined {
   const number = numbersIn(dir).find((each) => holdsRecords(pathOf(dir, each), each))
   return number === undefined ? undefined : `there are records in its log (${pathOf(dir, number)})`
@@ -91,7 +91,7 @@ export class SegmentFiles {
     return this.#idle.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Numbers of the segments that are there, ascending. */
+  /** The numbers of the existing segments, in ascending order. */
   numbers(): number[] {
     return numbersIn(this.dir)
   }
@@ -100,10 +100,7 @@ export class SegmentFiles {
     return pathOf(this.dir, number)
   }
 
-  /**
-   * Opens a prepared segment. Throws a StartupError that names it when it cannot be what was
-   * prepared.
-   */
+  /** Opens a prepared segment. Throws a StartupError that names the file if it is not the one that was prepared. */
   async open(number: number): Promise<Segment> {
     const path = this.pathOf(number)
     const file = await open(path, 'r')
@@ -123,8 +120,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Makes segment `number` ready to be written; resolves when it is durable that it is there. On a full
-   * disk it waits for room: nothing is lost by that, and others see that this one writes nothing.
+   * Prepares segment `number` for writing, and resolves when its existence is durable. On a full disk it waits for
+   * space. That loses nothing, and the other servers notice that this one is not writing.
    */
   async prepareWithRoom(number: number): Promise<Segment> {
     for (;;) {
@@ -132,7 +129,7 @@ export class SegmentFiles {
         return await this.prepare(number)
       } catch (error) {
         if (!isFull(error)) throw error
-        // What was written of it is room for others.
+        // The partly written file is removed to free its space.
         await rm(this.pathOf(number), { force: true })
         while (this.#idle.length === 0 && !(await hasRoom(this.dir, sizeOf(number)))) {
           if (this.#closed) throw error
@@ -142,12 +139,12 @@ export class SegmentFiles {
     }
   }
 
-  /** The same; a full disk is refused. */
+  /** Like `prepareWithRoom`, but rejects if the disk is full. */
   prepare(number: number): Promise<Segment> {
     return withPatience(() => this.#prepare(number))
   }
 
-  /** Nobody waits for room any more. */
+  /** Stops waiting for space. */
   close(): void {
     this.#closed = true
   }
@@ -158,11 +155,11 @@ export class SegmentFiles {
     const again = this.#idle.pop()
     if (again !== undefined && again.bytes >= size) await rename(again.path, path)
     else if (again !== undefined) await rm(again.path)
-    // Not zero, which is everywhere in a fresh file.
+    // The tag is never zero, because a new file is full of zeros.
     const tag = (randomSeed() | 1) >>> 0
     const file = await open(path, existsSync(path) ? 'r+' : 'w+')
     try {
-      // What lies in a used file is as good as zeros: its frames have another tag.
+      // The old contents of a reused file are as good as zeros, because their frames have a different tag.
       for (let at = (await file.stat()).size; at < size;) {
         at += (await file.write(ZEROS, 0, Math.min(ZEROS.length, size - at), at)).bytesWritten
       }
@@ -175,23 +172,23 @@ export class SegmentFiles {
     return new Segment(path, number, tag)
   }
 
-  /** Nothing in this segment counts any more, durably. Its number is never used again. */
+  /** Reclaims a segment that is durably dead. Its number is never used again. */
   async retire(segment: Segment): Promise<void> {
     segment.close()
-    // Removing a file of this size takes milliseconds, which are not the event loop's.
+    // Removing a file of this size takes milliseconds, so it must not run on the event loop.
     if (this.#idle.length >= MAX_IDLE_FILES || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
     const path = join(this.dir, `${++this.#idleNumber}.idle`)
     await rename(segment.path, path)
     this.#idle.push({ path, bytes: segment.capacity })
   }
 
-  /** A file that nobody counts on: dead, or left by a process that died before it was of use. */
+  /** Removes a file that is dead, or that a process left behind before it was used. */
   remove(number: number): void {
     rmSync(this.pathOf(number))
   }
 
   async #syncDir(): Promise<void> {
-    // Windows cannot open directories; its file system keeps names by itself.
+    // Windows cannot open directories, and its file system makes names durable automatically.
     if (process.platform === 'win32') return
     const dir = await open(this.dir, 'r')
     try {

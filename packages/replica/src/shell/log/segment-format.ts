@@ -1,16 +1,14 @@
-// The layout of a log segment (PROTOCOL 7): a file that was filled with zeros and made durable
-// before it is used, so that a durable write into it changes no file system metadata.
-// Little-endian.
+// The layout of a log segment (PROTOCOL 7). The file is filled with zeros and made durable before it is used, so that a
+// durable write to it changes no file system metadata. All numbers are little-endian.
 //
 //   header, at 0, HEADER_BYTES:   8 bytes magic · u32 number · u32 tag · u32 CRC of the 16 bytes before · u32 store
 //   frames, from HEADER_BYTES on: u32 tag · u32 group · u32 marks · u32 length · u32 CRC of the 16 bytes before · record
 //
-// `store` is the CRC of the storeId, so that a file copied from elsewhere is noticed; 0 in files
-// from before it was written. `tag` is drawn anew whenever a file is taken into use again, so that
-// frames of its earlier life are not this segment's. `group` is where the write began that this
-// frame was part of: everything before it was durable then, which tells damage from a torn end.
-// `marks` is 0, or the number of the mixed effect this record belongs to: it counts only once the
-// marks in lmdb say that number.
+// `store` is the CRC of the storeId, which detects a file copied from another store; it is 0 in older files. `tag` is
+// chosen randomly each time a file is reused, so that frames from its earlier use are ignored. `group` is the offset at
+// which the write that contained this frame began. Everything before that offset was durable by then, which
+// distinguishes corruption from a torn end. `marks` is 0, or the number of the effect with metadata that this record
+// belongs to; the record then counts only once lmdb stores that number.
 import { crc32 } from 'node:zlib'
 import { readU32, writeU32 } from '@coppice/protocol'
 
@@ -37,7 +35,7 @@ export function encodeHeader({ number, tag, store }: SegmentHeader): Uint8Array 
   return b
 }
 
-/** Undefined: this is no header, or a damaged one. */
+/** Returns undefined if the bytes are not a valid header. */
 export function decodeHeader(b: Uint8Array): SegmentHeader | undefined {
   if (b.length < HEADER_BYTES || Buffer.compare(MAGIC, b.subarray(0, MAGIC.length)) !== 0) return undefined
   if (readU32(b, 16) !== crc32(b.subarray(0, CHECKED_BYTES))) return undefined
@@ -56,11 +54,11 @@ export function writeFrameHead(target: Uint8Array, tag: number, group: number, m
 export interface FrameHead {
   readonly group: number
   readonly marks: number
-  /** Of the record behind it. */
+  /** The length of the record that follows. */
   readonly length: number
 }
 
-/** The head of a frame of this segment at `at`; undefined: there is none. */
+/** Returns the head of this segment's frame at `at`, or undefined if there is none. */
 export function frameHeadAt(b: Uint8Array, at: number, tag: number): FrameHead | undefined {
   if (at + FRAME_BYTES > b.length || readU32(b, at) !== tag) return undefined
   if (readU32(b, at + CHECKED_BYTES) !== crc32(b.subarray(at, at + CHECKED_BYTES))) return undefined

@@ -1,5 +1,5 @@
-// The log as a row of segments (PROTOCOL 7). The manifest says which records count. Cutting the end
-// begins a new segment; cutting the beginning gives back the segments below it.
+// The write-ahead log as a sequence of segments (PROTOCOL 7). The manifest determines which records are live.
+// Truncating the end starts a new segment, and compacting the beginning reclaims the segments below the cut.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import type { OpenFile } from '@coppice/runtime/server'
@@ -12,9 +12,9 @@ import type { SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 
 export interface SegmentLogPorts {
-  /** Segments up to `number` are ready: resolves when that is durable. */
+  /** Records that the segments up to `number` are prepared, and resolves when that is durable. */
   readonly prepared: (number: number) => Promise<void>
-  /** Called once: nothing is written afterwards. */
+  /** Called at most once. Nothing is written afterwards. */
   readonly failed: (error: Error) => void
 }
 
@@ -25,12 +25,12 @@ export interface LogRecord {
 
 export class SegmentLog {
   readonly writer: LogWriter
-  /** Of the store, for messages. */
+  /** The store's path, for error messages. */
   readonly path: string
   readonly #files: SegmentFiles
   /** Ascending by number; the last one is written to. */
   readonly #segments: Segment[]
-  /** Ready for what comes after the last one, or being made ready, by number. */
+  /** The segments after the last one that are prepared or being prepared, by number. */
   readonly #ready: Map<number, Promise<Segment>>
   #retiring: Promise<void> = Promise.resolve()
 
@@ -49,8 +49,8 @@ export class SegmentLog {
   }
 
   /**
-   * Opens the segments and finds where the log ends, checking every record. Throws a StartupError
-   * that names what is damaged. `path`: of the store, for messages.
+   * Opens the segments, verifies every record and finds the end of the log. Throws a StartupError that names the
+   * corrupt part. `path` is the store's path, for error messages.
    */
   static async open(path: string, files: SegmentFiles, marks: LogMarks, ports: SegmentLogPorts): Promise<SegmentLog> {
     const ready = new Map<number, Promise<Segment>>()
@@ -58,7 +58,7 @@ export class SegmentLog {
     const next = async (number: number): Promise<Segment> => {
       const known = ready.get(number)
       if (known !== undefined) return known
-      // A store that cannot even be opened says why.
+      // While the store is being opened, a full disk is reported instead of waited for.
       const preparing = isOpen ? files.prepareWithRoom(number) : files.prepare(number)
       ready.set(number, preparing)
       const segment = await preparing
@@ -80,12 +80,12 @@ export class SegmentLog {
     return new SegmentLog(path, files, segments, ready, writer)
   }
 
-  /** Those that hold records, or are written to. */
+  /** The files that hold records or are being written to. */
   get openFiles(): readonly OpenFile[] {
     return this.#segments
   }
 
-  /** Exclusive end of what counts; null: nothing does. */
+  /** The exclusive end of the live records, or null if there are none. */
   end(m: Manifest): Index | null {
     let end: Index | null = null
     for (const segment of this.#countedSegments(m)) end = Math.min(segment.end, limitOf(m, segment.number))
@@ -93,23 +93,22 @@ export class SegmentLog {
   }
 
   /**
-   * First index of the first record that counts: the one that holds `below`, or the first above it;
-   * undefined: there is none.
+   * The first index of the first live record, which is the one that contains `below` or the first one above it.
+   * Undefined if there is none.
    */
   first(m: Manifest): Index | undefined {
     for (const { header } of this.records(m, m.below)) return header.firstIndex
     return undefined
   }
 
-  /** Whether a record that counts begins at `index`. */
+  /** Whether a live record begins at `index`. */
   isBoundary(m: Manifest, index: Index): boolean {
     for (const { header } of this.records(m, index)) return header.firstIndex === index
     return false
   }
 
   /**
-   * Records from the one that holds `from` on, in order, each checked. Throws on a hole or a
-   * damaged record.
+   * Yields verified records in order, starting with the one that contains `from`. Throws on a hole or a corrupt record.
    */
   *records(m: Manifest, from: Index): Generator<LogRecord, void, void> {
     let next: Index | undefined
@@ -128,16 +127,16 @@ export class SegmentLog {
         if (walked <= from) continue
         yield { header, record }
       }
-      // What ended here when it was opened must still be there.
+      // The records that the segment had when it was opened must still be there.
       if (walked < end) throw damaged(segment.path, `log record ${walked} is damaged`)
       next = walked
     }
   }
 
-  /** Gives back the segments in which nothing counts any more. */
+  /** Reclaims the segments without live records. */
   retireDead(m: Manifest): Promise<void> {
     const dead = this.#segments.slice(0, -1).filter((s) => !isCounted(m, s))
-    // All at once: the next cut may come while these are given back, and must not find them.
+    // They are removed from the list at once, because another cut may arrive while they are being reclaimed.
     for (const segment of dead) this.#segments.splice(this.#segments.indexOf(segment), 1)
     const retired = this.#retiring.then(async () => {
       for (const segment of dead) await this.#files.retire(segment)
@@ -146,13 +145,13 @@ export class SegmentLog {
     return retired
   }
 
-  /** Nothing is written afterwards, nothing is under way, and no file is open. */
+  /** Waits for the write in flight and closes all files. Nothing is written afterwards. */
   async close(): Promise<void> {
     this.#files.close()
     await this.writer.stop()
     await this.#retiring
     for (const segment of this.#segments) segment.close()
-    // What could not be made ready holds no file; why is told to whoever needed it.
+    // A segment that could not be prepared has no open file, and its error went to the caller that needed it.
     for (const preparing of this.#ready.values()) (await preparing.catch(() => undefined))?.close()
   }
 
@@ -161,7 +160,7 @@ export class SegmentLog {
   }
 }
 
-/** Throws when it is damaged, naming it. */
+/** Throws an error that names the record if it is corrupt. */
 function check(path: string, record: Uint8Array, expected: Index): RecordHeader {
   try {
     const header = openRecord(record, nodeBytes.crc32)
@@ -174,7 +173,7 @@ function check(path: string, record: Uint8Array, expected: Index): RecordHeader 
   }
 }
 
-/** Whether a record in it may count; what is not written yet does. */
+/** Whether the segment may contain a live record. Records that are not written yet count as live. */
 function isCounted(m: Manifest, segment: Segment): boolean {
   if (segment.number < m.stretches[0]!.generation) return false
   return segment.empty || (segment.end > m.below && segment.firstIndex < limitOf(m, segment.number))

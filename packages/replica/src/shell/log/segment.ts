@@ -1,12 +1,11 @@
-// One segment of the log as an open file: where its records lie, and reading them. It is written by
-// log-writer.ts.
+// One log segment as an open file. It locates and reads records; log-writer.ts writes them.
 import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import type { Index } from '@coppice/protocol'
 import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, type FrameHead } from './segment-format.js'
 
-/** So many bytes lie between two remembered places at the least. */
+/** The minimum distance between two indexed offsets. */
 const MARK_EVERY_BYTES = 64 * 1024
-/** Bytes read at once by whoever walks over records. */
+/** The read size for scanning records. */
 const WINDOW_BYTES = 512 * 1024
 const NO_BYTES = new Uint8Array(0)
 const ZEROS = new Uint8Array(WINDOW_BYTES)
@@ -18,12 +17,12 @@ const ZEROS = new Uint8Array(WINDOW_BYTES)
 export const O_DSYNC = process.platform === 'linux' ? constants.O_DSYNC : 0
 
 export interface StoredFrame {
-  /** Where its head begins in the file. */
+  /** The file offset of the frame's head. */
   readonly at: number
-  /** Where the write began that it was part of. */
+  /** The offset at which the write that contained this frame began. */
   readonly group: number
   readonly marks: number
-  /** Not checked. A view that nobody else writes to. */
+  /** The unverified record, as a view that nothing else writes to. */
   readonly record: Uint8Array
 }
 
@@ -33,19 +32,19 @@ export class Segment {
   readonly tag: number
   readonly fd: number
   readonly inode: bigint
-  /** Bytes of the file; a record larger than any segment makes its own longer. */
+  /** The file's size. A record that is larger than a segment extends its file. */
   capacity: number
-  /** First index of its first record; 0: it has none. */
+  /** The first index of the segment's first record, or 0 if it has none. */
   firstIndex: Index = 0
   /** Exclusive end of its records. */
   end: Index = 0
-  /** Where the next frame goes. */
+  /** The offset of the next frame. */
   at = HEADER_BYTES
-  /** Where that ends which a torn write left behind `at`; 0: there is nothing. */
+  /** The end of the data that a torn write has left after `at`, or 0 if there is none. */
   tornTo = 0
-  /** Where the write began that its last record was part of. Set when it is opened. */
+  /** The offset at which the write that contained the last record began. It is set when the segment is opened. */
   lastWriteAt = HEADER_BYTES
-  /** Places of some records: index, offset, index, offset … */
+  /** A sparse index of records: index, offset, index, offset … */
   readonly #marks: number[] = []
 
   constructor(path: string, number: number, tag: number) {
@@ -65,7 +64,7 @@ export class Segment {
     return this.at - HEADER_BYTES
   }
 
-  /** A record lies at `at`, which is where the last one ended. */
+  /** Registers a record at `at`, which is where the previous one ended. */
   added(at: number, firstIndex: Index, entries: number, length: number): void {
     if (this.empty) this.firstIndex = firstIndex
     const marks = this.#marks
@@ -75,7 +74,7 @@ export class Segment {
     if (this.at > this.capacity) this.capacity = this.at
   }
 
-  /** The place of a record at or before the one that holds `index`. */
+  /** Returns the offset of a record at or before the one that contains `index`. */
   placeBefore(index: Index): { readonly at: number; readonly firstIndex: Index } {
     const marks = this.#marks
     let low = 0
@@ -88,10 +87,7 @@ export class Segment {
     return { firstIndex: marks[2 * low] ?? this.firstIndex, at: marks[2 * low + 1] ?? HEADER_BYTES }
   }
 
-  /**
-   * Frames from `at` on, as far as they are known to be this segment's; stops at the first that is
-   * not.
-   */
+  /** Yields the frames from `at` on, and stops at the first one that does not belong to this segment. */
   *frames(at = HEADER_BYTES, until = this.at): Generator<StoredFrame, void, void> {
     let window: Uint8Array = NO_BYTES
     let windowAt = at
@@ -113,7 +109,7 @@ export class Segment {
     }
   }
 
-  /** The frame heads of this segment that lie at or behind `at`, wherever they are. */
+  /** Yields this segment's frame heads at any offset from `at` on. */
   *headsBehind(at: number): Generator<FrameHead & { readonly end: number }, void, void> {
     const bytes = this.#read(at, this.capacity - at)
     const tag = Buffer.from([this.tag & 0xff, (this.tag >>> 8) & 0xff, (this.tag >>> 16) & 0xff, this.tag >>> 24])
@@ -125,8 +121,8 @@ export class Segment {
   }
 
   /**
-   * Wipes out, durably, what a torn write left: nothing of it may ever be taken for a record,
-   * whatever is written here later.
+   * Durably erases the remains of a torn write, so that they can never be mistaken for a record, whatever is written
+   * here later.
    */
   cutTorn(): void {
     for (let at = this.at; at < this.tornTo; at += ZEROS.length) {
@@ -137,8 +133,8 @@ export class Segment {
   }
 
   /**
-   * Writes its last records again, durably. A write that failed may have left them in memory, from
-   * where they are read as if they were on the disk; what was written before them was durable then.
+   * Rewrites the last records durably. A failed write may have left them only in the page cache, from which they are
+   * read as if they were on disk. Everything before them was already durable.
    */
   writeLastAgain(): void {
     const bytes = this.#read(this.lastWriteAt, this.at - this.lastWriteAt)
@@ -147,7 +143,7 @@ export class Segment {
     if (O_DSYNC === 0) fdatasyncSync(this.fd)
   }
 
-  /** The bytes there are at `at`, at most `length`. */
+  /** Reads at most `length` bytes at `at`. */
   #read(at: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length)
     const n = readSync(this.fd, bytes, 0, length, at)
