@@ -154,8 +154,8 @@ test('reconfigure_deniedByOneConfigServer_endsThere', async () => {
 
 test.each([
   ['id', { id: 'Orders!', scopes: ['read'] }, 'id: must be a name of 1–64'],
-  ['scope', { scopes: ['everything'] }, 'scopes: some of read, write'],
-  ['no scope', { scopes: [] }, 'scopes: some of read, write'],
+  ['scope', { scopes: ['everything'] }, 'scopes: must be one or more of read, write'],
+  ['no scope', { scopes: [] }, 'scopes: must be one or more of read, write'],
   ['expiresIn', { scopes: ['read'], expiresIn: 'soon' }, 'expiresIn: "soon" is not a valid duration'],
 ])('create_wrong_%s_isNamedBeforeAnythingIsSent', async (_, wanted, words) => {
   const { admin, heard } = setUp(() => undefined)

@@ -1,6 +1,5 @@
 // The channel between `coppice dev` or `coppice run` and its children. A child says when it is ready, stops
 // when the channel closes, and passes on what a person asks for on its page.
-import type { ChildProcess } from 'node:child_process'
 import type { Deed, Keeper } from '@coppice/lookout'
 
 /** Set in the environment of a child: the command that started it. */
@@ -22,6 +21,12 @@ export function keeperOf(): Keeper {
   return by === 'dev' && process.send !== undefined ? { by, carryOut: askParent } : { by: 'server' }
 }
 
+/** The part of a child process that carries the parent's replies. */
+interface ChildChannel {
+  readonly connected: boolean
+  send(message: Done, callback: () => void): unknown
+}
+
 let asked = 0
 
 function askParent(deed: Deed): Promise<string> {
@@ -39,7 +44,7 @@ function askParent(deed: Deed): Promise<string> {
 }
 
 /** What the parent does when a child asks for something. */
-export function answerChild(child: ChildProcess, said: FromChild, carryOut: Keeper['carryOut']): void {
+export function answerChild(child: ChildChannel, said: FromChild, carryOut: Keeper['carryOut']): void {
   if (!('deed' in said) || carryOut === undefined) return
   const answer = (words: string, failed: boolean): void => {
     const done: Done = { number: said.number, words, failed }
