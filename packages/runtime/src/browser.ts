@@ -1,5 +1,5 @@
-// @coppice/runtime as browsers get it: what clients need. `browser` in package.json names the files
-// that others take the place of.
+// The browser entry of @coppice/runtime, limited to what clients need. `browser` in package.json lists the files that
+// are replaced.
 import { CoppiceError } from '@coppice/protocol'
 
 export { holdProcess, systemClock } from './time/clock.js'
@@ -10,12 +10,12 @@ export { environment, processName } from './browser/this-process.js'
 export { Routes } from './link/routes.js'
 export { secureDial, secureDial as proxyDial } from './browser/web-socket.js'
 
-/** Only whether there are any: the browser judges certificates by itself. */
+/** Reports only whether the text contains certificates, because the browser verifies them itself. */
 export function certificatesIn(pem: string): readonly string[] {
   return pem.match(/-----BEGIN CERTIFICATE-----/g) ?? []
 }
 
-/** What goes into a table of tokens is made by an operator. */
+/** Throws: access tokens are created by an operator, not in a browser. */
 export function tokenHash(): string {
   const message = 'tokens cannot be created in a browser; use "coppice token create"'
   throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })

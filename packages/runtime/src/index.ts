@@ -1,5 +1,5 @@
-// What any process may load, clients included: clock, bytes, randomness and a dialer. No lmdb, no
-// pino, no WebSocket server.
+// The entry for every process, including clients: clock, bytes, randomness and a dialer. It loads neither lmdb, pino
+// nor the WebSocket server.
 export { holdProcess, systemClock } from './time/clock.js'
 export { randomId, randomSecret, randomSeed, systemRandom } from './process/random.js'
 export { environment, processName } from './process/this-process.js'

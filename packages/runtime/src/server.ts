@@ -1,5 +1,5 @@
-// What server processes need in addition: the WebSocket server, the driver of a core, the store,
-// the lock, logs and signals.
+// The additional entry for server processes: the WebSocket server, the driver of a core, the store, the lock, logs and
+// signals.
 export { VERSION } from './process/version.js'
 export { machineTime, msBetween, type MachineTime } from './time/boot-time.js'
 export { uninitialized } from './process/node-bytes.js'

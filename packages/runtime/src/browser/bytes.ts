@@ -1,8 +1,8 @@
-// Bytes and texts of a page: the place of node-bytes.ts in browsers.
+// Bytes and strings in a browser. This file replaces node-bytes.ts there.
 import type { TextPort } from '@coppice/protocol'
 
 const encoder = new TextEncoder()
-// The mark of an encoding at the beginning is a part of the text, as in Node.
+// A leading byte order mark stays part of the string, as in Node.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /** UTF-8. */

@@ -1,4 +1,4 @@
-// Randomness of a page: the place of random.ts in browsers.
+// Randomness in a browser. This file replaces random.ts there.
 import type { Random } from '@coppice/protocol'
 
 /** Math.random, as it was when this module was loaded: for jitter, never for identities. */

@@ -1,7 +1,7 @@
-// A page as a process: the place of this-process.ts in browsers.
+// The process information of a browser page. This file replaces this-process.ts there.
 
-/** The same for all pages: sessions that people must tell apart get names of their own. */
+/** All pages have this name. Sessions that operators must tell apart need names of their own. */
 export const processName = 'browser'
 
-/** Nobody tells a page anything in this way. */
+/** A page has no environment variables. */
 export const environment = (): Readonly<Record<string, string | undefined>> => ({})

@@ -1,4 +1,4 @@
-// Timers and clocks of a page, taken when this module is loaded: the place of timers.ts in browsers.
+// The timers and clocks of a browser, captured when this module is loaded. This file replaces timers.ts there.
 import type { Timer } from '../time/timers.js'
 
 const page = globalThis as unknown as {
@@ -15,7 +15,7 @@ const own = {
   clearInterval: page.clearInterval.bind(page),
 }
 
-/** Nothing keeps a page alive, so there is nothing to take back. */
+/** Timers do not keep a page alive, so `unref` has no effect. */
 class PageTimer implements Timer {
   readonly id: number
 
@@ -37,7 +37,7 @@ const nextTurns: (() => void)[] = []
 const { port1, port2 } = new MessageChannel()
 Object.assign(port1, { onmessage: () => nextTurns.shift()!() })
 
-/** By a message to itself: browsers delay timers by 4 ms, and those of a hidden page by seconds. */
+/** Uses a message channel, because browsers delay timers by 4 ms, and those of a hidden page by seconds. */
 export function setImmediate(run: () => void): void {
   nextTurns.push(run)
   port2.postMessage(undefined)
@@ -49,5 +49,5 @@ export const monotonicMs = page.performance.now.bind(page.performance)
 /** Milliseconds since 1970 by the wall clock. */
 export const wallMs = Date.now
 
-/** No page is told when its machine has started. */
+/** A page cannot read the boot time of its host. */
 export const bootMs = undefined

@@ -1,11 +1,11 @@
-// The browser's own WebSocket as the channel of a link: the place of ws-channel.ts in browsers.
+// A channel over the browser's own WebSocket. This file replaces ws-channel.ts there.
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import { CLOSE_NORMAL, shortReason } from '../link/close-codes.js'
 import type { Timer } from '../time/timers.js'
 import { clearInterval, setInterval } from './timers.js'
 
-// The few words of the platform that are used here; this package is compiled without those of pages.
+// The parts of the DOM API that this file uses. The package is compiled without the DOM types.
 interface PageSocket {
   binaryType: 'arraybuffer'
   readonly bufferedAmount: number
@@ -23,7 +23,7 @@ interface Page {
 
 const page = globalThis as unknown as Page
 
-/** No event tells that the network has taken what was sent, so the channel looks. */
+/** No event reports that the send buffer has drained, so the channel polls at this interval. */
 const LOOK_EVERY_MS = 5
 /** Closed without a close frame (RFC 6455, 7.1.5). */
 const CLOSE_ABNORMAL = 1006
@@ -32,7 +32,7 @@ class PageChannel implements Channel {
   owner!: ChannelOwner
   readonly secure: boolean
   readonly #socket: PageSocket
-  /** To be called when the network has taken everything. */
+  /** Callbacks that run when the send buffer is empty. */
   #sent: (() => void)[] = []
   #look: Timer | undefined
   #isOver = false
@@ -47,7 +47,7 @@ class PageChannel implements Channel {
       if (typeof data === 'string') this.owner.onFrame(new Uint8Array(), false)
       else this.owner.onFrame(new Uint8Array(data), true)
     }
-    // Pages are not told why.
+    // The browser does not expose the cause of an error.
     socket.onerror = () => this.owner.onError(`no connection, or this page is not admitted: ${wayIn(secure)}`)
     socket.onclose = ({ code, reason }) => this.#end(code, reason)
   }
@@ -63,12 +63,12 @@ class PageChannel implements Channel {
     this.#look ??= setInterval(this.#lookWhetherSent, LOOK_EVERY_MS)
   }
 
-  /** A browser decides by itself what leaves together. */
+  /** The browser batches writes on its own. */
   cork(): void {}
   uncork(): void {}
 
   close(_code: number, reason: string): void {
-    // Of the numbers that servers use, a page may say this one.
+    // Among the close codes that servers use, this is the only one that a page may send.
     this.#socket.close(CLOSE_NORMAL, shortReason(reason))
   }
 
@@ -112,10 +112,7 @@ function channelTo(address: string, secure: boolean, path = '/'): Channel {
 /** Connects without TLS. */
 export const dialWs = (address: string, path?: string): Channel => channelTo(address, false, path)
 
-/**
- * Connects by TLS. The browser alone judges the certificate, by the CAs that it knows: no page can
- * look at it.
- */
+/** Connects with TLS. The browser verifies the certificate against its own CAs; a page cannot inspect it. */
 export const secureDial = () => dialSecure
 
 const dialSecure = (address: string, path?: string): Channel => channelTo(address, true, path)

@@ -1,16 +1,16 @@
-// A lock that is a listening socket with a name of the system's own: a pipe on Windows, a socket in
-// the abstract namespace on Linux. The kernel drops it with the process, however that dies. Only
-// processes of one network namespace meet there, so on Linux it is not the only lock.
+// A lock that is a listening socket with a system-wide name: a named pipe on Windows, an abstract socket on Linux. The
+// kernel releases it when the process exits for any reason. Abstract sockets are visible only within one network
+// namespace, so Linux needs a second lock.
 import { createServer, type Server } from 'node:net'
 
-/** Bytes of an address, the first of them zero. */
+/** The length of a socket address in bytes, including the leading zero byte. */
 const ADDRESS_BYTES = 108
 
-/** Takes `name`; undefined: somebody has it. */
+/** Acquires the lock `name`. Returns undefined if another process holds it. */
 export async function lockByName(name: string): Promise<{ release(): void } | undefined> {
   if (process.platform === 'win32') return held([await listening(`\\\\.\\pipe\\${name}`)])
-  // Node 20 fills an abstract name up with zeros, later ones do not, and these are two names.
-  // Whoever can takes both.
+  // Node 20 pads an abstract name with zeros and later versions do not, which yields two different names. Take both
+  // where possible.
   const filled = await listening(filledUp(name))
   if (filled === undefined) return undefined
   const short = await listening(`\0${name}`)
@@ -24,7 +24,7 @@ function filledUp(name: string): string {
   return `\0${name}`.padEnd(ADDRESS_BYTES, '\0')
 }
 
-/** Whether this Node makes both names one. */
+/** Whether this version of Node pads names, so that both names are the same. */
 async function fillsUp(name: string): Promise<boolean> {
   const tried = `${name}-${process.pid}-${process.hrtime.bigint()}`
   const short = await listening(`\0${tried}`)
@@ -39,10 +39,10 @@ function held(servers: readonly (Server | undefined)[]): { release(): void } | u
   return { release: () => void servers.forEach((server) => server?.close()) }
 }
 
-/** A server that is only there; undefined: the address is taken. */
+/** A server that only occupies the address. Returns undefined if the address is in use. */
 export function listening(path: string): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
-    // Nobody has business on this socket.
+    // No connection to this socket is expected.
     const server = createServer((socket) => socket.destroy())
     server.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EADDRINUSE') resolve(undefined)

@@ -1,12 +1,11 @@
-// One process per data directory (PROTOCOL 7: lmdb alone lets two processes write one environment).
-// The kernel holds the lock and drops it with the process, however it dies, so it never goes stale
-// and no liveness check can race:
-//   Linux    a socket in the directory (socket-lock.ts), which holds across containers, and one in the abstract namespace, named after the
-//            directory's device and inode (any path leads to the same), where servers of older versions are met;
-//   Windows  a named pipe of that name;
+// Ensures one process per data directory (PROTOCOL 7: lmdb alone lets two processes write one environment). The kernel
+// holds the lock and releases it when the process exits for any reason, so it never goes stale and no liveness check
+// can race:
+//   Linux    a socket in the directory (socket-lock.ts), which works across containers, and an abstract socket named after the
+//            directory's device and inode (the same for every path), which older versions use;
+//   Windows  a named pipe with that name;
 //   macOS    the lock file itself, opened with O_EXLOCK.
-// The lock file only tells who holds it, and by being there that the directory is still the one
-// that was taken.
+// The lock file only names the holder, and its presence shows that the directory has not been replaced.
 import { closeSync, constants, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory } from '../process/make-directory.js'
@@ -15,14 +14,14 @@ import { lockByName } from './abstract-lock.js'
 import { DirectoryWatch, type OpenFile } from './directory-watch.js'
 import { lockBySocket } from './socket-lock.js'
 
-/** A data directory that is this process's. */
+/** The lock of this process on a data directory. */
 export interface DataDirLock {
   /**
-   * Called when the directory was deleted, or put aside for another, and again until the lock is
-   * released: what is written goes nowhere. Set by whoever writes to it.
+   * Called when the directory has been deleted or replaced, so that writes would be lost, and repeatedly until the lock
+   * is released. The writer of the directory sets it.
    */
   onLost: (reason: string) => void
-  /** `onLost` is also called when one of these is deleted or replaced. They are asked for at each look. */
+  /** `onLost` is also called when one of these files is deleted or replaced. `files` is called for every check. */
   watchFiles(files: () => readonly OpenFile[]): void
   release(): void
 }
@@ -35,8 +34,8 @@ const O_EXLOCK = 0x20
 const NO_SPACE = new Set(['ENOSPC', 'EDQUOT'])
 
 /**
- * Makes `dir` if needed and takes it for this process; `what` names the holder to others ('replica
- * r1'). Rejects with a StartupError that says who has it.
+ * Creates `dir` if necessary and locks it for this process. `what` names the holder to other processes ('replica r1').
+ * Rejects with a StartupError that names the current holder.
  */
 export async function lockDataDir(dir: string, what: string): Promise<DataDirLock> {
   const unusable = (problem: string, error: unknown): StartupError =>
@@ -66,7 +65,7 @@ export async function lockDataDir(dir: string, what: string): Promise<DataDirLoc
   try {
     writeFileSync(file, words)
   } catch (error) {
-    // Who holds the lock is told to nobody then; a full disk must still be able to start.
+    // A server must be able to start on a full disk. The holder's name is then not recorded.
     if (!NO_SPACE.has((error as NodeJS.ErrnoException).code!)) {
       held.release()
       throw unusable('written', error)
@@ -96,8 +95,7 @@ async function take(dir: string, file: string, identity: string): Promise<Held> 
     if (bySocket === undefined) byName.release()
     return bySocket && { release: () => [bySocket, byName].forEach((each) => each.release()) }
   } catch (error) {
-    // Some file systems hold no sockets, and a full one has no room for another. What is stored
-    // there is opened all the same.
+    // Some file systems do not support sockets, and a full one has no space for one. The data is opened anyway.
     if (NO_SOCKETS.has((error as NodeJS.ErrnoException).code!)) return byName
     byName.release()
     throw error

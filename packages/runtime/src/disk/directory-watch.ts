@@ -1,25 +1,25 @@
-// Notices that the data directory of a running server, or a file of its store, was deleted or replaced. Open files
-// live on without a name, so nothing fails: the server would acknowledge what ends with its process.
-// Asked in the background: a disk that hangs must not stop the event loop.
+// Detects that the data directory of a running server, or a file of its store, has been deleted or replaced. Unlinked
+// files stay writable, so the server would acknowledge writes that vanish with its process. The checks are
+// asynchronous, because a hung disk must not block the event loop.
 import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { Housekeeping } from '../time/housekeeping.js'
 
 /**
- * The first directory of a process is looked at every second, the second one every two, and so on: that of the server
- * came first, and those of its many groups lie in it.
+ * The first directory of a process is checked every second, the second one every two seconds, and so on. The first is
+ * the server's own directory, which contains those of its groups.
  */
 const EVERY_MS = 1_000
 let watched = 0
 
-/** A file that a store has open. That keeps its inode what it is, also where a file system makes inodes up. */
+/** A file that a store has open. An open file keeps its inode number, even on file systems that synthesize them. */
 export interface OpenFile {
   readonly path: string
   readonly inode: bigint
 }
 
 export class DirectoryWatch {
-  /** Those that are in use now. */
+  /** Returns the files that are currently in use. */
   files: () => readonly OpenFile[] = () => []
   #everyMs = EVERY_MS
   readonly #dir: string
@@ -28,7 +28,9 @@ export class DirectoryWatch {
   readonly #inode: bigint
   #timer: Housekeeping | undefined
 
-  /** `file`: lies in `dir` as long as that is in use; `words`: what this process wrote into it. */
+  /**
+   * `file` exists in `dir` as long as the directory is in use. `words` is the content that this process wrote to it.
+   */
   constructor(dir: string, file: string, words: string) {
     this.#dir = dir
     this.#file = file
@@ -36,7 +38,10 @@ export class DirectoryWatch {
     this.#inode = statSync(dir, { bigint: true }).ino
   }
 
-  /** Tells of the loss until it is stopped: a store that is being opened cannot listen yet. */
+  /**
+   * Reports a loss repeatedly until the watch is stopped, because a store that is still being opened has no listener
+   * yet.
+   */
   start(onLost: (reason: string) => void): void {
     watched++
     this.#everyMs = EVERY_MS * watched
@@ -63,7 +68,7 @@ export class DirectoryWatch {
     if (await this.#isLost().catch(isMissing)) return `data directory ${this.#dir}`
     for (const file of this.files()) {
       const isGone = await stat(file.path, { bigint: true }).then(({ ino }) => ino !== file.inode, isMissing)
-      // The store itself may have given it back meanwhile.
+      // The store itself may have released the file in the meantime.
       if (isGone && this.files().includes(file)) return file.path
     }
     return undefined
@@ -71,13 +76,13 @@ export class DirectoryWatch {
 
   async #isLost(): Promise<boolean> {
     if ((await readFile(this.#file, 'utf8')) === this.#words) return false
-    // Other words alone are those of somebody who was refused, another inode alone is the whim of
-    // a file system.
+    // Different content alone comes from a process that was refused the lock, and a different inode alone from the file
+    // system.
     return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
   }
 }
 
-/** Any other trouble with the disk is told by the store itself. */
+/** The store itself reports all other disk errors. */
 function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT'
 }

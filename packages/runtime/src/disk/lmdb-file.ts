@@ -1,10 +1,9 @@
-// Looks at an lmdb file before lmdb does. lmdb-js 3.5.6 ends the process with a signal, not an
-// error, when the first pages are damaged or when the file is shorter than its pages; and where one
-// of its two meta pages is lost it goes on with the other one, which is older.
+// Validates an lmdb file before lmdb opens it. lmdb-js 3.5.6 kills the process with a signal, instead of throwing, when
+// the first pages are corrupt or the file is shorter than its page count. When one of the two meta pages is lost, it
+// silently uses the older one.
 //
-// So the file is checked here, and a second place beside it (`-written`) knows the last
-// transaction that was durable: a store that has forgotten some is refused, and a missing one is
-// not taken for new. Other versions of this package pass that file by.
+// A separate file (`-written`) therefore records the last durable transaction. A store that has lost transactions is
+// rejected, and a missing store is not mistaken for a new one. Other versions of this package ignore that file.
 import {
   closeSync,
   existsSync,
@@ -30,13 +29,13 @@ const MAGIC = 0xbeefc0de
 const VERSION_AT = 28
 const VERSION = 2
 const PAGE_SIZE_AT = 48
-/** Roots of the two trees: of free pages, and of tables. */
+/** The offsets of the roots of the two trees: free pages and tables. */
 const ROOTS_AT = [88, 136]
 const LAST_PAGE_AT = 144
 const TXN_AT = 152
 const HEADER_BYTES = 168
 const LARGEST_PAGE = 65_536
-/** What a new environment needs at once, and a little more. */
+/** The space that a new environment needs immediately, with a margin. */
 const FIRST_BYTES = 32_768
 
 /** u64 transaction · u32 CRC. */
@@ -44,11 +43,11 @@ const WRITTEN_BYTES = 12
 const CHECKED_BYTES = 8
 
 /**
- * Where the parts of the environment at `path` are: a directory, or files beside each other if the
- * path has an extension.
+ * The paths of the files of the environment at `path`. They are in a directory, or siblings if the path has an
+ * extension.
  */
 export function lmdbPaths(path: string): { readonly data: string; readonly lock: string; readonly written: string } {
-  // Never inside: it would be lost, or put back, together with what it speaks of.
+  // This file is outside the environment, so that it is not lost or restored together with the data that it describes.
   const written = `${path}-written`
   if (extname(path) !== '') return { data: path, lock: `${path}-lock`, written }
   return { data: join(path, 'data.mdb'), lock: join(path, 'lock.mdb'), written }
@@ -61,13 +60,13 @@ interface Meta {
   readonly txn: bigint
 }
 
-/** What is on the disk cannot be what lmdb wrote last. */
+/** The file on disk is corrupt, or older than lmdb's last write. */
 export class LmdbDamaged extends Error {}
 
 /**
- * Throws an LmdbDamaged unless lmdb can open the environment at `path` and is as far in it as it
- * ever was. `used`: why it cannot be new, if it cannot; what a first start never finished is made
- * anew.
+ * Throws an LmdbDamaged unless lmdb can open the environment at `path` and no durable transaction is missing. `used`
+ * returns the reason why the environment cannot be new, if there is one. An environment that a first start left
+ * unfinished is recreated.
  */
 export function checkLmdbFile(path: string, used: () => string | undefined): void {
   const { data, written } = lmdbPaths(path)
@@ -82,7 +81,7 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
     const { size } = fstatSync(fd)
     if (!isUnmade(fd, size)) return checkPages(fd, size, readWritten(written))
     if (there !== undefined) refuseLost('it is empty')
-    // Where the disk has no room for the first pages lmdb ends the process with a signal.
+    // lmdb kills the process with a signal if the disk has no space for the first pages.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
     ftruncateSync(fd, 0)
   } finally {
@@ -101,23 +100,23 @@ function checkPages(fd: number, size: number, written: bigint): void {
   const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
   const need = (lastPage + 1) * pageSize
   if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`its header is damaged (last page ${lastPage})`)
-  // Pages at the end may be unused and unwritten. Made of zeros, a page that is used is recognised
-  // as damaged; a missing one is SIGBUS.
+  // Trailing pages may be unused and unwritten. A used page that is all zeros is detected as corrupt, but a missing one
+  // causes SIGBUS.
   if (size < need) ftruncateSync(fd, need)
   for (const at of ROOTS_AT) {
     const pages = { fd, pageSize, lastPage: Number(newest.lastPage) }
     const problem = treeProblem(pages, newest.bytes.readBigUInt64LE(at))
     if (problem !== undefined) throw new LmdbDamaged(problem)
   }
-  // What a failed write left in memory reads as if it were on the disk. The pages behind a header
-  // were durable before it was written.
+  // After a failed write, the page cache may hold a header that is not on disk, so write the headers again. The pages
+  // that a header refers to were durable before it was written.
   for (const { bytes, at } of metas) writeSync(fd, bytes, 0, bytes.length, at)
   fdatasyncSync(fd)
 }
 
 /**
- * Writes down how far an open environment is, behind its back and without waiting: it may say less
- * than is there, never more.
+ * Records the last durable transaction of an open environment in the background. The record may lag behind, but is
+ * never ahead.
  */
 export class WrittenMark {
   readonly #data: number
@@ -139,7 +138,7 @@ export class WrittenMark {
     return promisify(fdatasync)(this.#data)
   }
 
-  /** All that was committed is durable, and nothing more is under way. */
+  /** Called when all commits are durable and none is in flight. */
   onDurable(): void {
     const txns = [0, this.#pageSize].map((at) => readMeta(this.#data, at).txn)
     this.#txn = txns[0]! > txns[1]! ? txns[0]! : txns[1]!
@@ -154,7 +153,7 @@ export class WrittenMark {
 
   async #write(): Promise<void> {
     try {
-      // Made only now: before anything is durable it must not say that a store was here.
+      // The file is created only now, because it must not claim that a store existed before anything was durable.
       this.#file ??= await open(this.#path, existsSync(this.#path) ? 'r+' : 'w+')
       for (let said = -1n; said !== this.#txn;) {
         said = this.#txn
@@ -164,7 +163,7 @@ export class WrittenMark {
         await this.#file.write(bytes, 0, WRITTEN_BYTES, 0)
       }
     } catch {
-      // A disk that is full or fails is lmdb's to tell; until the next time less is known here.
+      // lmdb reports a full or failing disk. The record lags until the next write.
     }
     this.#busy = undefined
   }
@@ -176,7 +175,7 @@ function readWritten(path: string): bigint {
   try {
     const bytes = Buffer.alloc(WRITTEN_BYTES)
     readSync(fd, bytes, 0, WRITTEN_BYTES, 0)
-    // A power failure may have taken what was in memory only.
+    // A power failure may have left the record incomplete.
     return bytes.readUInt32LE(CHECKED_BYTES) === crc32(bytes.subarray(0, CHECKED_BYTES)) ? bytes.readBigUInt64LE() : 0n
   } finally {
     closeSync(fd)
@@ -193,8 +192,7 @@ function openIfThere(path: string): number | undefined {
 }
 
 /**
- * As a first start leaves it that ended before lmdb had written both meta pages: too short for
- * them, or nothing but zeros.
+ * Whether a first start exited before lmdb had written both meta pages: the file is too short for them, or all zeros.
  */
 function isUnmade(fd: number, size: number): boolean {
   if (size > 2 * LARGEST_PAGE) return false

@@ -1,6 +1,5 @@
-// Walks over the pages that lead to an lmdb environment's values, as lmdb will, and finds those
-// that it would follow out of the file: lmdb-js 3.5.6 trusts them, and ends the process with a
-// signal. The values themselves have checksums, and are not read here.
+// Walks the B-tree pages of an lmdb environment as lmdb will, and finds pointers that lead outside the file. lmdb-js
+// 3.5.6 follows them and kills the process with a signal. The values have their own checksums and are not read here.
 import { readSync } from 'node:fs'
 
 // Layout of a page, little-endian: u64 number · u64 transaction · u16 · u16 flags · u16 end of the offsets · u16 begin of the nodes · offsets …
@@ -10,11 +9,12 @@ const UPPER_AT = 22
 const PAGE_HEADER_BYTES = 24
 const BRANCH = 0x01
 const LEAF = 0x02
-// Of a node: u32 size of its value · u16 flags · u16 size of its key · key · value. In a branch the first six bytes are a page's number.
+// The layout of a node: u32 value size · u16 flags · u16 key size · key · value. In a branch page, the first six bytes
+// are a page number.
 const NODE_HEADER_BYTES = 8
 const IN_PAGES_OF_ITS_OWN = 0x01
 const IS_TABLE = 0x02
-/** Where the number of its root page is in the value that stands for a table. */
+/** The offset of the root page number in the value that describes a table. */
 const ROOT_AT = 40
 const TABLE_BYTES = 48
 const NO_PAGE = 0xffffffffffffffffn
@@ -25,12 +25,12 @@ export interface LmdbPages {
   readonly lastPage: number
 }
 
-/** What is wrong in the tree with this root; undefined: nothing that lmdb would fall over. */
+/** Describes the corruption in the tree with this root, or returns undefined if nothing would crash lmdb. */
 export function treeProblem(pages: LmdbPages, root: bigint): string | undefined {
   if (root === NO_PAGE) return undefined
   const bytes = Buffer.alloc(pages.pageSize)
   const waiting = [root]
-  // More pages than there are can only be a circle.
+  // Visiting more pages than exist means that there is a cycle.
   for (let seen = 0; waiting.length > 0; seen++) {
     const number = waiting.pop()!
     if (number > BigInt(pages.lastPage) || seen > pages.lastPage) return `page ${number} is outside the file`
@@ -40,7 +40,7 @@ export function treeProblem(pages: LmdbPages, root: bigint): string | undefined 
   return undefined
 }
 
-/** Adds the pages that this one leads to; false: it is damaged. */
+/** Adds the children of this page to `waiting`. Returns false if the page is corrupt. */
 function follow({ pageSize, lastPage }: LmdbPages, page: Buffer, waiting: bigint[]): boolean {
   const kind = page.readUInt16LE(FLAGS_AT) & (BRANCH | LEAF)
   const lower = page.readUInt16LE(LOWER_AT)

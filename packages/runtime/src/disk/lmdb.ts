@@ -19,18 +19,18 @@ import { LmdbLockFile } from './lmdb-lock-file.js'
 import { setImmediate } from '../time/timers.js'
 
 /**
- * A key of a table; lists are ordered by their elements. Not lmdb's own type: whoever compiles
- * against this package needs none of its types.
+ * A key of a table. Arrays are ordered by their elements. This is not lmdb's own type, so that users of this package do
+ * not need lmdb's types.
  */
 export type LmdbKey = string | number | LmdbKey[]
 
-/** Of an environment. */
+/** The options of `openLmdb`. */
 export interface LmdbOptions {
   /** Names of the tables this environment holds. */
   readonly tables: readonly string[]
-  /** What other files say of the environment: why it cannot be new, if it cannot. */
+  /** Returns the evidence from other files that the environment cannot be new, if there is any. */
   readonly used?: () => string | undefined
-  /** What its owner may do when it is damaged; a sentence behind the one that says what is. */
+  /** The operator's remedy for a corrupt environment: a sentence that is appended to the error message. */
   readonly remedy?: string
   /**
    * Called once, when a commit failed: what was not acknowledged may or may not be there, so the
@@ -39,10 +39,7 @@ export interface LmdbOptions {
   onFailure(reason: string): void
 }
 
-/**
- * A table of byte strings in key order. Reads see all commits that are durable, and nothing of
- * those under way.
- */
+/** A table of byte strings in key order. Reads see all durable commits, and none that is in flight. */
 export interface LmdbTable {
   /** A copy of the value. */
   get(key: LmdbKey): Uint8Array | undefined
@@ -61,9 +58,11 @@ export interface LmdbTable {
 
 /** An environment that commits durably, in order, in groups. */
 export interface Lmdb {
-  /** Something was committed to it before it was opened: it is not new, however empty it looks. */
+  /**
+   * Whether a transaction was committed before the environment was opened. If so, it is not new, even if it is empty.
+   */
   readonly wasWritten: boolean
-  /** Where its data is. */
+  /** The data file. */
   readonly file: OpenFile
   table(name: string): LmdbTable
   /**
@@ -82,8 +81,8 @@ interface Commit {
 }
 
 /**
- * Opens or makes the environment at `path`, which is this process's alone as long as it is open.
- * Throws a StartupError (STORE_UNUSABLE, DIRECTORY_IN_USE) that says why it cannot.
+ * Opens or creates the environment at `path`, for exclusive use by this process. Throws a StartupError (STORE_UNUSABLE,
+ * DIRECTORY_IN_USE) with the reason if it cannot.
  */
 export function openLmdb(path: string, options: LmdbOptions): Lmdb {
   const paths = lmdbPaths(path)
@@ -170,7 +169,7 @@ class LmdbEnvironment implements Lmdb {
     const run = (): void => {
       for (const { writes } of group) writes()
     }
-    // What is put outside the batch callback could fall into another transaction.
+    // A put outside the batch callback could end up in another transaction.
     const committed: Promise<unknown> = this.#root.batch(run)
     // lmdb writes a commit's header with O_DSYNC, which on macOS leaves it in the drive's cache.
     const flushed = process.platform === 'darwin' ? committed.then(() => this.#written.flushData()) : committed

@@ -1,5 +1,5 @@
-// Whether a directory lies on another machine's disk. No lock of this machine's kernel keeps a
-// process on a third machine away from it.
+// Detects a directory on a network file system. The locks of this host's kernel do not keep out processes on other
+// hosts.
 import { statfs } from 'node:fs/promises'
 
 /** Linux's numbers of file systems, from <linux/magic.h> and the file systems' own sources. */
@@ -18,18 +18,15 @@ const REMOTE = new Map([
   [0x47504653, 'GPFS'],
 ])
 
-/**
- * Name of the remote file system that `dir` is on; undefined: its disk is this machine's, as far as
- * can be told.
- */
+/** The name of the network file system that holds `dir`, or undefined if the disk appears to be local. */
 export async function remoteFileSystem(dir: string): Promise<string | undefined> {
   // The numbers are Linux's alone.
   if (process.platform !== 'linux') return undefined
   try {
-    // Some machines give it as a signed number.
+    // Some platforms return the type as a signed number.
     return REMOTE.get((await statfs(dir)).type >>> 0)
   } catch {
-    // Whoever uses the disk says what is wrong with it.
+    // The code that uses the disk reports its errors.
     return undefined
   }
 }

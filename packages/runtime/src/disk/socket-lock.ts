@@ -1,12 +1,10 @@
-// A lock that is a listening socket in the directory itself, so that processes of all network and
-// process namespaces (containers that share a volume) meet there. Whoever holds it answers a
-// connection, also while it is stopped; after its death the kernel refuses one, so it never goes
-// stale.
+// A lock that is a listening socket inside the directory, so that it works across network and process namespaces
+// (containers that share a volume). A connection succeeds while the holder lives, even if it is stopped. After its exit
+// the kernel refuses connections, so the lock never goes stale.
 //
-// The sockets lie in a directory, `lock.held`. Each process makes a directory of its own with its
-// socket in it, and renames that to `lock.held`: the kernel lets that happen only while `lock.held`
-// is missing or empty. A dead socket in it is removed by its name, which no other one ever has. So
-// however many come at once, one gets it.
+// The socket is in the directory `lock.held`. Each process creates a private directory with its socket and renames it
+// to `lock.held`, which the kernel allows only while `lock.held` is missing or empty. A dead socket is removed by its
+// unique name. Exactly one of any number of concurrent processes therefore gets the lock.
 import {
   chmodSync,
   closeSync,
@@ -23,14 +21,14 @@ import { basename, join } from 'node:path'
 import { listening } from './abstract-lock.js'
 
 const HELD = 'lock.held'
-/** Of a directory that is about to become `lock.held`. */
+/** The prefix of a private directory that is about to be renamed to `lock.held`. */
 const OWN_PREFIX = 'lock.own-'
-/** Bytes of a path that a socket's address takes. */
+/** The maximum length of a socket path, in bytes. */
 const MAX_ADDRESS_LENGTH = 107
 
 /**
- * Takes the directory; undefined: somebody has it. Rejects where the file system cannot hold a
- * socket.
+ * Locks the directory. Returns undefined if another process holds the lock. Rejects if the file system does not support
+ * sockets.
  */
 export async function lockBySocket(dir: string): Promise<{ release(): void } | undefined> {
   const held = join(dir, HELD)
@@ -39,7 +37,7 @@ export async function lockBySocket(dir: string): Promise<{ release(): void } | u
   let server: Server | undefined
   try {
     server = await withAddress(own, name, listening)
-    // Others may run as another user, and must be able to see that somebody answers.
+    // Processes of other users must be able to connect, to see that the lock is held.
     chmodSync(join(own, name), 0o777)
     while (!moved(own, held)) {
       if (await removeDead(held)) continue
@@ -49,7 +47,7 @@ export async function lockBySocket(dir: string): Promise<{ release(): void } | u
     }
     await removeLeftOvers(dir)
   } catch (error) {
-    // Whoever has the lock took it for a left-over, for nobody answered yet.
+    // The lock holder removed our directory as a leftover, because its socket was not listening yet.
     const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT' || !existsSync(own)
     const isRemoved = isGone && !existsSync(join(held, name))
     server?.close()
@@ -75,7 +73,7 @@ function moved(own: string, held: string): boolean {
   }
 }
 
-/** False: somebody alive is in there. */
+/** Removes dead sockets. Returns false if a live process holds the lock. */
 async function removeDead(held: string): Promise<boolean> {
   for (const name of namesIn(held)) {
     if (await withAddress(held, name, answers)) return false
@@ -84,7 +82,7 @@ async function removeDead(held: string): Promise<boolean> {
   return true
 }
 
-/** Of processes that died while they tried. */
+/** Removes the private directories of processes that died while acquiring the lock. */
 async function removeLeftOvers(dir: string): Promise<void> {
   for (const own of namesIn(dir)) {
     if (!own.startsWith(OWN_PREFIX)) continue
@@ -94,7 +92,8 @@ async function removeLeftOvers(dir: string): Promise<void> {
         if (!(await withAddress(path, name, answers))) rmSync(join(path, name), { force: true })
       rmdirSync(path)
     } catch (error) {
-      // Not empty: somebody is trying right now, and will be refused. Gone: somebody was, and has cleaned up.
+      // If the directory is not empty, another process is trying to lock and will be refused. If it is gone, that
+      // process has cleaned up.
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code!)) throw error
     }
   }
@@ -104,7 +103,7 @@ function namesIn(dir: string): string[] {
   try {
     return readdirSync(dir)
   } catch (error) {
-    // Its process was quicker.
+    // The owner of the directory has removed it first.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
     throw error
   }
@@ -119,8 +118,7 @@ function answers(path: string): Promise<boolean> {
       resolve(true)
     })
     socket.once('error', ({ code }: NodeJS.ErrnoException) =>
-      // Anything else (too many connections wait, no permission) says that somebody is there, or
-      // may be.
+      // Any other error (a full backlog, no permission) means that a process may be listening.
       resolve(!['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'].includes(code!)),
     )
   })

@@ -1,19 +1,19 @@
-// The cluster that a store belongs to, read and changed while its server does not run.
+// Reads and changes the cluster id in the store of a stopped server.
 import type { ClusterId } from '@coppice/protocol'
 import { StartupError } from '../process/startup-error.js'
 import { lockDataDir } from './data-dir-lock.js'
 import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.js'
 
-/** A store whose server does not run, and cannot be started until this is closed. */
+/** The store of a stopped server. The server cannot start until this is closed. */
 export interface StoredCluster {
-  /** '': it has not been told its cluster yet. */
+  /** '' if the server has not learned its cluster id yet. */
   readonly clusterId: ClusterId
   /** Durable when it resolves. */
   rename(to: ClusterId): Promise<void>
   close(): Promise<void>
 }
 
-/** How one kind of store keeps the name. */
+/** Reads and writes the cluster id in one kind of store. */
 export interface ClusterMark {
   /** Throws a StartupError when the store cannot be trusted. */
   read(lmdb: Lmdb): ClusterId
@@ -21,7 +21,7 @@ export interface ClusterMark {
   write(lmdb: Lmdb, to: ClusterId): void
 }
 
-/** Takes the directory and opens its store at `path`, which must be there. Rejects with a StartupError that says why it cannot. */
+/** Locks the directory and opens the existing store at `path`. Rejects with a StartupError that gives the reason. */
 export async function openStoredCluster(
   dir: string,
   path: string,

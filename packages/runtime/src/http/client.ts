@@ -6,10 +6,10 @@ import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
 import { lookup } from '../dns/lookup.js'
 
-/** Makes a connection for something else than links. Rejects in words. */
+/** Opens a connection for other uses than links, such as HTTP. Rejects with a descriptive error. */
 export type Connect = (address: string) => Promise<Socket>
 
-/** What is asked. */
+/** The body and headers of a request. */
 export interface HttpQuestion {
   /** Sent as JSON, by POST. */
   readonly question?: object | undefined
@@ -17,7 +17,7 @@ export interface HttpQuestion {
   readonly bytes?: Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
-/** What was answered. */
+/** The status and body of a response. */
 export interface HttpAnswer {
   readonly status: number
   readonly body: string
@@ -31,14 +31,14 @@ export const plainConnect: Connect = (address) => {
     const socket = connectPlain({ ...at, lookup })
     socket.once('error', reject)
     socket.once('connect', () => {
-      // Whoever takes it over hears of its errors a little later.
+      // The new owner of the socket adds its error handler a little later.
       socket.off('error', reject).on('error', () => undefined)
       resolve(socket)
     })
   })
 }
 
-/** Rejects when the whole answer is not there in time. */
+/** Sends a request and reads the response. Rejects if the response is not complete within the timeout. */
 export async function askHttp(
   address: string,
   path: string,
@@ -49,7 +49,7 @@ export async function askHttp(
   return { status: response.statusCode ?? 0, body: await textOf(response) }
 }
 
-/** The same for an answer of any length, which is read as it comes, until `signal` ends it. */
+/** Like `askHttp`, but returns the response as a stream of any length. `signal` aborts it. */
 export async function openHttp(
   address: string,
   path: string,
@@ -61,7 +61,7 @@ export async function openHttp(
   const body = question === undefined ? bytes : JSON.stringify(question)
   const type = question === undefined ? 'application/octet-stream' : 'application/json'
   const all = {
-    // The name of a host in the address proves nothing to the server.
+    // The server does not trust host names, so the header does not use the one in the address.
     host: `localhost:${parseHostPort(address)!.port}`,
     ...headers,
     ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),
@@ -83,7 +83,7 @@ function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {
   })
 }
 
-/** The whole of an answer. */
+/** Reads the whole body of a response. */
 export async function textOf(response: IncomingMessage): Promise<string> {
   return (await readBody(response, Infinity))!
 }

@@ -1,17 +1,17 @@
-// Which of the groups of a process is asked by HTTP: `?group=` in the path.
+// Selects a group of a process in an HTTP request, with the query parameter `group`.
 import type { GroupName } from '@coppice/protocol'
 
-/** The path, asked of this group. */
+/** Adds the group to the path. */
 export function pathOfGroup(path: string, group: GroupName): string {
   const { pathname, searchParams } = new URL(`http://server${path}`)
   searchParams.set('group', group)
   return `${pathname}?${searchParams.toString()}`
 }
 
-/** undefined: the path names none. */
+/** Returns undefined if the path names no group. */
 export function groupInPath(path = ''): GroupName | undefined {
   const url = `http://server${path}`
-  // A request for `*` is for no path.
+  // The request target `*` is not a path.
   if (!path.startsWith('/') || !URL.canParse(url)) return undefined
   return new URL(url).searchParams.get('group') ?? undefined
 }

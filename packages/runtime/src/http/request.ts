@@ -1,20 +1,20 @@
-// HTTP requests on the port of a server that are no links, and who sends them.
+// The types of plain HTTP requests on a server's port, and of their senders.
 import type { IncomingMessage, ServerResponse, Socket } from '../process/node-types.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 
-/** What a connection has shown of whoever asks by HTTP. */
+/** The identity that an HTTP client has shown on its connection. */
 export interface Asker {
-  /** Who it has proved to be by its certificate. */
+  /** The name in the client's verified certificate. */
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
   /**
-   * The server was called by an address, or by a name that it knows. Under another name the page of a
-   * stranger may ask, in the browser of somebody who can reach this server.
+   * Whether the Host header is an IP address or a name that the server knows. Under any other name, the request may
+   * come from a foreign page in the browser of a user who can reach this server (DNS rebinding).
    */
   readonly byOwnName: boolean
 }
 
-/** Answers an HTTP request; false: there is nothing at its path here. */
+/** Handles an HTTP request. Returns false if there is no route for its path. */
 export interface OnRequest {
   (request: IncomingMessage, response: ServerResponse, asker: Asker): boolean
   /** Takes over an HTTP/2 connection. Returns false if nothing here serves HTTP/2. */

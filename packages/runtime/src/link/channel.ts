@@ -1,5 +1,5 @@
-// What a link stands on: one connection that carries whole frames, both ways, in order. Over TCP it
-// is a WebSocket (ws-channel.ts).
+// The layer below a link: one connection that carries whole frames in both directions, in order. Over TCP it is a
+// WebSocket (ws-channel.ts).
 import type { Connect } from '../http/client.js'
 import type { Knock } from '../websocket/probe-port.js'
 import type { CertificateName } from '../tls/certificate-name.js'
@@ -10,50 +10,49 @@ import type { Door } from '../tls/credentials.js'
 export interface Channel {
   /** Set by the link, before the turn ends in which it got the channel. */
   owner: ChannelOwner
-  /** Whether it is encrypted; a dialed one knows when it is open. */
+  /** Whether the channel is encrypted. For a dialed channel, this is known once it is open. */
   readonly secure?: boolean | undefined
-  /** Who the other end has proved to be by its certificate. */
+  /** The name in the verified certificate of the other end. */
   readonly peer?: CertificateName | undefined
   /** On a dialed channel: the fingerprints of the CAs that this end trusts, if they are fixed. */
   readonly trusts?: readonly string[] | undefined
   /** Bytes sent and not yet taken by the kernel. */
   readonly bufferedBytes: number
-  /** Sends one frame, which nobody changes afterwards. `sent` is called when the kernel has it. */
+  /** Sends one frame, which the caller must not modify afterwards. `sent` is called when the kernel has accepted it. */
   send(frame: Uint8Array, sent?: () => void): void
-  /** What is sent from here on leaves with `uncork`, in one piece. */
+  /** Buffers the frames that follow until `uncork`, which writes them together. */
   cork(): void
   uncork(): void
   /**
-   * Ends in order: what was sent still arrives, and what the other end sent before it answers is
-   * still heard.
+   * Closes gracefully. Frames that were sent still arrive, and frames that the other end sends before it confirms are
+   * still received.
    */
   close(code: number, reason: string): void
-  /** Ends at once. */
+  /** Closes immediately. */
   cut(): void
-  /** Of an accepted one: whoever is at the other end is served, and makes room for nobody. */
+  /** Marks an accepted channel as authenticated, so that it is no longer evicted for new connections. */
   admit?(): void
 }
 
-/** Who hears of a channel. */
+/** The receiver of a channel's events. */
 export interface ChannelOwner {
-  /** Of a dialed channel: frames may be sent. An accepted one is open from the beginning. */
+  /** Called when a dialed channel is ready to send. An accepted channel is open from the start. */
   onOpen(): void
-  /**
-   * The frame is the owner's if it is one that whoever gets it may keep (`isUsedAtOnce`), else it
-   * is lent for the call.
-   */
+  /** The frame is valid only during the call, unless the receiver may keep frames of its kind (see `isUsedAtOnce`). */
   onFrame(frame: Uint8Array, isBinary: boolean): void
   /** The kernel has taken what was buffered. */
   onDrain(): void
-  /** Why `onClose` follows; `refused`: one end does not believe or admit the other. */
+  /**
+   * Gives the reason for the `onClose` that follows. `refused` is true if one end does not trust or admit the other.
+   */
   onError(reason: string, refused?: boolean): void
-  /** Once; nothing comes afterwards. */
+  /** Called once, as the last event. */
   onClose(code: number, reason: string): void
 }
 
 /**
- * Begins to connect; what goes wrong comes as `onError` and `onClose`. Throws for what is not an
- * address. `path` is that of the WebSocket's URL; default `/`.
+ * Starts to connect. Failures are reported through `onError` and `onClose`. Throws for an invalid address. `path` is
+ * the path of the WebSocket's URL; default `/`.
  */
 export type Dial = (address: string, path?: string) => Channel
 
@@ -63,44 +62,46 @@ export type Dial = (address: string, path?: string) => Channel
  */
 export type RelayTargets = (address: string) => readonly string[] | 'self'
 
-/** Hears who was refused before any hello, and why. */
+/** Called for a connection that was refused before its hello, with the reason. */
 export type OnRefused = (from: string, reason: string) => void
 
-/** Somebody who accepts connections. */
+/** A socket that accepts connections. */
 export interface Listener {
   /** host:port as bound. */
   readonly address: string
-  /** Why no further client is taken now; undefined: there is room. */
+  /** The reason why no more clients are accepted, or undefined if there is capacity. */
   full?(): string | undefined
   close(): Promise<void>
 }
 
-/** Whom a server admits, and when that changes. */
+/** A server's authentication mode and certificate, with notification of changes. */
 export interface Doorkeeper {
   readonly door: Door
-  /** From when until when the certificate counts that is shown, ms since 1970; undefined: there is none. */
+  /** The validity period of the server's certificate, in ms since 1970; undefined without a certificate. */
   readonly certificate?: { readonly notBeforeMs: number; readonly notAfterMs: number } | undefined
-  /** Why what was changed last is not used. */
+  /** The reason why the latest change to the credentials is not in use. */
   readonly problem?: string | undefined
-  /** Calls `run` after each change; answers how to end that. */
+  /** Calls `run` after each change. Returns a function that unsubscribes. */
   onChange(run: () => void): () => void
 }
 
-/** How a server reaches others and is reached. */
+/** The way in which a server dials others and accepts connections. */
 export interface Transport {
   readonly dial: Dial
-  /** The same on behalf of a caller: nothing is shown of the server. Undefined: it speaks for nobody. */
+  /**
+   * Dials on behalf of a client, without presenting the server's certificate. Undefined if the transport does not
+   * support this.
+   */
   readonly dialForCallers?: Dial | undefined
-  /** Reaches other servers by HTTP; undefined: it cannot. */
+  /** Connects to other servers for HTTP. Undefined if the transport does not support this. */
   readonly connect?: Connect | undefined
-  /** Whether anybody listens at an address; undefined: it cannot tell. */
+  /** Probes whether a process listens at an address. Undefined if the transport does not support this. */
   readonly knock?: ((address: string) => Promise<Knock>) | undefined
-  /** undefined: everybody is admitted. */
+  /** Undefined if every client is admitted. */
   readonly doorkeeper?: Doorkeeper | undefined
   /**
-   * Gives every connection to `onChannel`, with words for whom it comes from, and tells `onRefused`
-   * of those that it does not let speak. `onRequest` answers HTTP requests, where there are some.
-   * Rejects with a StartupError naming a port that is taken.
+   * Passes each connection to `onChannel`, with a description of its origin, and reports rejected ones to `onRefused`.
+   * `onRequest` handles HTTP requests, if the transport has any. Rejects with a StartupError if the port is in use.
    */
   listen(
     address: string,

@@ -1,4 +1,4 @@
-// A client's door to the servers: the Dialer port over links.
+// The client's Dialer port, implemented with links.
 import {
   DEFAULT_GROUP,
   encodeMessage,
@@ -26,18 +26,18 @@ import { dialWs } from '../websocket/ws-channel.js'
 const FIRST_RECHECK_MS = 5_000
 const MAX_RECHECK_MS = 300_000
 
-/** How a client introduces itself. */
+/** The contents of a client's hello, and how it connects. */
 export interface WsDialerOptions {
   readonly role?: 'client'
   readonly linkKind: 'client-config' | 'client-replica'
-  /** '' while unknown: any cluster is accepted, and `onClusterId` tells which it was. */
+  /** '' while the id is unknown. Any cluster is then accepted, and `onClusterId` reports its id. */
   readonly clusterId: () => ClusterId
   readonly onClusterId?: (clusterId: ClusterId) => void
   /** True: a server that does not know its cluster id yet is treated as unreachable. */
   readonly joinedOnly?: boolean | undefined
   readonly group?: GroupName
   readonly token?: string
-  /** Highest version of the protocol that this client speaks. Default: the newest. */
+  /** The highest protocol version that this client supports. Default: the newest. */
   readonly speaks?: number | undefined
   /** Default: WebSockets over TCP. */
   readonly dial?: Dial | undefined
@@ -46,8 +46,8 @@ export interface WsDialerOptions {
 }
 
 /**
- * Links to servers over WebSocket. Each dial is one attempt; what fails comes as the link's
- * `onClose`.
+ * Creates a dialer for WebSocket links to servers. Each dial is one attempt, and a failure is reported through the
+ * link's `onClose`.
  */
 export function wsDialer<Out extends Message, In extends Message>(options: WsDialerOptions): Dialer<Out, In> {
   const incarnation = randomId()
@@ -134,7 +134,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
     this.#pendingBytes += bytes.length
   }
 
-  /** After it the owner hears nothing more of this link. */
+  /** Closes the link. The owner receives no more events from it. */
   close(): void {
     this.onMessage = undefined
     this.onClose = undefined

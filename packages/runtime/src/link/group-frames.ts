@@ -1,26 +1,29 @@
-// Servers that host several groups have one link with each other. What is said for the first group of
-// its hello goes as it is, as towards released servers; what is said for another one has a header:
+// Servers that host several groups share one link. Messages of the group in the hello are sent unchanged, as older
+// servers expect. Messages of any other group have a header:
 //
-//   u8 0xe0 · u8 length, name of the group · u8 length, id of its store · the message
+//   u8 0xe0 · u8 length, group name · u8 length, store id · the message
 import { DecodeError, GROUPS_PROTOCOL, type GroupName, type StoreId } from '@coppice/protocol'
 import { nodeText } from '../process/node-bytes.js'
 
-/** Above the kinds of messages, below those of transport frames: so a large one can go in fragments. */
+/**
+ * This byte is above the message kinds and below the transport frames, so a large message with a header can be
+ * fragmented.
+ */
 const FRAME_OF_GROUP = 0xe0
 
-/** For whom a server speaks. */
+/** The group and store on whose behalf a server sends a message. */
 export interface GroupAddress {
   readonly group: GroupName
   readonly storeId: StoreId
 }
 
-/** What goes before each message of a further group. */
+/** The header of each message of an additional group. */
 export function groupHeader({ group, storeId }: GroupAddress): Uint8Array {
   const names = [group, storeId].map((name) => nodeText.encode(name))
   return Uint8Array.from([FRAME_OF_GROUP, ...names.flatMap((name) => [name.length, ...name])])
 }
 
-/** Bytes before the message itself; 0: it is said for the first group. */
+/** The length of the header, or 0 for a message of the first group. */
 export function headerLength(bytes: Uint8Array): number {
   if (bytes[0] !== FRAME_OF_GROUP) return 0
   const storeAt = 2 + (bytes[1] ?? 0)
@@ -29,7 +32,7 @@ export function headerLength(bytes: Uint8Array): number {
   return end
 }
 
-/** For whom it is said; `length`: of the header, not 0. */
+/** Reads the header. `length` is its length, which must not be 0. */
 export function speakerIn(bytes: Uint8Array, length: number): GroupAddress {
   const storeAt = 2 + bytes[1]!
   return {
@@ -38,7 +41,7 @@ export function speakerIn(bytes: Uint8Array, length: number): GroupAddress {
   }
 }
 
-/** Whether an end that speaks `version` can be told something for this group. */
+/** Whether an end with this protocol version understands group headers. */
 export function knowsGroups(version: number): boolean {
   return version >= GROUPS_PROTOCOL
 }

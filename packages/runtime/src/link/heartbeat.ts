@@ -1,12 +1,12 @@
-// The common pulse of all links of a process. Links count beats instead of milliseconds, so a
-// process that stood still does not take all its peers for dead.
+// The heartbeat timer that all links of a process share. Links count beats instead of milliseconds, so that a process
+// that has stalled does not consider all its peers dead.
 import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 
-/** How often links look at themselves. */
+/** The interval at which links check their state. */
 const BEAT_MS = 500
-/** Beats without a sign of life after which a peer is given up: 3 s. */
+/** The number of beats without a frame after which a link is closed: 3 s. */
 export const DEAD_BEATS = 6
-/** A ping is sent every so many beats. */
+/** The number of beats between pings. */
 export const PING_BEATS = 2
 
 export interface Beating {

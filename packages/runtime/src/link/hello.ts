@@ -1,5 +1,5 @@
-// The first frame of each end of a link: who it is, and which cluster and group it belongs to
-// (PROTOCOL 0). It is judged here once, so no message repeats it.
+// The handshake. The first frame of each end of a link gives its identity, cluster and group (PROTOCOL 0). These are
+// validated once, here, so no message repeats them.
 import {
   commonVersion,
   DecodeError,
@@ -19,10 +19,7 @@ export type LinkRole = 'client' | 'config' | 'replica'
 
 export interface Hello {
   readonly version: number
-  /**
-   * Highest version of the protocol that this end speaks; an end of the first release does not say
-   * it, and ignores it.
-   */
+  /** The highest protocol version that this end supports. Version 0.1.0 neither sends nor reads this field. */
   readonly speaks: number
   readonly role: LinkRole
   /** '' for a client. */
@@ -34,16 +31,16 @@ export interface Hello {
   readonly clusterId: ClusterId
   readonly group: GroupName
   readonly token: string
-  /** Where a server is reached, as it says; one of the first release does not say it. */
+  /** The address that a server advertises. Version 0.1.0 does not send it. */
   readonly address?: string
   /** The fingerprints of the CAs that a client trusts. Released ends neither send nor read this field. */
   readonly trusts?: readonly string[] | undefined
 }
 
 /**
- * Why a hello was refused. WRONG_SERVER: the address leads to another server than was meant.
- * OVERLOADED: there is no room for a client now. NOT_PROVED: no certificate, or none that says who it is.
- * NOT_JOINED: the server does not know its cluster yet.
+ * The reason why a hello was refused. WRONG_SERVER: the address leads to a different server than intended. OVERLOADED:
+ * the server has no capacity for another client. NOT_PROVED: the certificate is missing, or does not prove the claimed
+ * identity. NOT_JOINED: the server does not know its cluster yet.
  */
 export type RefusalCode =
   | 'PROTOCOL_VERSION'
@@ -59,16 +56,16 @@ export interface Refusal {
   readonly reason: string
 }
 
-/** Why `own` may not speak with `theirs`, or undefined; the same at both ends. */
+/** The reason why the two ends are incompatible, or undefined. Both ends reach the same result. */
 export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
   if (theirs.version !== own.version) {
     return { code: 'PROTOCOL_VERSION', reason: `protocol version ${theirs.version} met version ${own.version}` }
   }
-  // '' is a server that has not been told its cluster yet, or a client that asks for it.
+  // '' comes from a server that has not learned its cluster id yet, or from a client that asks for it.
   if (own.clusterId !== '' && theirs.clusterId !== '' && own.clusterId !== theirs.clusterId) {
     return { code: 'WRONG_CLUSTER', reason: `cluster ${theirs.clusterId} met cluster ${own.clusterId}` }
   }
-  // One config service serves many groups, and replicas that host several say for which one they speak.
+  // One config service serves many groups, and replicas that host several groups name the group in each message.
   const grouped = own.role !== 'config' && theirs.role !== 'config'
   const several = own.role === theirs.role && knowsGroups(commonVersion(own.speaks, theirs.speaks))
   if (grouped && !several && own.group !== theirs.group) {
@@ -78,8 +75,8 @@ export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
 }
 
 /**
- * Why a hello is not that of whom the certificate names. A server's certificate may speak as a
- * client: an operator on its machine has it.
+ * Refuses a hello that does not match the name in the certificate. A server's certificate may be used by a client, such
+ * as an operator's command on that host.
  */
 export function certificateRefusal(peer: CertificateName | undefined, theirs: Hello): Refusal | undefined {
   if (peer === undefined || theirs.role === 'client') return undefined
@@ -88,10 +85,7 @@ export function certificateRefusal(peer: CertificateName | undefined, theirs: He
   return { code: 'NOT_PROVED', reason }
 }
 
-/**
- * Which messages are known between two ends, or undefined when they have nothing to say to each
- * other.
- */
+/** The set of messages that two roles exchange, or undefined if they exchange none. */
 export function linkKindOf(a: LinkRole, b: LinkRole): LinkKind | undefined {
   if (a === 'client' && b === 'client') return undefined
   if (a === 'client' || b === 'client') return a === 'config' || b === 'config' ? 'client-config' : 'client-replica'
@@ -111,8 +105,8 @@ export const MAX_TRUSTED_CAS = 8
 const MAX_FIELD_LENGTH = 255
 
 /**
- * Reads the body of a hello frame. Of another version only the number is read: the refusal names
- * it.
+ * Decodes the body of a hello frame. From a hello of another version only the version is read, so that the refusal can
+ * name it.
  */
 export function decodeHello(body: Uint8Array): Hello {
   const json = jsonOf(body, 'hello')
@@ -164,7 +158,7 @@ function jsonOf(body: Uint8Array, what: string): Record<string, unknown> {
     const json: unknown = JSON.parse(nodeText.decode(body))
     if (typeof json === 'object' && json !== null) return json as Record<string, unknown>
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw new DecodeError(`${what} is not JSON`)
 }

@@ -48,26 +48,26 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 export interface LinkOwner {
   /** A client dials through a relay: the certificate is that of the relay, which has verified the server's. */
   readonly isRelayed?: boolean
-  /** What this end says of itself, read when it is said. `theirs`: to whom, where that is known. */
+  /** Returns this end's current hello. `theirs` is the hello of the other end, if it has arrived. */
   hello(theirs?: Hello): Hello
-  /** A further reason of the owner against the other end, beyond those of hello.ts. */
+  /** Lets the owner refuse the other end for reasons beyond those in hello.ts. */
   refuse(theirs: Hello): Refusal | undefined
   onOpen(link: Link): void
-  /** `speaker`: for whom a server says it; undefined: for the group of its hello. */
+  /** `speaker` is the group on whose behalf a server sent the message; undefined for the group in its hello. */
   onMessage(link: Link, message: Message, speaker: GroupAddress | undefined): void
-  /** Once. `refusal`: the hello of one end was refused by the other. */
+  /** Called once. `refusal` is set if one end refused the hello of the other. */
   onClose(link: Link, reason: string, refusal: Refusal | undefined): void
-  /** The other end says its cluster while ours is not known yet. */
+  /** Called when the other end sends its cluster id while this end does not know its own. */
   onClusterId?(clusterId: ClusterId): void
 }
 
-/** What came, and for whom it was said. */
+/** A received message and the group on whose behalf it was sent. */
 interface Said {
   readonly message: Message
   readonly speaker: GroupAddress | undefined
 }
 
-/** A closed socket whose other end does not answer is cut after this. */
+/** A socket is destroyed if the other end has not confirmed its close within this time. */
 const CLOSE_TIMEOUT_MS = 1_000
 
 export class Link {
@@ -75,9 +75,7 @@ export class Link {
   readonly dialed: boolean
   /** The other end's hello, once it is accepted. */
   theirs: Hello | undefined
-  /**
-   * Version of the protocol that both ends speak; the newest until the other end has said its own.
-   */
+  /** The protocol version that both ends support. It is the newest until the other end's hello has arrived. */
   version = NEWEST_PROTOCOL
   readonly #channel: Channel
   readonly #owner: LinkOwner
@@ -101,7 +99,9 @@ export class Link {
   #failure = ''
   #isRefused = false
 
-  /** `pendingLimit`: bytes of messages kept while it is not open; more are dropped. */
+  /**
+   * `pendingLimit` bounds the bytes of messages that are queued before the link opens. Further messages are dropped.
+   */
   constructor(channel: Channel, dialed: boolean, owner: LinkOwner, pendingLimit = MAX_SEND_QUEUE_BYTES) {
     this.#channel = channel
     this.#owner = owner
@@ -125,7 +125,7 @@ export class Link {
     joinHeartbeat(this)
   }
 
-  /** From now on it shares a bound with others. */
+  /** Makes the send queue count against a budget that it shares with other links. */
   shareBudget(budget: SendBudget): void {
     this.#queue.budget = budget
   }
@@ -134,17 +134,17 @@ export class Link {
     return this.#state === 'open'
   }
 
-  /** Whether it is encrypted. */
+  /** Whether the link is encrypted. */
   get secure(): boolean {
     return this.#channel.secure === true
   }
 
-  /** Who the other end has proved to be by its certificate. */
+  /** The name in the verified certificate of the other end. */
   get peer(): CertificateName | undefined {
     return this.#channel.peer
   }
 
-  /** It keeps its place from now on, however many others come. */
+  /** Marks the link as authenticated, so that it is no longer evicted for new connections. */
   admit(): void {
     this.#channel.admit?.()
   }
@@ -153,7 +153,7 @@ export class Link {
     return this.#pendingBytes + this.#queue.queuedBytes
   }
 
-  /** Sends a message as the other end knows it; not at all when it does not know it. */
+  /** Sends a message in the other end's protocol version, or drops it if that version lacks it. */
   send(message: Message): void {
     const known = asKnownBy(message, this.version)
     if (known !== undefined) this.sendBytes(encodeMessage(known, nodeText))
@@ -180,7 +180,7 @@ export class Link {
     return this.#queue.isSending(tail)
   }
 
-  /** Sends what waited for a link, encoded for the newest version, once this one is open. */
+  /** Sends messages that were queued before this link opened. They are encoded for the newest version. */
   sendPending(pending: readonly Uint8Array[]): void {
     for (const bytes of pending) {
       if (this.version === NEWEST_PROTOCOL) this.sendBytes(bytes)
@@ -195,7 +195,7 @@ export class Link {
     if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), encodeMessage(known, nodeText)))
   }
 
-  /** Takes back what waits for the link to open. */
+  /** Removes and returns the messages that wait for the link to open. */
   takePending(): Uint8Array[] {
     const pending = this.#pending
     this.#pending = []
@@ -207,7 +207,7 @@ export class Link {
     this.#finish(reason, undefined, code)
   }
 
-  /** Sends nothing more, but hears what the other end has sent until it closes too. */
+  /** Stops sending, but continues to receive until the other end closes too. */
   drain(reason: string): void {
     if (this.#state !== 'open') return this.close(reason)
     this.#state = 'draining'
@@ -262,7 +262,7 @@ export class Link {
     try {
       said = this.#messageOf(frame)
     } catch (error) {
-      // Only what the other end sent wrong is its fault; a defect of ours must stop the process.
+      // Only a decoding error is the other end's fault. A bug in this process must stop it.
       if (!(error instanceof DecodeError)) throw error
       return this.close(`bad frame: ${error.message}`, CLOSE_MALFORMED)
     }
@@ -288,7 +288,7 @@ export class Link {
   }
 
   #decode(bytes: Uint8Array): Said {
-    // Only servers host groups; for a client it is a kind that nobody knows.
+    // Only servers use group headers. On a client's link, that byte is an unknown message kind.
     const length = this.#hearsGroups ? headerLength(bytes) : 0
     const message = decodeMessage(length === 0 ? bytes : bytes.subarray(length), this.#kind!, nodeText)
     const speaker = length === 0 ? undefined : speakerIn(bytes, length)

@@ -1,6 +1,5 @@
-// Another server as this process reaches it. It is dialled, with backoff, when there is something
-// to send. An inbound link is used as well, and when both ends dial at once, the link of the lower
-// id stays.
+// The connection from this process to another server. The server is dialed, with backoff, when there is something to
+// send. An inbound link is used as well. When both ends dial at once, the link of the lower id is kept.
 import { backoffMs, NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
 import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
@@ -10,18 +9,18 @@ import type { LinkRole } from './hello.js'
 
 const FIRST_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 500
-/** Messages kept while a peer is dialed; the cores repeat what matters. */
+/** The bytes of messages that are queued while a peer is dialed. The cores retransmit what they need. */
 const DIAL_QUEUE_BYTES = 4 * 1024 * 1024
-/** Places where a peer is looked for. */
+/** The number of addresses that are remembered for a peer. */
 const MAX_ADDRESSES = 4
 
-/** How a peer's dialed link is owned: made by the wire, which judges hellos and hears messages. */
+/** Creates the owner of a dialed link. ServerWire provides it, to validate hellos and receive messages. */
 export type OwnerOfDialed = (peer: Peer) => LinkOwner
 
-/** Another server, as this one reaches it. */
+/** The state of this server's connection to another server. */
 export interface PeerLink {
   readonly id: NodeId
-  /** Where it was dialed last; '': it never was. */
+  /** The address that was dialed last; '' if there was no dial. */
   readonly address: string
   readonly connected: boolean
   /** The last attempt to connect, if it failed: why, and how long ago. */
@@ -33,20 +32,17 @@ export class Peer {
   readonly #ownId: NodeId
   readonly #dialChannel: Dial
   readonly #ownerOf: OwnerOfDialed
-  /**
-   * Where it may be found, the likeliest place first: what was told last, or the next after one
-   * where it was not.
-   */
+  /** The peer's addresses, the likeliest first: the one learned last, or the next one after a failed dial. */
   #addresses: readonly string[] = []
   #outbound: Link | undefined
   #inbound: Link | undefined
   #backoffMs = FIRST_BACKOFF_MS
   #dialNotBefore = 0
-  /** Where it was dialed last. */
+  /** The address that was dialed last. */
   dialedAt = ''
-  /** Where and why dials failed lately, as many as there are places. */
+  /** The addresses and reasons of recent failed dials, at most MAX_ADDRESSES. */
   #problems: readonly string[] = []
-  /** Of the last dial, if nobody was there. */
+  /** The failure of the last dial, if no server answered. */
   #failure: { readonly reason: string; readonly atMs: number } | undefined
 
   constructor(id: NodeId, ownId: NodeId, dialChannel: Dial, ownerOf: OwnerOfDialed) {
@@ -56,7 +52,7 @@ export class Peer {
     this.#ownerOf = ownerOf
   }
 
-  /** The peer is known by nothing but links, and has none. */
+  /** Whether the peer has no address and no link. */
   get forgettable(): boolean {
     return this.#addresses.length === 0 && this.#outbound === undefined && this.#inbound === undefined
   }
@@ -78,23 +74,23 @@ export class Peer {
     return { ...link, failure: { reason, agoMs: Math.round(monotonicMs() - atMs) } }
   }
 
-  /** The version that it speaks with this process; the newest while that is not known. */
+  /** The protocol version of the link, or the newest while there is no link. */
   get version(): number {
     return this.#openLink()?.version ?? NEWEST_PROTOCOL
   }
 
   setAddress(address: string): void {
-    // Who tells of an address may know less than who told of another: none is forgotten at once.
+    // A report of an address may be older than an earlier report, so no address is discarded immediately.
     if (this.#addresses.includes(address)) return
-    // A dial of the old address may hang; an open link has proved itself by its hello. The dial ends
-    // first, so that the new address is the next one.
+    // A dial of the old address may hang, whereas an open link has been verified by its hello. The dial is closed
+    // first, so that the new address is tried next.
     if (this.#outbound?.open === false) this.#outbound.close('the address changed')
     this.#addresses = [address, ...this.#addresses].slice(0, MAX_ADDRESSES)
     this.#backoffMs = FIRST_BACKOFF_MS
     this.#dialNotBefore = 0
   }
 
-  /** Whether the last dial failed for a new reason. Places take turns, each with its own reason. */
+  /** Whether the last dial failed for a new reason. The addresses are tried in turn, and each has its own reason. */
   isNews(reason: string): boolean {
     const problem = `${this.dialedAt}: ${reason}`
     if (this.#problems.includes(problem)) return false
@@ -123,7 +119,7 @@ export class Peer {
     this.#inbound?.close(reason, code)
   }
 
-  /** Ends links whose other end has shown no certificate; the next dial asks for one. */
+  /** Closes links whose other end has presented no certificate. The next dial requests one. */
   closeUnproved(reason: string, code: number): void {
     for (const link of [this.#outbound, this.#inbound]) if (link?.peer === undefined) link?.close(reason, code)
   }
@@ -140,7 +136,7 @@ export class Peer {
     const outbound = this.#outbound
     const inbound = this.#inbound
     if (outbound?.open === true && inbound?.open === true) this.#resolveTwo(link, outbound, inbound)
-    // What waited for a dial need not wait for it any longer.
+    // Messages that wait for the dial can use the inbound link.
     else if (!link.dialed && outbound !== undefined) link.sendPending(outbound.takePending())
   }
 
@@ -148,7 +144,7 @@ export class Peer {
     if (link === this.#inbound) this.#inbound = undefined
     if (link !== this.#outbound) return
     this.#outbound = undefined
-    // It was not there.
+    // The peer did not answer at this address.
     if (link.theirs === undefined) {
       this.#failure = { reason, atMs: monotonicMs() }
       this.#lookElsewhere()
@@ -170,13 +166,12 @@ export class Peer {
   }
 
   #resolveTwo(newest: Link, outbound: Link, inbound: Link): void {
-    // The older link leads to a process that is no more.
+    // The older link leads to a process that has exited.
     if (outbound.theirs?.incarnation !== inbound.theirs?.incarnation) {
       const stale = newest === outbound ? inbound : outbound
       stale.close('replaced by a newer process')
     } else if (!this.#keepsOutbound) {
-      // Whoever dialed the surplus link closes it; the other end keeps reading it until then, so
-      // nothing sent on it is lost.
+      // The end that dialed the surplus link closes it. The other end reads it until then, so no message is lost.
       outbound.drain('both ends dialed; one connection stays')
     }
   }
@@ -192,7 +187,7 @@ export class Peer {
     try {
       this.#outbound = new Link(this.#dialChannel(address), true, this.#ownerOf(this), DIAL_QUEUE_BYTES)
     } catch {
-      // Not an address; the configuration that named it must be changed.
+      // The address is invalid. The configuration that contains it must be changed.
       this.#lookElsewhere()
       this.#dialNotBefore = monotonicMs() + MAX_BACKOFF_MS
     }

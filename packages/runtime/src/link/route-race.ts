@@ -21,7 +21,7 @@ export interface RaceOptions {
   readonly dial: Dial
   /** The only route to try. Default: all that `routes` knows. */
   readonly only?: Route
-  /** Hears the winning link. When no route leads to the target, it hears `onFailed` instead. */
+  /** Receives the events of the winning link, or `onFailed` if no route leads to the target. */
   readonly owner: Omit<LinkOwner, 'onOpen'> & {
     onOpen(link: Link, route: Route): void
     onFailed(reason: string, refusal: Refusal | undefined): void

@@ -1,19 +1,18 @@
-// What waits to be sent to the clients of this process, all together. Who asks for much and takes
-// nothing would fill the memory that the servers live on; before that, whoever has taken nothing
-// for longest is given up.
+// Bounds the total bytes that are queued for the clients of this process. A client that requests much and reads nothing
+// would exhaust the server's memory, so the connection that has been stalled longest is closed first.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '../time/timers.js'
 
-/** What a connection has waiting counts from here on. */
+/** A connection counts against the budget once it has this many bytes queued. */
 const COUNTED_FROM = 1024 * 1024
-/** Who has taken something within this is no burden, until twice the bound is reached. */
+/** A connection that has read within this time is spared, until twice the bound is reached. */
 const STALLED_MS = 500
 
 export interface Waiting {
   readonly queuedBytes: number
-  /** When the other end last took something of it. */
+  /** The time at which the other end last read some of the queued bytes. */
   readonly takenAt: number
-  /** Ends the connection: its other end does not take what it asked for. */
+  /** Closes the connection, because the other end does not read its responses. */
   giveUp(): void
 }
 
@@ -21,17 +20,17 @@ export class SendBudget {
   readonly #most: number
   readonly #now: () => number
   readonly #above: SendBudget | undefined
-  /** Those who count, and since when. */
+  /** The connections that count, and since when. */
   readonly #large = new Map<Waiting, number>()
 
-  /** `above`: a wider bound, for these and others together. */
+  /** `above` is a larger budget that covers these connections and others. */
   constructor(most = MAX_SEND_QUEUE_BYTES, now = monotonicMs, above?: SendBudget) {
     this.#most = most
     this.#now = now
     this.#above = above
   }
 
-  /** To be told at the end of each turn in which something was sent. */
+  /** Call this at the end of each event loop turn in which the connection has sent something. */
   note(one: Waiting): void {
     if (one.queuedBytes < COUNTED_FROM) return
     this.#above?.note(one)
@@ -69,5 +68,5 @@ export class SendBudget {
   }
 }
 
-/** Of all servers in this process. */
+/** The budget that all servers in this process share. */
 export const clientBudget = new SendBudget()

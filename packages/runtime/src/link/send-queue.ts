@@ -10,15 +10,15 @@ import { afterTurn } from '../time/turn.js'
 export class SendQueue implements Waiting {
   readonly #channel: Channel
   readonly #scheduler: FrameScheduler
-  /** The other end does not take what is sent. */
+  /** Closes the connection, because the other end does not read. */
   readonly giveUp: () => void
-  /** What bounds all connections to clients together. */
+  /** The budget that all client connections share. */
   budget: SendBudget | undefined
   takenAt = 0
   #corked = false
   #ended = false
 
-  /** `onTooSlow`: the other end does not take what is sent; close the connection. */
+  /** `onTooSlow` is called when the other end does not read. It must close the connection. */
   constructor(channel: Channel, onTooSlow: () => void) {
     this.#channel = channel
     this.#scheduler = new FrameScheduler(channel, this.onTaken, FRAMING)
@@ -53,7 +53,7 @@ export class SendQueue implements Waiting {
     this.#channel.send(frame)
   }
 
-  /** Gives what is corked to the kernel; nothing is sent afterwards. */
+  /** Passes the corked frames to the kernel. Nothing is sent afterwards. */
   end(): void {
     this.#ended = true
     this.#scheduler.clear()
@@ -80,7 +80,7 @@ export class SendQueue implements Waiting {
     this.#channel.uncork()
   }
 
-  /** The kernel has taken what it was given. */
+  /** Called when the kernel has accepted the buffered bytes. */
   readonly onTaken = (): void => {
     this.takenAt = monotonicMs()
     this.#scheduler.pump()

@@ -1,5 +1,4 @@
-// A message that goes to several servers in one turn is encoded once, for all that speak the same
-// version.
+// Encodes a message that goes to several servers in one turn only once per protocol version.
 import { EMPTY_BYTES, encodeMessage, type Message } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { nodeText } from '../process/node-bytes.js'
@@ -13,13 +12,13 @@ export class SharedBytes<M extends Message> {
 
   readonly #header: Uint8Array | undefined
 
-  /** `isSame`: whether two messages are the same for ends of the same version. `header` goes before each. */
+  /** `isSame` tells whether two messages have the same encoding in one version. `header` is prepended to each. */
   constructor(isSame: (a: M, b: M) => boolean, header?: Uint8Array) {
     this.#isSame = isSame
     this.#header = header
   }
 
-  /** The bytes of a message as an end that speaks `version` knows it. */
+  /** The encoding of a message for a protocol version. */
   of(message: M, version: number): Uint8Array {
     const last = this.#last
     if (last === undefined) afterTurn(this.#forget)

@@ -1,7 +1,7 @@
-// Two pieces of bytes as one.
+// Concatenates byte arrays.
 import { uninitialized } from './node-bytes.js'
 
-/** Both, one behind the other, in bytes of their own. */
+/** A new array with `a` followed by `b`. */
 export function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
   const bytes = uninitialized(a.length + b.length)
   bytes.set(a)

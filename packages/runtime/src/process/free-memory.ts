@@ -1,21 +1,20 @@
-// How much memory this process may still take: what its machine has available, or what its cgroup
-// allows, where that is less. Files that the system only keeps in memory count as free: it gives them
-// up. Known on Linux alone.
+// The memory that this process may still allocate: the available memory of the host, or the cgroup's allowance if that
+// is less. The page cache counts as free, because the kernel reclaims it. Linux only.
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { MemoryRoom } from '@coppice/protocol'
 
 const KiB = 1024
-/** Limits from here on mean none: the first version of cgroups has no other word for it. */
+/** cgroups v1 expresses "no limit" as a number of at least this size. */
 const NO_LIMIT = 2 ** 60
 
-/** Of memory.stat: what no system gives up. The two versions of cgroups have their own words. */
+/** The fields of memory.stat that the kernel cannot reclaim. The two versions of cgroups name them differently. */
 const TAKEN_V2 = ['anon', 'shmem', 'kernel_stack', 'pagetables', 'slab_unreclaimable', 'sock']
 const TAKEN_V1 = ['total_rss', 'total_shmem']
 const V2 = 'sys/fs/cgroup'
 const V1 = 'sys/fs/cgroup/memory'
 
-/** Undefined: the system does not say. `root`: where its files are; another one in tests. */
+/** Returns undefined if the system does not report it. `root` is the root of the file system, which tests replace. */
 export function freeMemory(root = '/'): MemoryRoom | undefined {
   const all = [ofMachine(root), ...ofCgroups(root)].filter((room) => room !== undefined)
   return all.toSorted((a, b) => a.freeBytes - b.freeBytes)[0]
@@ -29,7 +28,7 @@ function ofMachine(root: string): MemoryRoom | undefined {
   return freeBytes >= 0 && limitBytes > 0 ? { freeBytes, limitBytes } : undefined
 }
 
-/** One for each limit above this process; in a container only its own are to be seen. */
+/** One entry for each cgroup limit above this process. In a container, only its own limits are visible. */
 function ofCgroups(root: string): (MemoryRoom | undefined)[] {
   const found: (MemoryRoom | undefined)[] = []
   for (const line of textOf(join(root, 'proc/self/cgroup')).split('\n')) {

@@ -1,14 +1,13 @@
-// Sets how often the garbage collector of a server marks everything. Without it V8 would count the
-// byte arrays that come and go with every frame, and mark several times a second under load.
+// Sets how often the garbage collector of a server runs a full mark. By default V8 counts the short-lived byte arrays
+// of every frame, and marks several times a second under load.
 import { setFlagsFromString } from 'node:v8'
 
 /**
- * What may come anew before the next time, in percent of the objects that are alive (20–30 MiB in a
- * server).
+ * The heap growth that is allowed before the next full mark, in percent of the live objects (20–30 MiB in a server).
  */
 const GROWING_PERCENT = 300
 
-/** For a process that is nothing but a server: it sets the collector of the whole process. */
+/** Tunes the garbage collector of the whole process. Call it only in a process that runs nothing but a server. */
 export function tuneCollector(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`)
 }

@@ -3,21 +3,21 @@
 import { pino } from 'pino'
 import type { EventName } from '@coppice/protocol'
 
-/** From which severity on lines are written. */
+/** The lowest severity that is logged. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
-/** What is said beside an event or text. */
+/** The structured fields of a log line. */
 export type LogFields = Readonly<Record<string, unknown>>
 
-/** Where a server says what happens. */
+/** The log of a server. */
 export interface Logger {
-  /** A fact from the fixed list of events. */
+  /** Logs an event from the fixed list of events. */
   event(name: EventName, fields?: LogFields): void
   debug(text: string, fields?: LogFields): void
   warn(text: string, fields?: LogFields): void
   error(text: string, fields?: LogFields): void
 }
 
-/** Who logs, what and where. */
+/** The options of `createLogger`. */
 export interface LoggerOptions {
   /** Written into every line. */
   readonly id: string
@@ -25,8 +25,8 @@ export interface LoggerOptions {
   readonly group?: string
   readonly level?: LogLevel
   /**
-   * Where lines go; default: stderr, written synchronously so that the last words of a stopping
-   * process are not lost.
+   * The destination of the lines. Default: stderr, written synchronously so that the last lines of an exiting process
+   * are not lost.
    */
   readonly write?: (line: string) => void
 }
@@ -47,7 +47,7 @@ const WARNINGS: ReadonlySet<EventName> = new Set<EventName>([
   'timerFailed',
 ])
 
-/** Lines that cannot be written, on a full disk for instance, are lost, and end no server. */
+/** Lines that cannot be written, for example on a full disk, are dropped and do not stop the server. */
 function standardError(): pino.DestinationStream {
   const destination = pino.destination({ dest: 2, sync: true })
   destination.on('error', () => undefined)
@@ -76,7 +76,7 @@ export function createLogger(options: LoggerOptions): Logger {
 const MAX_STRING_LENGTH = 500
 const MAX_LIST_LENGTH = 32
 
-/** Fields as they may be shown: bytes as their length, long strings cut. */
+/** Makes fields safe to log: bytes are replaced by their length, and long strings are truncated. */
 export function plainFields(fields: LogFields = {}): Record<string, unknown> {
   const plain: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(fields)) plain[name] = plainField(value)

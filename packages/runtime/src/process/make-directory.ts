@@ -1,9 +1,9 @@
-// Makes a directory with its parents. Node's own `recursive` goes on for ever where the system
-// makes no directories and says that the parent is missing, as below /proc.
+// Creates a directory and its parents. Node's `recursive` option loops forever where the system creates no directories
+// and reports a missing parent, as below /proc.
 import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 
-/** Nothing happens when it is there. Throws as `mkdirSync` does. */
+/** Does nothing if the directory exists. Throws as `mkdirSync` does. */
 export function makeDirectory(path: string): void {
   if (isDirectory(path)) return
   const parent = dirname(path)

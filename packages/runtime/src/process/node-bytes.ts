@@ -14,7 +14,7 @@ interface NativeMethods {
 }
 const { latin1Slice, utf8Slice, latin1Write, utf8Write } = Buffer.prototype as unknown as NativeMethods
 
-/** Up to here a loop is several times faster than the call into native code. */
+/** Up to this length, a loop is several times faster than a call into native code. */
 const SHORT = 32
 
 /** The BytesPort of Node: native methods of Buffer and zlib. */
@@ -45,7 +45,7 @@ export function plain(buffer: Uint8Array): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length)
 }
 
-/** Bytes that are not zeroed: for those who overwrite every one of them before anybody sees it. */
+/** Allocates bytes without zeroing them. The caller must overwrite all of them before they are read. */
 export function uninitialized(length: number): Uint8Array {
   return plain(Buffer.allocUnsafeSlow(length))
 }

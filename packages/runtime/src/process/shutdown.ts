@@ -2,16 +2,16 @@
 // once.
 import { monotonicMs, setTimeout } from '../time/timers.js'
 
-/** What asks a server to end. */
+/** The signals that stop a server. */
 export type ShutdownSignal = 'SIGTERM' | 'SIGINT'
 
-/** Of an orderly end. */
+/** The options of a graceful shutdown. */
 export interface ShutdownOptions {
-  /** After so long the process ends even if `stop` has not finished; default 10 s. */
+  /** The process exits after this long even if `stop` has not finished. Default: 10 s. */
   readonly deadlineMs?: number
   /**
-   * A second signal ends the process at once, but not within so long of the first: one Ctrl-C
-   * reaches a process twice when npm runs it, from the terminal and from npm. Default 1 s.
+   * A second signal exits the process immediately, unless it comes within this time of the first. Under npm, one Ctrl-C
+   * arrives twice: from the terminal and from npm. Default: 1 s.
    */
   readonly echoMs?: number
   /** Ends the process; replaced in tests. */
@@ -24,8 +24,8 @@ const EXIT_FAILED = 1
 const EXIT_INTERRUPTED = 130
 
 /**
- * Runs `stop` at the first signal and exits 0 when it is done, 1 when it fails or is late. The
- * answer takes the handlers off.
+ * Runs `stop` at the first signal. Exits with 0 when it has finished, and with 1 when it fails or times out. Returns a
+ * function that removes the handlers.
  */
 export function onShutdownSignals(
   stop: (signal: ShutdownSignal) => Promise<void>,

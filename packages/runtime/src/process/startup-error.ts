@@ -1,5 +1,5 @@
-// A reason for which a server cannot start and which is no defect. The command prints its message
-// without a stack.
+// An expected reason why a server cannot start, as opposed to a bug. The command prints its message without a stack
+// trace.
 
 /** Kind of a StartupError. */
 export type StartupProblem =
@@ -10,7 +10,7 @@ export type StartupProblem =
   | 'STORE_UNUSABLE'
   | 'CREDENTIALS_UNUSABLE'
 
-/** Why a server cannot start, in words for its operator. */
+/** The reason why a server cannot start, with a message for its operator. */
 export class StartupError extends Error {
   override readonly name = 'StartupError'
   readonly code: StartupProblem

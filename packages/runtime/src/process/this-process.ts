@@ -1,8 +1,8 @@
-// What a process is called, and what it was told when it was started.
+// The name and the environment of this process.
 import { hostname } from 'node:os'
 
-/** Its name for people: machine and process id. */
+/** A name for operators: the host name and the process id. */
 export const processName = `${hostname()}/${process.pid}`
 
-/** The variables of its environment. */
+/** The environment variables of this process. */
 export const environment: () => Readonly<Record<string, string | undefined>> = () => process.env

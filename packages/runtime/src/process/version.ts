@@ -1,5 +1,5 @@
 // The version that servers report. It is not read from package.json, because that takes
 // `import.meta`, which tools that compile to CommonJS do not have.
 
-/** Of all packages of Coppice. */
+/** The version of all Coppice packages. */
 export const VERSION = '0.3.0'

@@ -1,5 +1,4 @@
-// Who a client is to the cores (PROTOCOL 10), from what its connection has shown and what the door
-// asks for.
+// Derives a client's identity for the cores (PROTOCOL 10) from its credentials and the server's authentication mode.
 import type { Caller, GroupName } from '@coppice/protocol'
 import type { Door } from '../tls/credentials.js'
 import type { CertificateName } from '../tls/certificate-name.js'
@@ -11,7 +10,7 @@ const WITHOUT_TLS: Caller = { kind: 'anybody', lacks: 'tls' }
 const WITHOUT_TOKEN: Caller = { kind: 'anybody', lacks: 'token' }
 const SERVER: Caller = { kind: 'server' }
 
-/** What a client has shown of itself. */
+/** The credentials that a client has presented. */
 export interface Shown {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
@@ -26,7 +25,7 @@ export function callerWho({ peer, secure, token, group }: Shown, door: Door): Ca
   // A server that shows such a token speaks for a client, with that client's rights. From anyone else it proves nothing.
   if (isCertificateToken(token))
     return door === 'closed' ? { kind: 'token', hash: tokenHash(isServer ? token : ''), group } : WITHOUT_TOKEN
-  // Before the door closes somebody must be able to make tokens.
+  // A server's certificate counts in every mode, because tokens must be created before authentication is enforced.
   if (isServer) return SERVER
   if (door === 'closed') return { kind: 'token', hash: tokenHash(token), group }
   if (!secure) return WITHOUT_TLS

@@ -1,5 +1,4 @@
-// The groups that one server process hosts, as its wire sees them: who hears what is said to each, and
-// who its clients are.
+// The groups that one server process hosts, with the message handlers and the clients of each.
 import type { GroupName, Message, Sender } from '@coppice/protocol'
 import type { GroupAddress } from '../link/group-frames.js'
 import { groupInPath } from '../http/group-in-path.js'
@@ -8,7 +7,7 @@ import type { Http2Connection, OnRequest } from '../http/request.js'
 import type { ServerClients } from './server-clients.js'
 import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
-/** A group's place on the wire of its process. */
+/** The handlers and clients of one group. */
 export interface GroupBinding<R extends ServerRole> extends GroupAddress {
   readonly handlers: WireHandlers<R>
   readonly clients: ServerClients<R>
@@ -16,7 +15,7 @@ export interface GroupBinding<R extends ServerRole> extends GroupAddress {
 }
 
 export class GroupSeats<R extends ServerRole> {
-  /** The one of the server's hello. */
+  /** The group in the server's hello. */
   readonly #first: GroupBinding<R>
   readonly #role: R
   readonly #further = new Map<GroupName, GroupBinding<R>>()
@@ -39,19 +38,19 @@ export class GroupSeats<R extends ServerRole> {
     this.#further.delete(seat.group)
   }
 
-  /** undefined: this server does not host it. */
+  /** Returns undefined if this server does not host the group. */
   of(group: GroupName): GroupBinding<R> | undefined {
     return group === this.#first.group ? this.#first : this.#further.get(group)
   }
 
-  /** Gives a message of another server to the group that it is for; one that is not here hears nothing. */
+  /** Delivers a message from another server to its group. A message for a group that is not hosted here is dropped. */
   hear(theirs: Hello, sender: Sender, message: Message, speaker: GroupAddress | undefined): void {
     const from = speaker === undefined ? sender : { ...sender, storeId: speaker.storeId }
     const seat = this.#role === 'config' ? this.#first : this.of(groupOf(theirs, message, speaker) ?? this.#first.group)
     seat?.handlers.onMessage(from, message as WireMessages[R]['hears'])
   }
 
-  /** Who asks for a group that is not here hears so from the first one, which knows whether they may. */
+  /** A request for an unknown group goes to the first group, which authorizes it before it reports that. */
   readonly #onRequest: OnRequest = (request, response, asker) => {
     const seat = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
     return seat.requests?.(request, response, asker) ?? false

@@ -1,5 +1,5 @@
-// What a server says to other servers for one of its groups: in words that the other end knows, encoded
-// once for all who hear the same.
+// Encodes the messages that one group sends to other servers, in each peer's protocol version and only once for peers
+// that get the same bytes.
 import {
   asKnownBy,
   encodeHead,
@@ -23,14 +23,17 @@ export class GroupEncoder {
   readonly #appends: SharedBytes<Append>
   readonly #proposals: SharedBytes<Message>
 
-  /** `speaker`: undefined: it speaks for the group of the server's hello. */
+  /** `speaker` is undefined for the group in the server's hello. */
   constructor(speaker?: GroupAddress) {
     this.#header = speaker === undefined ? undefined : groupHeader(speaker)
     this.#appends = new SharedBytes<Append>(isSameAppend, this.#header)
     this.#proposals = new SharedBytes<Message>((a, b) => a === b, this.#header)
   }
 
-  /** Lost when the other end cannot be reached now, or knows one group only and means another. */
+  /**
+   * The message is dropped if the peer is unreachable, or if it is for an additional group and the peer's version has
+   * none.
+   */
   say(peer: Peer, message: Message): void {
     const { version } = peer
     if (this.#header !== undefined && !knowsGroups(version)) return

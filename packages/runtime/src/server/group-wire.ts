@@ -1,5 +1,5 @@
-// The wire of a further group: it has clients of its own, and shares the port of its process and the
-// links to other servers.
+// The connections of an additional group. The group has its own clients, and shares the process's port and links to
+// other servers.
 import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
 import type { Shown } from './caller.js'
 import type { Doorkeeper } from '../link/channel.js'
@@ -10,7 +10,7 @@ import type { Door } from '../tls/credentials.js'
 import { GroupEncoder } from './group-encoder.js'
 import type { HostWire, ServerRole, WireMessages } from './wire-types.js'
 
-/** What a group has of the process that hosts it. */
+/** The parts of the process's connections that a group uses. */
 export interface SharedWire {
   readonly address: string
   readonly links: readonly PeerLink[]
@@ -27,7 +27,7 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
   readonly #leave: () => void
   #closed = false
 
-  /** `leave` gives its place up. */
+  /** `leave` removes the group's binding. */
   constructor(shared: SharedWire, seat: GroupBinding<R>, leave: () => void) {
     this.#shared = shared
     this.#seat = seat
@@ -68,7 +68,7 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
     return this.#seat.clients.ask(who, message)
   }
 
-  /** Ends its clients; the links to other servers stay. */
+  /** Closes the group's client connections. The links to other servers stay open. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true

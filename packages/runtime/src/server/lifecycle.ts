@@ -1,6 +1,5 @@
-// The life of a server in this process, the same for every kind of server: it starts, may be
-// paused, leaves and stops in order; or it halts, or is killed. It ends once, whoever asks first,
-// and its store is closed last.
+// The lifecycle of a server in this process, for every role. A server starts, may be paused, leaves and stops
+// gracefully; or it halts or is killed. It stops only once, and its store is closed last.
 import { remoteFileSystem } from '../disk/remote-file-system.js'
 import type { Logger } from '../process/logger.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
@@ -13,16 +12,17 @@ export interface ServerStopped {
 
 /** A server that runs in this process. */
 export interface RunningServer {
-  /** host:port it listens on. */
+  /** The host:port that the server listens on. */
   readonly address: string
   /** The host:port that it advertises to clients and other servers. */
   readonly advertised?: string | undefined
   /**
-   * Asks the others to go on without this server, and resolves when they do, when nobody needs to,
-   * or after `withinMs`. Then `stop`: whoever ends without a word is waited for until it is missed.
+   * Asks the cluster to continue without this server. Resolves when it does, when no change is needed, or after
+   * `withinMs`. Call `stop` afterwards. A server that stops without leaving is waited for until its failure is
+   * detected.
    */
   leave(withinMs: number): Promise<void>
-  /** Orderly end: nothing new is taken, queued writes become durable, the store is closed. */
+  /** Stops gracefully: accepts no new work, makes queued writes durable, and closes the store. */
   stop(): Promise<void>
   /**
    * Settles once, after `stop` or after a halt; a halt does not wait for a disk that may never
@@ -31,44 +31,38 @@ export interface RunningServer {
   readonly stopped: Promise<ServerStopped>
 }
 
-/** A server whose process its host can play: stop it and let it go on, or kill it. */
+/** A server whose process faults can be simulated: it can be paused, resumed and killed. */
 export interface HostedServer extends RunningServer {
   /**
-   * As SIGSTOP: nothing happens until `resume`. Whoever pauses it keeps back what others send to
-   * it.
+   * Like SIGSTOP: nothing happens until `resume`. The caller must hold back the messages that others send to the
+   * server.
    */
   pause(): void
   /** As SIGCONT. */
   resume(): void
-  /**
-   * As kill -9: says nothing to anybody, and abandons its store. Resolves once nothing of it is
-   * open.
-   */
+  /** Like kill -9: notifies no one and abandons the store. Resolves once all its resources are closed. */
   crash(): Promise<void>
 }
 
-/** What a server does at each turn of its life. */
+/** The hooks that a server implements for each step of its lifecycle. */
 export interface LivingServer {
   readonly logger: Logger
-  /** Where its store is; undefined: nowhere on a disk. */
+  /** The data directory; undefined for a server in memory. */
   readonly dataDir: string | undefined
   readonly store: { close(): Promise<void>; abandon(): Promise<void> }
   /** The address that it advertises, once it has started. */
   readonly advertised?: string | undefined
-  /** Begins to listen and to take part; resolves to the address. */
+  /** Starts to listen and to take part in the cluster. Resolves to the bound address. */
   start(): Promise<string>
-  /**
-   * Tells the core to leave, which calls `left` in time; false: it has no core that anybody waits
-   * for.
-   */
+  /** Asks the core to leave; the core calls `left` later. Returns false if there is no core that others wait for. */
   leave(): boolean
   suspend(): void
   resume(): void
-  /** Ends all that could still use the store: core, timers, links. */
+  /** Stops everything that could still use the store: the core, timers and links. */
   quieten(): Promise<void>
 }
 
-/** Ends a server once, in order, and tells its host how it ended. */
+/** Stops a server exactly once, in the right order, and reports how it stopped. */
 export class ServerLife {
   readonly stopped: Promise<ServerStopped>
   readonly #server: LivingServer
@@ -81,20 +75,17 @@ export class ServerLife {
     this.stopped = new Promise((resolve) => (this.#settle = resolve))
   }
 
-  /** It has ended, or is about to. */
+  /** Whether the server has stopped or is stopping. */
   get ended(): boolean {
     return this.#ending !== undefined
   }
 
-  /** Somebody asked it to leave: a core that comes later is told so too. */
+  /** Whether the server was asked to leave. A core that is loaded later must leave too. */
   get leaving(): boolean {
     return this.#onLeft !== undefined
   }
 
-  /**
-   * Starts the server and gives it into the hands of its host. What was opened is closed when it
-   * cannot start.
-   */
+  /** Starts the server and returns its handle. If the start fails, everything that was opened is closed. */
   async begin(): Promise<HostedServer> {
     try {
       if (this.ended) throw new Error('stopped before it began')
@@ -112,7 +103,7 @@ export class ServerLife {
     this.#onLeft?.()
   }
 
-  /** Orderly end, also of a server that still begins: then `begin` rejects. */
+  /** Stops gracefully. If the server is still starting, `begin` rejects. */
   async stop(): Promise<void> {
     if (this.ended) return this.#ending
     this.#server.logger.event('stopping', {})
@@ -120,7 +111,7 @@ export class ServerLife {
     this.#settle({ exitCode: 0, reason: 'stopped' })
   }
 
-  /** Never limps on. Does not wait for the store: its disk may be what does not answer. */
+  /** Stops after a fatal error. Does not wait for the store, because its disk may be the cause. */
   halt(reason: string): void {
     if (this.ended) return
     const { logger } = this.#server
@@ -173,7 +164,7 @@ export class ServerLife {
     return (this.#ending ??= this.#endOnce(() => this.#server.store.close()))
   }
 
-  /** The store is last, when nobody can write any more. */
+  /** The store is closed last, when nothing can write to it any more. */
   async #endOnce(endStore: () => Promise<void>): Promise<void> {
     await this.#server.quieten()
     await endStore()

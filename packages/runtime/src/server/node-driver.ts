@@ -8,19 +8,22 @@ import { afterSending } from '../time/turn.js'
 
 /** A core as the driver sees it; what only some cores have is optional. */
 export interface DrivenCore<I, E> extends Core<I, E> {
-  /** There is a batch to close: give `flush` at the end of this turn. */
+  /** The core has an open batch, and needs `flush` at the end of this turn. */
   readonly wantsFlush?: boolean
-  /** There is work that nobody waits for: give `apply` once what the turn made has left. */
+  /** The core has background work, and needs `apply` after this turn's messages have been sent. */
   readonly wantsApply?: boolean
-  /** There is a capture to continue: give `capture` when there is time. */
+  /** The core has a capture in progress, and needs `capture` when there is time. */
   readonly wantsCapture?: boolean
-  /** Nothing is to be done before `wakeAt`, nor told: of one of many, which then costs nothing. */
+  /**
+   * The core is quiescent: it needs no input and no health check before `wakeAt`. With a shared timer it then costs
+   * nothing.
+   */
   readonly resting?: boolean
   /** The core has no work and relies on no lease. The driver then checks the process only when it wakes the core. */
   readonly idle?: boolean
 }
 
-// What the effects of a core carry, by their kind.
+// The payload types of a core's effects, by kind.
 type MessageOf<E> = Extract<E, { readonly kind: 'send' }> extends { readonly message: infer M } ? M : never
 type AnswerOf<E> = Extract<E, { readonly kind: 'reply' }> extends { readonly message: infer C } ? C : never
 type WriteOf<E> = Extract<E, { readonly kind: 'write' }> extends { readonly writes: readonly (infer W)[] } ? W : never
@@ -41,9 +44,8 @@ export interface NodeDriverOptions<I, E> {
   readonly clock: Clock
   readonly wire: DriverWire<E>
   /**
-   * Make `writes` durable, then call `durable` (or give the `written` input yourself), in the order
-   * of the calls (R2). `durable` does nothing when the core was replaced meanwhile: the completion
-   * is not the new one's.
+   * Makes `writes` durable, then calls `durable` (or gives the `written` input itself), in the order of the calls (R2).
+   * `durable` does nothing if the core has been replaced in the meantime.
    */
   write(token: number, writes: readonly WriteOf<E>[], durable: () => void): void
   /** Effects that are not common to all cores. */
@@ -52,14 +54,13 @@ export interface NodeDriverOptions<I, E> {
   onHalt(reason: string): void
   onEvent(name: EventName, fields: Readonly<Record<string, unknown>>): void
   /**
-   * The input that tells the core about its process, every 100 ms and first thing after a stall or
-   * a jump of a clock; undefined: nothing to tell. `sleptMs`: how late the event loop was, 0 when
-   * on time.
+   * Returns the input that reports the process's health to the core, or undefined. It is called every 100 ms, and first
+   * after a stall or a clock jump. `sleptMs` is the event loop's delay, 0 when on time.
    */
   readonly health?: (sleptMs: Millis) => I | undefined
   /**
-   * One of many in this process: it shares their timer. What is not due soon may come a tenth of a second late,
-   * and it is told about its process once a second, unless something is new.
+   * The core is one of many in this process and shares their timer. Wake-ups that are not due soon may be 100 ms late,
+   * and health is reported once a second unless something has changed.
    */
   readonly pulsed?: boolean | undefined
 }
@@ -69,7 +70,7 @@ const HEALTH_EVERY_MS = 100
 const IDLE_HEALTH_MS = 400
 /** A health check later than this was held up by a stall, not by ordinary work. */
 const STALL_MS = 100
-/** One of many is told about its process every so many pulses. */
+/** The number of pulses between health reports to a core with a shared timer. */
 const HEALTH_PULSES = 10
 /** Under load a capture still gets one piece this often. */
 const MAX_CAPTURE_INTERVAL_MS = 10
@@ -84,7 +85,7 @@ const CAPTURE = { kind: 'capture' } as const
  * broken invariant.
  */
 export class NodeDriver<I, E> {
-  /** How late the event loop was, looked at every 100 ms. */
+  /** The delays of the event loop, sampled every 100 ms. */
   readonly loopDelays = new Durations()
   readonly #options: NodeDriverOptions<I, E>
   readonly #clock: Clock
@@ -96,21 +97,21 @@ export class NodeDriver<I, E> {
   #suspended = false
   #cancelWake: (() => void) | undefined
   #wakeSetFor: Millis = Infinity
-  /** The pulse looks after this wake-up. */
+  /** The wake-up time that the shared timer is responsible for. */
   #pulseFor: Millis = Infinity
   #pulses = 0
-  /** The pulse passes by, because the core rests. */
+  /** The shared timer skips this core, because it is quiescent. */
   #resting = false
   #idle = false
   #cancelHealth: (() => void) | undefined
   #healthAt: Millis
-  /** The clock's doubt as the core knows it; a new one knows of none. */
+  /** The clock uncertainty that was last reported to the core; 0 for a new core. */
   #doubtTold: Millis = 0
   #turnEndSet = false
   #applySet = false
   #inputsThisTurn = 0
   #capturedAt: Millis = -Infinity
-  /** Completions of writes begun by a replaced core are not the new one's. */
+  /** Distinguishes the write completions of a replaced core from those of the current one. */
   #generation = 0
 
   constructor(options: NodeDriverOptions<I, E>) {
@@ -124,7 +125,7 @@ export class NodeDriver<I, E> {
     this.#afterStep()
   }
 
-  /** Of one of many: the timer that they share has run. */
+  /** Called when the shared timer fires. */
   onPulse(): void {
     if (this.#suspended) return
     this.#pulses++
@@ -134,7 +135,7 @@ export class NodeDriver<I, E> {
     if (core !== undefined && this.#clock.now() >= core.wakeAt) this.input(TICK as I)
   }
 
-  /** Somebody wants to know more than a core that is one of many is told by itself. */
+  /** Runs a health check now, for a caller that needs fresher data than the shared timer provides. */
   lookNow(): void {
     if ((this.#options.pulsed === true || this.#idle) && !this.#suspended && !this.#stepping) this.#checkHealth()
   }
@@ -143,22 +144,18 @@ export class NodeDriver<I, E> {
   input(input: I): void {
     if (this.#stopped || this.#core === undefined) return
     this.#inputsThisTurn++
-    // Nobody looked at the clock meanwhile, so nobody was late.
+    // No health check was due while the core was quiescent, so that time is not a stall.
     if (this.#resting) this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
     if (this.#stepping || this.#suspended) {
       this.#queue.push(input)
       return
     }
-    // After a stall or a jump the core must know of it before it judges anything that waited
-    // meanwhile.
+    // The core must learn of a stall or a clock jump before it processes any input that waited in the meantime.
     if (this.#options.health !== undefined && this.#hasNews()) this.#checkHealth()
     this.#run(input)
   }
 
-  /**
-   * The core from now on; undefined: none yet (it is being loaded), and inputs are dropped like
-   * lost messages.
-   */
+  /** Sets the core. With undefined, as while a core is being loaded, inputs are dropped like lost messages. */
   replaceCore(core: DrivenCore<I, E> | undefined): void {
     this.#core = core
     this.#doubtTold = 0
@@ -177,8 +174,8 @@ export class NodeDriver<I, E> {
   }
 
   /**
-   * The core gets nothing until `resume`, as if its process were stopped by SIGSTOP: timers pass
-   * by, inputs wait. Whoever suspends it bounds what comes in meanwhile.
+   * The core gets no input until `resume`, as under SIGSTOP: timers are skipped and inputs are queued. The caller must
+   * bound the inputs in the meantime.
    */
   suspend(): void {
     this.#suspended = true
@@ -216,7 +213,7 @@ export class NodeDriver<I, E> {
     const queue = this.#queue
     const generation = this.#generation
     this.#queue = []
-    // What was meant for a replaced core is dropped with it.
+    // Inputs for a replaced core are dropped.
     for (let i = 0; i < queue.length && generation === this.#generation; i++) this.#step(queue[i]!)
   }
 
@@ -279,7 +276,7 @@ export class NodeDriver<I, E> {
     this.#applySet = false
     const core = this.#core
     if (core === undefined || this.#stopped || this.#suspended) return
-    // A write that ended in this turn lets something leave: that goes first.
+    // A write that completed in this turn may release messages, which are sent first.
     if (core.wantsFlush !== true && core.wantsApply === true) this.#run(APPLY as I)
     else this.#afterStep()
   }
@@ -301,7 +298,7 @@ export class NodeDriver<I, E> {
     this.#afterStep()
   }
 
-  // One timer: a wake-up that moved to a later time costs nothing until the old time comes.
+  // Keeps a single timer. Postponing the wake-up costs nothing until the old time is reached.
   #armWake(at: Millis): void {
     if (
       this.#options.pulsed === true &&
@@ -361,7 +358,7 @@ export class NodeDriver<I, E> {
     if (!this.#stopped && !this.#idle) this.#armHealth()
   }
 
-  /** The clocks are compared with each input: it may be the first after a sleep of the machine. */
+  /** The clocks are compared for each input, because it may be the first after the host was suspended. */
   #hasNews(): boolean {
     const latest = latestOf(this.#clock)
     const doubt = this.#clock.doubtMs ?? 0
@@ -375,7 +372,7 @@ export class NodeDriver<I, E> {
     const late = now - this.#healthAt
     this.loopDelays.add(Math.max(0, late))
     this.#healthAt = now + HEALTH_EVERY_MS
-    // Timers do not count what the machine has slept.
+    // Timers do not count the time during which the host was suspended.
     if (late > STALL_MS) this.#wakeSetFor = Infinity
     const input = this.#options.health?.(late > STALL_MS ? late : 0)
     if (input !== undefined && this.#core !== undefined) this.#run(input)

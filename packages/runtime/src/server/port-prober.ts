@@ -1,17 +1,17 @@
-// Tells when a server's process has ended: its links are gone, and the address refuses where somebody
-// listened before. An address that never answered from here says nothing.
+// Detects that a server's process has exited: its links are closed, and an address that accepted connections before now
+// refuses them. An address that was never reachable from here proves nothing.
 import type { NodeId, ServerStore } from '@coppice/protocol'
 import type { Knock } from '../websocket/probe-port.js'
 import { setTimeout } from '../time/timers.js'
 
-/** A process that ends closes its connections one after the other, its listening one perhaps last. */
+/** An exiting process closes its sockets one by one, possibly the listening one last. */
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 
 export class PortProber {
   readonly #knock: (address: string) => Promise<Knock>
   readonly #onGone: (server: ServerStore) => void
   readonly #isLinked: (id: NodeId) => boolean
-  /** Where a server was found, by its id. */
+  /** For each server, the address at which it accepted a connection. */
   readonly #openAt = new Map<NodeId, string>()
 
   constructor(
@@ -24,14 +24,14 @@ export class PortProber {
     this.#onGone = onGone
   }
 
-  /** There is a link to this server, which says where others reach it. */
+  /** Called when a link to the server has opened, with the address that the server advertises. */
   async onLinked(id: NodeId, address: string | undefined): Promise<void> {
     if (address === undefined || this.#openAt.get(id) === address) return
     this.#openAt.delete(id)
     if ((await this.#knock(address)) === 'open') this.#openAt.set(id, address)
   }
 
-  /** A link to it has ended. */
+  /** Called when a link to the server has closed. */
   async onUnlinked({ id, storeId }: ServerStore): Promise<void> {
     const address = this.#openAt.get(id)
     if (address === undefined) return

@@ -1,6 +1,5 @@
-// The address under which others reach a server that listens on all interfaces: the one from which
-// it would speak to them. The kernel says which that is when a datagram socket is connected;
-// nothing is sent.
+// Finds the address to advertise for a server that listens on all interfaces: the source address of its route to the
+// other servers. Connecting a datagram socket yields that address without sending a packet.
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
@@ -11,8 +10,8 @@ const TIMEOUT_MS = 10_000
 const PAUSE_MS = 500
 
 /**
- * `bound`, or for a server that is bound to all interfaces its address on the way to one of
- * `others`. Rejects with a StartupError that names the flag when nothing tells.
+ * Returns `bound`, or for a wildcard address the source address of the route to one of `others`. Rejects with a
+ * StartupError that names the flag if there is no such route.
  */
 export async function reachableAddress(bound: string, others: readonly string[]): Promise<string> {
   const at = parseHostPort(bound)
@@ -31,7 +30,7 @@ export async function reachableAddress(bound: string, others: readonly string[])
       const own = await addressTowards(host, theirs)
       if (own !== undefined) return textOfHostPort({ host: own, port })
     }
-    // A machine that has just started may not have its network yet.
+    // A host that has just booted may not have its network yet.
     if (monotonicMs() > deadline) throw unknown(bound, `there is no route to ${others.join(', ')}`)
     await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))
   }
@@ -42,14 +41,14 @@ function unknown(bound: string, why: string): StartupError {
   return new StartupError('ADDRESS_UNUSABLE', `${what}; name it with --advertise HOST:PORT`)
 }
 
-/** From which address this machine speaks to `host`; undefined: it cannot. */
+/** The source address of the route to `host`, or undefined if there is no route. */
 async function addressTowards(host: string, port: number): Promise<string | undefined> {
   for (const type of ['udp4', 'udp6'] as const) {
     const own = await new Promise<string | undefined>((resolve) => {
       const socket = createSocket(type)
       const end = (address: string | undefined): void => {
         socket.removeAllListeners()
-        // What a late answer of the resolver says is nobody's business any more.
+        // A late error from the resolver no longer matters.
         socket.on('error', () => undefined)
         socket.close()
         resolve(address)
@@ -63,7 +62,7 @@ async function addressTowards(host: string, port: number): Promise<string | unde
   return undefined
 }
 
-/** Addresses of this machine that others may know, IPv4 first if there is one. */
+/** The external addresses of this host: those of IPv4 if there are any. */
 function ownAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
   const outward = all.filter((each) => !each.internal && !each.address.startsWith('fe80'))

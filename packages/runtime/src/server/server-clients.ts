@@ -1,4 +1,4 @@
-// The clients of one server: who each of them is to the core (PROTOCOL 10), and what they share.
+// The client connections of one server: their identities for the core (PROTOCOL 10) and the limits that they share.
 import {
   asKnownBy,
   encodeHead,
@@ -24,7 +24,7 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 import { TokenShares } from './token-shares.js'
 import type { InboundRole, ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
-/** Whoever asks without a connection of its own waits so long for an answer. */
+/** The timeout of a request that has no link of its own. */
 const VISIT_MS = 5_000
 
 const REFUSALS: ReadonlySet<Message['kind']> = new Set(['denied', 'refused', 'watchEnd'])
@@ -35,9 +35,9 @@ export class ServerClients<R extends ServerRole> {
   readonly #links = new Map<ConnectionId, Link>()
   readonly #observers = new Map<ConnectionId, ClientObserver>()
   readonly #shares = new TokenShares()
-  /** Those who must show a token, and were not served yet: it may be none. */
+  /** Connections that need a token and have not been served yet, so that their token may be invalid. */
   readonly #guests = new Set<ConnectionId>()
-  /** Those who ask once, without a link: by HTTP. */
+  /** The callbacks of single requests without a link, such as those over HTTP. */
   readonly #visitors = new Map<ConnectionId, (answer: WireMessages[R]['answer']) => void>()
   #door: Door
   #nextConnection = 1
@@ -48,7 +48,7 @@ export class ServerClients<R extends ServerRole> {
     this.#door = door
   }
 
-  /** Why there is no place for one more client that says this. */
+  /** The reason why a client with this hello exceeds a limit, or undefined. */
   refuse({ token }: Hello): Refusal | undefined {
     const reason = token === '' || this.#door === 'open' ? undefined : this.#shares.problem(tokenHash(token))
     return reason === undefined ? undefined : { code: 'OVERLOADED', reason }
@@ -66,7 +66,7 @@ export class ServerClients<R extends ServerRole> {
     if (observer !== undefined) this.#observers.set(connection, observer)
     if (caller.kind === 'token') this.#guests.add(connection)
     else this.#admit(connection)
-    // Of whom nobody asks anything, nothing is said.
+    // Without authentication, the core needs no identity.
     if (this.#door !== 'open') handlers.onCaller(connection, caller)
     return {
       onMessage: (message: Message) => {
@@ -85,7 +85,7 @@ export class ServerClients<R extends ServerRole> {
     }
   }
 
-  /** Asks the server one thing as this client would. Rejects when it does not answer. */
+  /** Sends one request to the server with a client's credentials. Rejects on a timeout. */
   async ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
     const connection = this.#nextConnection++
     if (this.#door !== 'open') this.#handlers.onCaller(connection, callerWho(who, this.#door))
@@ -104,7 +104,7 @@ export class ServerClients<R extends ServerRole> {
     }
   }
 
-  /** Answers a client; dropped when it is gone. */
+  /** Sends a reply to a client. The reply is dropped if the client has disconnected. */
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
     const link = this.#links.get(connection)
     if (link === undefined) return this.#visitors.get(connection)?.(message)
@@ -113,12 +113,12 @@ export class ServerClients<R extends ServerRole> {
     const known = asKnownBy(message as Message, link.version)
     if (known === undefined) return
     const tail = tailOf(known)
-    // Many watchers are told of one large change: it is sent from where it lies.
+    // A large change may go to many watchers, so its bytes are sent without a copy.
     if (tail === undefined || tail.length <= FRAGMENT_BYTES) link.sendBytes(encodeMessage(known, nodeText))
     else link.sendBytes(encodeHead(known as BulkMessage, nodeText), tail)
   }
 
-  /** A client is answered: unless that is a refusal, its token is good. */
+  /** Any reply other than a refusal shows that the client's token is valid. */
   #tells(connection: ConnectionId, { kind }: WireMessages[R]['answer']): void {
     if (this.#guests.size === 0 || REFUSALS.has(kind) || !this.#guests.delete(connection)) return
     this.#admit(connection)
@@ -129,7 +129,7 @@ export class ServerClients<R extends ServerRole> {
     this.#observers.get(connection)?.onServed()
   }
 
-  /** Connections stay, but for plain ones when the door closes. */
+  /** Applies a new authentication mode. Connections stay open, except plain ones when TLS becomes mandatory. */
   onDoor(door: Door, tlsOnly: string): void {
     this.#door = door
     if (door === 'closed')

@@ -27,9 +27,7 @@ import { GroupEncoder } from './group-encoder.js'
 import type { GroupOnWire, HostWire, InboundRole, ServerRole, ServerWireOptions, WireMessages } from './wire-types.js'
 import { ANY_CONFIG_SERVER } from '../http/relay-path.js'
 
-/**
- * All connections of one server process. What cannot be sent now is dropped, as a network would.
- */
+/** All connections of one server process. A message that cannot be sent now is dropped, as on a lossy network. */
 export class ServerWire<R extends ServerRole> implements HostWire<R> {
   readonly #options: ServerWireOptions<R>
   readonly #transport: Transport
@@ -45,7 +43,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   #door: Door
   readonly #forgetDoor: (() => void) | undefined
   readonly #voice = new GroupEncoder()
-  /** Who looks whether replica servers are still there. */
+  /** Detects replica processes that have exited. */
   readonly #doors: PortProber | undefined
 
   constructor(options: ServerWireOptions<R>) {
@@ -63,8 +61,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   }
 
   /**
-   * Begins to accept connections; answers the bound host:port. Rejects with a StartupError naming a
-   * port that is taken.
+   * Starts to accept connections, and returns the bound host:port. Rejects with a StartupError if the port is in use.
    */
   async listen(): Promise<string> {
     this.#listener = await this.#transport.listen(
@@ -77,7 +74,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return this.#listener.address
   }
 
-  /** The wire of a further group that this process hosts from now on. Throws when it does so already. */
+  /** Adds an additional group to this process, and returns its connections. Throws if the group is already hosted. */
   join(group: GroupOnWire<R>): HostWire<R> {
     const seat = this.#seatOf(group)
     this.#seats.add(seat)
@@ -104,7 +101,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     )
   }
 
-  /** Where a server can be reached from now on; `dial`: connect now. */
+  /** Records an address of a server. With `dial`, connects immediately. */
   setAddress(id: NodeId, address: string, dial = false): void {
     if (id === this.#options.id || this.#closed) return
     const peer = this.#peer(id)
@@ -119,32 +116,32 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     this.#say(to, message as Message, this.#voice)
   }
 
-  /** The servers that this one speaks with, or would like to. */
+  /** The servers to which this one is connected, or tries to connect. */
   get links(): readonly PeerLink[] {
     return [...this.#peers.values()].map((peer) => peer.state)
   }
 
-  /** Whom it admits. */
+  /** The authentication mode. */
   get door(): Door {
     return this.#door
   }
 
-  /** The certificate that it shows; undefined: none. */
+  /** The validity period of the server's certificate; undefined without one. */
   get certificate(): Doorkeeper['certificate'] {
     return this.#transport.doorkeeper?.certificate
   }
 
-  /** Asks this server one thing as a client that has shown this. Rejects when it does not answer. */
+  /** Sends one request to this server with a client's credentials. Rejects on a timeout. */
   ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
     return this.#first.clients.ask(who, message)
   }
 
-  /** Answers a client; dropped when it is gone. */
+  /** Sends a reply to a client. The reply is dropped if the client has disconnected. */
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
     this.#first.clients.reply(connection, message)
   }
 
-  /** Ends all connections in order and stops listening. */
+  /** Closes all connections gracefully and stops listening. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
@@ -173,7 +170,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return { group, storeId, handlers, requests, clients: new ServerClients(handlers, logger, this.#door) }
   }
 
-  /** To a client it is a server of the client's group. */
+  /** A client gets the hello of the group that it asked for. */
   #hello(theirs?: Hello): Hello {
     const { role, id, clusterId } = this.#options
     const { group, storeId } = (theirs?.role === 'client' ? this.#seats.of(theirs.group) : undefined) ?? this.#first
@@ -255,8 +252,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       onMessage: (_, message, speaker) => role!.onMessage(message, speaker),
       onClose: (_, reason, refusal) => {
         this.#strangers.delete(link)
-        // Before the hello nobody knows the connection; a bad first frame or a refusal is worth a
-        // line.
+        // No handler knows a connection before its hello, so log a bad first frame or a refusal here.
         if (role === undefined) this.#noteRefused(from, reason, refusal)
         else role.onClose(reason)
       },
@@ -292,7 +288,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return reason === undefined ? this.#clientsOf(theirs).refuse(theirs) : { code: 'OVERLOADED', reason }
   }
 
-  /** In a closed cluster a server is who its certificate says (PROTOCOL 10). */
+  /** In a secured cluster, a server must prove its identity with a certificate (PROTOCOL 10). */
   #refuseUnproved(link: Link, theirs: Hello): Refusal | undefined {
     if (this.#door !== 'closed' || link.peer !== undefined) return undefined
     return {
@@ -313,7 +309,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   #refuseServer(theirs: Hello): Refusal | undefined {
     if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must send its id' }
-    // Two processes under one name; the newcomer must not be taken for this one.
+    // Another process has this server's id, and must not be mistaken for it.
     if (theirs.id === this.#options.id)
       return { code: 'WRONG_SERVER', reason: `${theirs.id} is the name of this server` }
     const reason = this.#options.refuseStore?.({ id: theirs.id, storeId: theirs.storeId })

@@ -1,11 +1,10 @@
-// What all clients with one token may take of a server together: connections, and bytes that wait
-// for them. One program that runs wild leaves room for the others; the bounds are far above what a
-// program needs.
+// Limits the connections and queued bytes of all clients that share one access token, so that a runaway program leaves
+// capacity for the others. The limits are far above normal use.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import { accepted } from '../process/open-files.js'
 import { clientBudget, SendBudget } from '../link/send-budget.js'
 
-/** Of the connections that clients get, and of the bytes that may wait for them. */
+/** One token's fraction of the client connections, and of the bytes that may be queued. */
 const CONNECTIONS_PART = 3 / 4
 const BYTES_PART = 1 / 2
 
@@ -17,7 +16,7 @@ interface Share {
 export class TokenShares {
   readonly #byHash = new Map<string, Share>()
 
-  /** Why one more client with this token has no place. */
+  /** The reason why another client with this token exceeds the limit, or undefined. */
   problem(hash: string): string | undefined {
     const { connections = 0 } = this.#byHash.get(hash) ?? {}
     const most = Math.floor(accepted.limits.clients * CONNECTIONS_PART)
@@ -26,7 +25,7 @@ export class TokenShares {
       : `clients with this token have ${most} connections; the remaining connections are reserved for other tokens`
   }
 
-  /** A client has come; answers the bound that it shares. */
+  /** Counts a new client, and returns the send budget of its token. */
   enter(hash: string): SendBudget {
     let share = this.#byHash.get(hash)
     if (share === undefined) {

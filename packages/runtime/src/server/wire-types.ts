@@ -1,4 +1,4 @@
-// What a server process says about itself to its wire, and what the wire gives to the process.
+// The interfaces between a server process and its connections.
 import type {
   Caller,
   ClientToConfig,
@@ -27,10 +27,7 @@ import type { Logger } from '../process/logger.js'
 import type { PeerLink } from '../link/peer.js'
 import type { Door } from '../tls/credentials.js'
 
-/**
- * The messages of a server's role: what it hears from servers and clients, and what it says to
- * them.
- */
+/** For each server role, the messages that it receives from and sends to servers and clients. */
 export interface WireMessages {
   readonly config: { hears: ToConfigServer; says: FromConfigServer; client: ClientToConfig; answer: ConfigToClient }
   readonly replica: {
@@ -43,54 +40,56 @@ export interface WireMessages {
 /** Kinds of servers. */
 export type ServerRole = keyof WireMessages
 
-/** Who is told of what comes in. */
+/** The handlers of incoming messages and connection events. */
 export interface WireHandlers<R extends ServerRole> {
   onMessage(from: Sender, message: WireMessages[R]['hears']): void
   onClient(connection: ConnectionId, message: WireMessages[R]['client'], version: number): void
-  /** Who a client is, before its first message, and again when that changes. Not said of anybody. */
+  /**
+   * Reports a client's identity before its first message, and again when it changes. Not called without authentication.
+   */
   onCaller(connection: ConnectionId, caller: Caller): void
-  /** Once per connection that has spoken; nothing comes from it afterwards. */
+  /** Called once when a client's connection has closed. No message from it follows. */
   onClientGone(connection: ConnectionId): void
   /** Creates the observer that audits a new client connection. */
   observe?(client: ObservedClient): ClientObserver
   /**
-   * The links to a replica server have ended, and its address refuses, where it answered before. Without it
-   * nobody looks.
+   * Called when the links to a replica have closed and its address, which was reachable before, refuses connections.
+   * Without this handler, no address is probed.
    */
   onServerGone?(server: ServerStore): void
 }
 
-/** What an accepted connection turned out to be. */
+/** The handlers of an accepted connection, chosen by the role in its hello. */
 export interface InboundRole {
   onMessage(message: Message, speaker: GroupAddress | undefined): void
   onClose(reason: string): void
 }
 
-/** What a host needs of the wire that it is on. */
+/** The connections of a server, as its shell uses them. */
 export interface HostWire<R extends ServerRole> {
-  /** Begins to accept connections; answers the bound host:port. */
+  /** Starts to accept connections, and returns the bound host:port. */
   listen(): Promise<string>
-  /** Where a server can be reached from now on; `dial`: connect now. */
+  /** Records an address of a server. With `dial`, connects immediately. */
   setAddress(id: NodeId, address: string, dial?: boolean): void
   /** Sends to another server; lost when it cannot be reached now. */
   send(to: NodeId, message: WireMessages[R]['says']): void
-  /** Answers a client; dropped when it is gone. */
+  /** Sends a reply to a client. The reply is dropped if the client has disconnected. */
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void
-  /** Asks this server one thing as a client that has shown this. Rejects when it does not answer. */
+  /** Sends one request to this server with a client's credentials. Rejects on a timeout. */
   ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']>
-  /** The servers that this one speaks with, or would like to. */
+  /** The servers to which this one is connected, or tries to connect. */
   readonly links: readonly PeerLink[]
-  /** Whom it admits. */
+  /** The authentication mode. */
   readonly door: Door
-  /** The certificate that it shows; undefined: none. */
+  /** The validity period of the server's certificate; undefined without one. */
   readonly certificate: Doorkeeper['certificate']
   close(): Promise<void>
 }
 
-/** What a group brings to the wire of its process. */
+/** The identity and the handlers of one group in a process. */
 export interface GroupOnWire<R extends ServerRole> {
   readonly storeId: StoreId
-  /** A config server serves all groups; it says the default one. */
+  /** A config server serves all groups, and gives the default group here. */
   readonly group: GroupName
   readonly handlers: WireHandlers<R>
   /** Answers HTTP requests that come to its port. */
@@ -98,22 +97,22 @@ export interface GroupOnWire<R extends ServerRole> {
   readonly logger: Logger
 }
 
-/** Who a server is to those it talks to. */
+/** The identity that a server presents to others, and how it listens. */
 export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> {
   readonly role: R
   readonly id: NodeId
   /** host:port; port 0 takes a free one. */
   readonly listen: string
-  /** Where others reach this server; undefined: it is not known yet. */
+  /** The address that this server advertises; undefined while it is not known. */
   readonly address?: () => string | undefined
   /** '' while unknown: then any cluster's peers are accepted. */
   readonly clusterId: () => ClusterId
   /**
-   * Why this store may not speak under this id, or undefined. Without it every store may; the core
-   * sees each sender's storeId.
+   * Returns why this store may not connect under this id, or undefined. By default every store may; the core sees each
+   * sender's storeId.
    */
   readonly refuseStore?: (peer: ServerStore) => string | undefined
-  /** Highest version of the protocol that this server speaks. Default: the newest. */
+  /** The highest protocol version that this server supports. Default: the newest. */
   readonly speaks?: number | undefined
   /** Default: WebSockets over TCP. */
   readonly transport?: Transport | undefined

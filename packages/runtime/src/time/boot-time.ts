@@ -1,17 +1,16 @@
-// Clocks that run on while no process of ours does, so that a restarted server knows how long ago
-// something was, at the least. Two readings of one boot are compared by clocks that nobody sets;
-// across boots only the wall clock is left.
+// Clocks that keep running while no Coppice process does, so that a restarted server has a lower bound for the age of
+// an event. Two readings of one boot are compared by monotonic clocks; across boots only the wall clock is available.
 import { readFileSync } from 'node:fs'
 import type { Millis } from '@coppice/protocol'
 import { bootMs, wallMs } from './timers.js'
 
-/** One look at the clocks of this machine; it can be written down. */
+/** One reading of this host's clocks, which can be stored. */
 export interface MachineTime {
   /** Names the boot; '' where the system does not. */
   readonly boot: string
   /**
-   * Since the machine started: without its sleep, and with it where the system tells. A container
-   * may be told of its own start.
+   * The time since boot, without suspension, and with it where the system reports that. In a container, it may count
+   * from the container's start.
    */
   readonly awakeMs: Millis
   readonly bootMs: Millis
@@ -21,17 +20,14 @@ export interface MachineTime {
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 let boot: string | undefined
 
-/** The clocks of this machine now. */
+/** Reads this host's clocks. */
 export function machineTime(): MachineTime {
   boot ??= readBoot()
   const awakeMs = Number(process.hrtime.bigint() / 1_000_000n)
   return { boot, awakeMs, bootMs: Math.floor(bootMs?.() ?? awakeMs), wallMs: wallMs() }
 }
 
-/**
- * How long `before` was before `after`, at the least. A clock that was set back vouches for
- * nothing.
- */
+/** A lower bound for the time from `before` to `after`. A clock that was set back proves nothing. */
 export function msBetween(before: MachineTime, after: MachineTime): Millis {
   if (before.boot === '' || before.boot !== after.boot) return Math.max(0, after.wallMs - before.wallMs)
   return Math.max(0, after.awakeMs - before.awakeMs, after.bootMs - before.bootMs)
