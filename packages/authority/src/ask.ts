@@ -1,5 +1,4 @@
-// Asks a server something over HTTPS. What is said goes to nobody but a server whose certificate is
-// believed: to one without TLS nothing is said at all.
+// Sends a request to a server over HTTPS. Nothing is sent unless the server has a trusted certificate.
 import { request } from 'node:http'
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
@@ -16,15 +15,15 @@ import {
 import type { z } from 'zod'
 import { refusalSchema } from './messages.js'
 
-/** A server that has not answered by then is given up; it may have to ask others first. */
+/** The timeout of a request. The server may have to ask other servers first. */
 const TIMEOUT_MS = 30_000
 const PAUSE_MS = 500
-/** Secrets and the CA's key are said there: another server's certificate is not enough. */
+/** Requests to these paths carry secrets or the CA's key, so they require a config server's certificate. */
 const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority', '/client-certificate']
 
-/** What a server has answered in place of what was asked for. */
+/** An error response from a server. */
 class Refused extends Error {
-  /** Of HTTP: from 500 on another server may do it, or this one later. */
+  /** The HTTP status. From 500 on, another server or a later attempt may succeed. */
   readonly status: number
   constructor(status: number, message: string) {
     super(message)
@@ -32,10 +31,10 @@ class Refused extends Error {
   }
 }
 
-/** A server was asked, and nobody knows what it has done. */
+/** A request was sent, and its outcome is unknown. */
 class Unanswered extends Error {}
 
-/** Rejects in words that name the server. */
+/** Sends a JSON request. Rejects with an error that names the server. */
 export async function askServer<T extends z.ZodType>(
   address: string,
   trust: Trust,
@@ -64,8 +63,8 @@ export async function askServer<T extends z.ZodType>(
 }
 
 /**
- * Asks one server after the other until one answers, and again those that may do it later, until
- * `withinMs` are over. Rejects with the words of all.
+ * Tries the servers in turn until one succeeds, and retries temporary failures for up to `withinMs`. Rejects with the
+ * errors of all servers.
  */
 export async function askFirst<T>(
   addresses: readonly string[],

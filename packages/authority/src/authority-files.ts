@@ -1,5 +1,5 @@
-// Where a config server keeps the CA: tls/authority.key and tls/authority.crt below its data
-// directory, readable for its own user alone. A reader finds a key that fits at every moment.
+// A config server stores the CA in tls/authority.key and tls/authority.crt below its data directory, readable only by
+// its user. A reader finds a matching key at every moment.
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
@@ -7,7 +7,7 @@ import type { AuthorityTexts } from './authority-texts.js'
 
 function filesBelow(dataDir: string): Record<keyof AuthorityTexts, string> {
   const at = (name: string): string => join(dataDir, 'tls', name)
-  // Of `leftOut` one name a line.
+  // The file `leftOut` has one server id per line.
   return { key: at('authority.key'), certificates: at('authority.crt'), leftOut: at('authority.left-out') }
 }
 

@@ -1,6 +1,6 @@
-// What a CA consists of, and how one follows another. While it is being replaced there are three
-// certificates: the new CA signed by the old one, the old one, and the new one signed by itself.
-// Servers show all of them, so whoever trusts either CA believes them.
+// The contents of a CA, and the steps of a CA rotation. During a rotation there are three certificates: the new CA
+// signed by the old one, the old CA, and the self-signed new CA. Servers present all of them, so a client that trusts
+// either CA accepts them.
 import type { NodeId } from '@coppice/protocol'
 import { certificatesIn, keyFor } from '@coppice/runtime'
 import { authorityCertificate, type Signer } from './certificates.js'
@@ -8,17 +8,17 @@ import type { X509Certificate } from './node-types.js'
 import { keyOfPem, newKeys, pemOfKey, publicKeyOf } from './keys.js'
 
 /**
- * As files have it and config servers hand it over: PEM. The certificate that signs stands first.
+ * A CA in PEM, as it is stored and replicated between config servers. The signing certificate is first.
  * @internal
  */
 export interface AuthorityTexts {
   readonly key: string
   readonly certificates: string
-  /** Servers that get no certificate any more, under whatever CA. */
+  /** The servers that no longer get certificates, from any CA. */
   readonly leftOut: readonly NodeId[]
 }
 
-/** A CA that was read. */
+/** A parsed CA. */
 export interface ReadAuthority {
   readonly texts: AuthorityTexts
   /** Random name of the cluster, as in the certificates of its servers. */
@@ -32,7 +32,7 @@ export interface ReadAuthority {
 
 const SUBJECT = /^O=(.+)\nCN=Coppice CA (\d+)$/
 
-/** Throws in words for what is no CA of a cluster. */
+/** Parses a CA. Throws a descriptive error if it is not the CA of a cluster. */
 export async function readAuthorityTexts({ key, certificates, leftOut }: AuthorityTexts): Promise<ReadAuthority> {
   const [own, ...others] = certificatesIn(certificates)
   const [, cluster, number] = SUBJECT.exec(own?.subject ?? '') ?? []
@@ -56,7 +56,7 @@ export async function firstAuthority(cluster: string, nowMs: number): Promise<Au
   return { key, certificates: textOf([await authorityCertificate(signer, signer, nowMs)]), leftOut: [] }
 }
 
-/** The CA that takes the place of this one, which is trusted until `withoutPredecessor`. */
+/** Creates the successor of a CA. The old CA stays trusted until `withoutPredecessor`. */
 export async function successorOf(old: ReadAuthority, nowMs: number): Promise<AuthorityTexts> {
   const { signer, key } = await newSigner(old.cluster, Math.floor(old.rank / 2) + 1)
   const crossed = await authorityCertificate(signer, old.signer, nowMs)

@@ -1,5 +1,4 @@
-// The CA of a cluster, as one config server has it. Config servers hand it to each other; the one
-// with the newest wins.
+// A config server's copy of the cluster's CA. Config servers replicate it to each other, and the newest one wins.
 import type { NodeId } from '@coppice/protocol'
 import { textOfCertificateName, wallMs, type CertificateName } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
@@ -9,7 +8,7 @@ import { clientCertificate, leafCertificate } from './certificates.js'
 import type { X509Certificate } from './node-types.js'
 import { publicKeyIn } from './request.js'
 
-/** Whose certificate is made: the cluster's name is the authority's own. */
+/** The server that a certificate is issued to. The authority adds the cluster's name. */
 export type ServerName = Pick<CertificateName, 'role' | 'id'>
 
 /** The CA of a cluster: issues the certificates of its servers. */
@@ -25,8 +24,7 @@ export class Authority {
   }
 
   /**
-   * Makes the CA of a new cluster; one that is in the directory already stays, so that what failed
-   * half-way may be done again.
+   * Creates the CA of a new cluster. An existing CA in the directory is kept, so an interrupted setup can be repeated.
    */
   static async create(dataDir: string, cluster: string, nowMs = wallMs): Promise<Authority> {
     const authority = await Authority.open(dataDir, nowMs)
@@ -34,7 +32,10 @@ export class Authority {
     return authority
   }
 
-  /** What a config server's data directory has. It may have none yet: another one hands it over. */
+  /**
+   * Loads the CA in a config server's data directory. There may be none until it is replicated from another config
+   * server.
+   */
   static async open(dataDir: string, nowMs = wallMs): Promise<Authority> {
     const texts = readAuthority(dataDir)
     if (texts === undefined) return new Authority(dataDir, nowMs, undefined)
@@ -44,7 +45,7 @@ export class Authority {
     return new Authority(dataDir, nowMs, read)
   }
 
-  /** False: no other config server has handed it over yet. */
+  /** False until the CA has been replicated from another config server. */
   get ready(): boolean {
     return this.#read !== undefined
   }
@@ -59,7 +60,7 @@ export class Authority {
     return this.#known.roots.map(String).join('')
   }
 
-  /** @internal To hand over. */
+  /** @internal The CA, for replication. */
   get texts(): AuthorityTexts | undefined {
     return this.#read?.texts
   }
@@ -83,7 +84,7 @@ export class Authority {
     return `${leaf.toString('pem')}\n${texts.certificates}`
   }
 
-  /** @internal Whether this certificate is from a CA that is trusted; it may have ended. */
+  /** @internal Whether a trusted CA has issued this certificate, which may have expired. */
   hasIssued(certificate: X509Certificate): boolean {
     return this.#known.roots.some(
       ({ subject, publicKey }) => certificate.issuer === subject && certificate.verify(publicKey),
@@ -95,7 +96,7 @@ export class Authority {
     return this.#known.texts.leftOut.includes(id)
   }
 
-  /** @internal Takes what another config server has, if that is newer; throws for another cluster's. */
+  /** @internal Adopts another config server's CA if it is newer. Throws for the CA of another cluster. */
   async adopt(texts: AuthorityTexts): Promise<void> {
     const theirs = await readAuthorityTexts(texts)
     const mine = this.#read
@@ -114,8 +115,8 @@ export class Authority {
 }
 
 /**
- * Of two that were begun at once the same one wins everywhere; of two states of one, the one that
- * leaves out more servers.
+ * Orders CAs. Between two rotations that began at once, every server picks the same one. Between two states of one CA,
+ * the one that excludes more servers wins.
  */
 function isNewer(a: ReadAuthority, b: ReadAuthority): boolean {
   if (a.rank !== b.rank) return a.rank > b.rank

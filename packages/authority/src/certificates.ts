@@ -1,5 +1,5 @@
-// The certificates that a cluster makes for itself: those of its CA, which live ten years, and
-// those of its servers, which live 30 days and say whose they are in one URI name (PROTOCOL 10).
+// The certificates that a cluster issues. A CA is valid for ten years. A server's certificate is valid for 30 days, and
+// has its identity in one URI name (PROTOCOL 10).
 import { randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
 import { certificatesIn } from '@coppice/runtime'
@@ -22,10 +22,10 @@ import {
 const DAY_MS = 86_400_000
 const AUTHORITY_DAYS = 3_650
 const LEAF_DAYS = 30
-/** Clocks of machines differ: a certificate is valid a little before it was made. */
+/** Certificates are backdated by this much, because the clocks of hosts differ. */
 const EARLY_MS = 3_600_000
 
-/** Who signs. */
+/** The issuer of a certificate. */
 export interface Signer {
   /** Distinguished name as in its own certificate. */
   readonly subject: string
@@ -111,7 +111,7 @@ export function certificateOf(pem: string): ReadCertificate | undefined {
   }
 }
 
-/** Where the server of this certificate can be reached. */
+/** The host names and IP addresses in a certificate. */
 export function hostsIn({ subjectAltName = '' }: ReadCertificate): string[] {
   return [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,"]+)/g)].map(([, host]) => host!)
 }

@@ -1,5 +1,5 @@
-// What a machine does to become a part of a cluster: it looks whether the other end has the CA that
-// it was told of, and only then says its secret and asks for certificates.
+// Enrols a host in a cluster. The host verifies that the config server has the expected CA, and only then sends its
+// join secret and requests certificates.
 import type { ConfigServerEntry, NodeId } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
@@ -7,7 +7,7 @@ import type { ServerName } from './authority.js'
 import { joinedSchema } from './messages.js'
 import { newRequest } from './request.js'
 
-/** A cluster that has just begun, or changes its primary, is waited for. */
+/** The time to wait for a cluster that is starting or failing over. */
 const TIMEOUT_MS = 30_000
 
 /** The line that `coppice init` printed, in its parts. */
@@ -27,7 +27,7 @@ export interface NewServer {
   readonly hosts: readonly string[]
 }
 
-/** What became of it. */
+/** The result of an enrolment. */
 export interface Enrolled {
   /** Random name of the cluster, as in certificates. */
   readonly cluster: string
@@ -37,8 +37,8 @@ export interface Enrolled {
 }
 
 /**
- * Gets certificates for the servers of this machine and puts them below their data directories.
- * `dataDirOf`: the directory of a server with this name.
+ * Obtains certificates for the servers of this host, and writes them into their data directories. `dataDirOf` returns
+ * the directory of the server with an id.
  */
 export async function enrol(
   { configServers, ca, secret }: JoinLine,

@@ -1,12 +1,15 @@
-// How a config server gets the CA: it asks the others when it starts, and again until it has it. It
-// keeps the newest.
+// Replicates the CA to a config server. The server asks the others when it starts, retries until it has a CA, and keeps
+// the newest.
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import { askServer } from './ask.js'
 import type { Authority } from './authority.js'
 import type { AuthorityTexts } from './authority-texts.js'
 import { exchangedSchema } from './messages.js'
 
-/** A new config server is one of them only when the register says so. */
+/**
+ * The retry interval. The others answer a new config server only once the register lists it.
+ * 675 -
+ */
 const AGAIN_MS = 2_000
 
 export class HandOver {
@@ -40,12 +43,12 @@ export class HandOver {
       const theirs = await exchange(address, this.#credentials, null)
       if (theirs !== null) await this.#authority.adopt(theirs)
     })
-    // Who cannot be reached, or says no, is asked again.
+    // A server that is unreachable or refuses is asked again later.
     await Promise.allSettled(answers)
   }
 }
 
-/** Tells a config server of a CA, or of none; answers which one it has from now on. */
+/** Sends a CA, or none, to a config server, and returns the CA that the server has afterwards. */
 export async function exchange(
   address: string,
   credentials: Credentials,

@@ -1,4 +1,4 @@
-// HTTP with JSON both ways: one handler for each path, and refusals in words.
+// JSON over HTTP, with one handler per path and error messages for refusals.
 import { readBody, type CertificateName } from '@coppice/runtime'
 import { z } from 'zod'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from './node-types.js'
 /** Longest request, bytes: a few certificates. */
 const MAX_BODY = 100_000
 
-/** Somebody is refused, with these words. */
+/** Refuses a request with an HTTP status and a message. */
 export class Refusal extends Error {
   readonly status: number
   constructor(status: number, message: string) {
@@ -15,10 +15,10 @@ export class Refusal extends Error {
   }
 }
 
-/** Answers requests to one path. `peer`: whose certificate the other end has shown. */
+/** Handles the requests to one path. `peer` is the identity in the caller's certificate. */
 export type Answer = (body: unknown, peer: CertificateName | undefined) => Promise<object>
 
-/** An answer to requests of this form alone. */
+/** Creates a handler that validates the request body against a schema. */
 export function answering<T extends z.ZodType>(
   schema: T,
   answer: (asked: z.infer<T>, peer: CertificateName | undefined) => Promise<object>,

@@ -1,5 +1,5 @@
-// What a config server does for a machine that joins: takes one use of its secret, names its
-// servers and makes their certificates.
+// A config server's handler for a joining host: it consumes one use of the join secret, assigns ids to the host's
+// servers, and issues their certificates.
 import { createHash } from 'node:crypto'
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { tokenHash, type Door } from '@coppice/runtime'
@@ -19,7 +19,7 @@ export async function answerJoin(
   door: Door,
 ): Promise<z.infer<typeof joinedSchema>> {
   const { state } = await cluster.getGroup()
-  // The same request, sent again because its answer was lost, is the same use.
+  // A request that is repeated because its response was lost counts as the same use.
   const use = createHash('sha256')
     .update(servers.map(({ request }) => request).join())
     .digest('hex')
@@ -41,9 +41,8 @@ export async function answerJoin(
 }
 
 /**
- * The first use is the second machine's: its servers are c2 and r2. In a cluster that had servers
- * before it had certificates, names that are taken are passed over, in steps so wide that no two
- * uses meet.
+ * The first use of a secret belongs to the second host, whose servers are c2 and r2. In a cluster that had servers
+ * before it was secured, ids that are taken are skipped, in steps so large that two uses never collide.
  */
 function newName(role: AskedServer['role'], ordinal: number, state: ConfigState): NodeId {
   const { configServers, formerConfigServers, servers } = state

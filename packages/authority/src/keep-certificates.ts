@@ -1,5 +1,5 @@
-// All that one server process does about certificates: it renews its own, and answers what others
-// ask about theirs.
+// The certificate management of one server process: it renews its own certificate, and handles the requests of other
+// servers.
 import type { CertificateName, Credentials } from '@coppice/runtime'
 import type { OnRequest } from '@coppice/runtime/server'
 import { Authority } from './authority.js'
@@ -12,9 +12,9 @@ import type { ClusterClient } from './ports.js'
 import { answerRenew } from './renew-answer.js'
 import { Renewal } from './renewal.js'
 
-/** A server whose certificates are kept. */
+/** The options of `keepCertificates`. */
 export interface CertificatesOptions {
-  /** Its data directory: on config servers the CA is there. */
+  /** The server's data directory, where a config server also stores the CA. */
   readonly dataDir: string
   readonly credentials: Credentials
   readonly cluster: ClusterClient
@@ -22,20 +22,20 @@ export interface CertificatesOptions {
   readonly configServers: () => readonly string[]
   /** The host that the server advertises, which its certificate must name; undefined while that is not known. */
   readonly host?: (() => string | undefined) | undefined
-  /** Told in words what was renewed, or why not. */
+  /** Receives a message about each renewal or its failure. */
   readonly log: (words: string) => void
 }
 
-/** What runs until `close`. */
+/** The running certificate management of a server. */
 export interface KeptCertificates {
-  /** For `secureTransport`: joining, renewing, handing over the CA. */
+  /** The HTTP routes for `secureTransport`: joining, renewal and CA replication. */
   readonly requests: OnRequest
   /** Renews the certificate now if that is due, as after a change of `host`. */
   check(): void
   close(): void
 }
 
-/** Renews the certificate of a server in time, and answers what others ask about theirs. */
+/** Renews a server's certificate when it is due, and handles the certificate requests of other servers. */
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
   const { dataDir, credentials, configServers, host, log } = options
   const authority = credentials.name.role === 'config' ? await Authority.open(dataDir) : undefined
@@ -95,7 +95,7 @@ function checkReady(authority: Authority): void {
     throw new Refusal(503, 'this config server has not received the CA yet; ask another config server')
 }
 
-/** Machines in reserve have such a certificate, too: the register says who is one. */
+/** A standby config server has such a certificate too, so the register decides who is a config server. */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
   if (peer?.role !== 'config') throw new Refusal(403, 'only config servers may make this request')
   const { state } = await cluster.getGroup()

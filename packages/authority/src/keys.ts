@@ -1,7 +1,7 @@
 // Keys of certificates: P-256, in files as PKCS 8.
 import { createPrivateKey, KeyObject, webcrypto, type X509Certificate } from 'node:crypto'
 
-/** As WebCrypto wants it said for each use. */
+/** The algorithm parameters that WebCrypto requires for every operation. */
 export const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
 
 /** A new pair. */

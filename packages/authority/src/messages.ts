@@ -1,5 +1,5 @@
-// What is said over HTTPS about certificates, as JSON. Each path has a request and an answer; a
-// refusal is an `error` in words.
+// The JSON messages about certificates, sent over HTTPS. Each path has a request and a response; a refusal has an
+// `error` message.
 import { configServerSchema, nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
 
@@ -7,7 +7,7 @@ const pem = z.string().max(20_000)
 const host = z.string().min(1).max(255)
 const role = z.enum(['config', 'replica'])
 
-/** POST /join. The secret of the join line counts one use, whatever is asked for with it. */
+/** POST /join. One request counts as one use of the join secret, however many certificates it asks for. */
 export const joinSchema = z.strictObject({
   secret: z.string().max(100),
   servers: z
@@ -20,24 +20,24 @@ export const joinedSchema = z.object({
   cluster: z.string(),
   servers: z.array(z.object({ id: nodeIdSchema, chain: pem })),
   roots: pem,
-  /** Of the config server: the new ones admit others as it does. */
+  /** The config server's authentication mode, which the new servers adopt. */
   door: z.enum(['both', 'closed']),
   configServers: z.array(configServerSchema.pick({ id: true, address: true })),
 })
 
 /**
- * POST /renew. Who asks shows the certificate it has, which may have ended, and signs the new
- * request with that one's key.
+ * POST /renew. The caller sends its current certificate, which may have expired, and signs the new request with that
+ * certificate's key.
  */
 export const renewSchema = z.strictObject({ certificate: pem, request: pem, signature: z.base64().max(1_000) })
 export const renewedSchema = z.object({ chain: pem, roots: pem })
 
 const authority = z.strictObject({ key: pem, certificates: pem, leftOut: z.array(nodeIdSchema) }).nullable()
-/** POST /authority, between config servers: each tells what it has, and both keep the newer. */
+/** POST /authority, between config servers: each sends its CA, and both keep the newer one. */
 export const exchangeSchema = z.strictObject({ authority })
 export const exchangedSchema = z.object({ authority })
 
-/** POST /renew-now, by config servers: whom it reaches gets itself a new certificate. */
+/** POST /renew-now, from a config server: the receiver renews its certificate. */
 export const renewNowSchema = z.strictObject({})
 export const renewedNowSchema = z.object({ serial: z.string() })
 

@@ -1,5 +1,5 @@
-// What our declarations mention of Node. Programs may be compiled without its types: then these are
-// `any`, and nothing else is missed.
+// The Node types that our declarations mention. In a program that is compiled without Node's types, these become `any`
+// and nothing else is affected.
 
 /** @ts-ignore */
 export type { webcrypto, X509Certificate } from 'node:crypto'

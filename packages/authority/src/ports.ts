@@ -1,13 +1,13 @@
-// What this package needs of the parts around it.
+// The interfaces that this package requires from its callers.
 import type { ConfigState } from '@coppice/protocol'
 
-/** The cluster as one of its servers asks it: an `AdminClient` that shows the server's certificate. */
+/** A server's client of its own cluster: an `AdminClient` that presents the server's certificate. */
 export interface ClusterClient {
   getGroup(): Promise<{ readonly state: ConfigState }>
   readonly tokens: {
     /**
-     * Takes one use of the join secret with this hash. `use` names it, so that it counts once.
-     * `ordinal`: which one it was of all, from 1 on. `ok` false: refused, in words.
+     * Consumes one use of the join secret with this hash. `use` identifies the request, so that it counts once.
+     * `ordinal` numbers the uses from 1. If `ok` is false, `message` gives the reason.
      */
     use(
       hash: string,

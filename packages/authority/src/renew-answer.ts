@@ -1,5 +1,5 @@
-// What a config server does for a server whose certificate is to be followed by another. It may have
-// ended: a machine that was switched off for a month comes back. To have its key is what counts.
+// A config server's handler for a renewal. The old certificate may have expired, as when a host was off for a month;
+// possession of its key is what counts.
 import { verify } from 'node:crypto'
 import { nameIn } from '@coppice/runtime'
 import type { z } from 'zod'

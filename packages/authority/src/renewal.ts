@@ -8,21 +8,21 @@ import { certificateOf, namesHost } from './certificates.js'
 import { renewedSchema } from './messages.js'
 import { hostsFor, newRequest } from './request.js'
 
-/** The wall clock is looked at so often: a timer of 20 days would not see that a machine slept. */
+/** The interval at which the wall clock is checked. One timer of 20 days would miss a suspension of the host. */
 const LOOK_MS = 60_000
-/** Without a valid certificate a server is of no use. */
+/** The retry interval without a valid certificate, when the server is unusable. */
 const RETRY_MS = 2_000
 
-/** What a server is renewed with. */
+/** The options of a `Renewal`. */
 export interface RenewalOptions {
   readonly credentials: Credentials
-  /** Of a config server, which renews itself as soon as it has the CA. */
+  /** The CA of a config server, which issues its own certificate once it has the CA. */
   readonly authority?: Authority | undefined
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
   /** The host that the server advertises; undefined while that is not known. */
   readonly host?: (() => string | undefined) | undefined
-  /** Told in words what was renewed, or why not. */
+  /** Receives a message about each renewal or its failure. */
   readonly log: (words: string) => void
   readonly nowMs?: (() => number) | undefined
 }
@@ -66,7 +66,7 @@ export class Renewal {
     clearTimeout(this.#timer)
   }
 
-  /** Gets a new key and certificate now; asked for twice at once it is one. */
+  /** Obtains a new key and certificate now. Concurrent calls share one renewal. */
   renew(): Promise<void> {
     this.#underWay ??= this.#renew().finally(() => {
       this.#underWay = undefined
@@ -112,7 +112,7 @@ export class Renewal {
     }
   }
 
-  /** The certificate is shown as text: one that has ended could not be shown by TLS. */
+  /** The certificate is sent in the body, because an expired one would fail the TLS handshake. */
   async #asked(request: string): Promise<{ chain: string; roots: string }> {
     const { credentials, configServers } = this.#options
     const certificate = certificateOf(credentials.chain)!.toString()
@@ -123,7 +123,7 @@ export class Renewal {
     )
   }
 
-  /** What is the same as before is not said again. */
+  /** Logs a message unless it repeats the last one. */
   #say(words: string): void {
     if (words !== this.#said) this.#options.log(words)
     this.#said = words
@@ -135,8 +135,8 @@ function dayOf(ms: number): string {
 }
 
 /**
- * Keeps a server ready that does not run now, by another one on its machine that does: renews its
- * certificate in time and when the CA is being replaced, and closes its door with the other's.
+ * Maintains the credentials of a stopped server, using those of a running server on the same host. It renews the
+ * certificate when that is due or the CA is being rotated, and copies the authentication mode.
  */
 export async function renewIdle(
   idle: Credentials,

@@ -1,7 +1,6 @@
-// Puts a new CA in the place of a cluster's old one, in two steps with as much time between them as
-// the programs of its users need. First every server gets a certificate of the new CA, which whoever
-// trusts the old one believes, too. Then the old one is dropped. Each step begins with a look at what
-// the servers show, so it can be given again until nothing is missing.
+// Rotates a cluster's CA in two steps, with as much time between them as applications need. First, every server gets a
+// certificate from the new CA, which clients that trust the old CA accept too. Then the old CA is dropped. Each step
+// starts by reading the servers' certificates, so it can be repeated until it is complete.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, wallMs, type Credentials } from '@coppice/runtime'
 import { askServer } from './ask.js'
@@ -18,18 +17,18 @@ import { shownCertificate } from './shown-certificate.js'
 
 /** A step of a replacement. */
 export interface ReplacementStep {
-  /** `begin` goes on with a replacement that was begun, or else begins one. */
+  /** `begin` continues a rotation that is in progress, or starts one. */
   readonly do: 'begin' | 'drop-old'
   /**
-   * Servers that are gone for good, or whose key somebody else may have: they get no certificate of
-   * the new CA, and are refused once the old one is dropped.
+   * Servers that are permanently gone or whose key may have leaked. They get no certificate from the new CA, and are
+   * refused once the old CA is dropped.
    */
   readonly without?: readonly NodeId[] | undefined
 }
 
-/** How a replacement stands after a step. */
+/** The state of a rotation after a step. */
 export interface Replacement {
-  /** `sha256:…` of the CAs that servers have now, the newest last: what clients may be told. */
+  /** The `sha256:…` fingerprints of the CAs that servers have now, the newest last. Clients may use any of them. */
   readonly cas: readonly string[]
   /** Servers that have not followed yet, each with the reason. */
   readonly missing: readonly string[]
@@ -41,8 +40,8 @@ interface Server {
 }
 
 /**
- * Carries out a step. `credentials`: those of a config server. Told in words how far it is. Rejects
- * in words when nothing was changed.
+ * Carries out a step, and reports its progress in messages. `credentials` must be those of a config server. Rejects
+ * with a descriptive error if nothing was changed.
  */
 export async function replaceAuthority(
   credentials: Credentials,
@@ -83,7 +82,7 @@ function isUnderWay({ roots }: ReadAuthority): boolean {
   return roots.length > 1
 }
 
-/** All config servers must answer: one without the new CA would go on with the old one. */
+/** All config servers must answer, because one without the new CA would continue to issue from the old one. */
 async function newestOf(configServers: readonly Server[], credentials: Credentials): Promise<ReadAuthority> {
   const answers = await Promise.all(configServers.map(({ address }) => exchange(address, credentials, null)))
   const found = await Promise.all(answers.flatMap((texts) => (texts === null ? [] : [readAuthorityTexts(texts)])))
@@ -92,7 +91,7 @@ async function newestOf(configServers: readonly Server[], credentials: Credentia
   return newest
 }
 
-/** Has a server renew itself unless it shows the newest CAs; answers why it does not. */
+/** Makes a server renew unless it presents the newest CAs. Returns the reason if it still does not. */
 async function follow(
   server: Server,
   newest: AuthorityTexts,
@@ -102,7 +101,7 @@ async function follow(
   if ((await whyBehind(server, newest, credentials)) === undefined) return undefined
   try {
     await askServer(server.address, { credentials }, '/renew-now', {}, renewedNowSchema)
-    // A renewal that was under way already may have got it from the old CA.
+    // A renewal that was already in flight may have used the old CA.
     const behind = await whyBehind(server, newest, credentials)
     if (behind === undefined) tell(`${server.id} has a new certificate`)
     return behind

@@ -1,5 +1,5 @@
-// What a server sends to get a certificate: its public key, signed with the private one, which
-// never leaves its machine.
+// Certificate signing requests. A request has the server's public key and is signed with the private key, which never
+// leaves its host.
 import { hostsIn, nameOfHost, namesHost } from './certificates.js'
 import { ALGORITHM, newKeys, pemOfKey } from './keys.js'
 import type { webcrypto, X509Certificate } from './node-types.js'

@@ -1,21 +1,20 @@
-// The certificate that a server shows to whoever connects, and the CAs above it: what counts is what
-// it uses, not what its files say.
+// Reads the certificate chain that a server presents. This shows what the server uses, which may differ from its files.
 import type { X509Certificate } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { certificateFrom, fingerprintOf, secureConnect, type Trust } from '@coppice/runtime'
 
-/** What a server shows. */
+/** The certificate that a server presents. */
 export interface ShownCertificate {
   /** Serial number as hex. */
   readonly serial: string
   readonly endsMs: number
-  /** `sha256:…` of the certificates above its own, in their order. */
+  /** The `sha256:…` fingerprints of the rest of the chain, in order. */
   readonly above: readonly string[]
-  /** Those of them that are CAs to be trusted. */
+  /** The fingerprints of the self-signed CAs among them. */
   readonly cas: readonly string[]
 }
 
-/** Rejects in words for a server that cannot be reached, or whose certificate is not believed. */
+/** Rejects with a descriptive error if the server is unreachable or its certificate is not trusted. */
 export async function shownCertificate(address: string, trust: Trust): Promise<ShownCertificate> {
   const socket = await secureConnect(address, trust)
   try {

@@ -1,5 +1,5 @@
-// A running cluster in the hands of its test: clients, faults, changes of members. What a test asks
-// for goes through the clients of production.
+// A running cluster under the control of a test: clients, faults and membership changes. All requests go through the
+// production clients.
 import {
   connectAdmin,
   connectClerk,
@@ -25,17 +25,15 @@ import type { Settings } from './options.js'
 import type { Server } from './server.js'
 import { statusOf, type EmbeddedStatus } from './status.js'
 
-/** Of a clerk of an embedded cluster. */
+/** The options of a clerk of an embedded cluster. */
 export interface EmbeddedConnectOptions extends ConnectOptions {
-  /** What the client is called in partitions. Default 'client'. */
+  /** The client's name in partitions. Default 'client'. */
   readonly name?: string | undefined
 }
-/** Of a client of an embedded cluster's store. */
+/** The options of a key-value client of an embedded cluster. */
 export type EmbeddedDbOptions = DbOptions & EmbeddedConnectOptions
 
-/**
- * A server that owes an answer is passed over sooner than in production: failovers are faster, too.
- */
+/** A silent server is given up sooner than in production, because failovers are faster too. */
 const SILENCE = 250
 const CLIENT = 'client'
 /**
@@ -43,7 +41,7 @@ const CLIENT = 'client'
  * failover.
  */
 const ANSWER = '30s'
-/** The cluster's own questions; no partition cuts them off. */
+/** The name of the cluster's own admin client, which no partition affects. */
 const OPERATOR = 'operator'
 
 interface Closable {
@@ -61,7 +59,7 @@ export class EmbeddedCluster {
   readonly #clients = new Set<Closable>()
   readonly #admins = new Set<AdminClient>()
   readonly #clientNames = new Set([CLIENT])
-  /** Ends clients that are connecting when the cluster is closed. */
+  /** Aborts the clients that are still connecting when the cluster is closed. */
   readonly #ending = new AbortController()
   #closing: Promise<void> | undefined
 
@@ -72,7 +70,7 @@ export class EmbeddedCluster {
     this.#servers = servers
   }
 
-  /** Where other processes reach it. Throws CONFLICT unless it was started with `listen: true`. */
+  /** The URL at which other processes reach the cluster. Throws CONFLICT unless it was started with `listen: true`. */
   get url(): string {
     if (!this.#settings.listen)
       throw wrong('CONFLICT', 'other processes cannot reach this cluster; start it with { listen: true }')
@@ -102,14 +100,14 @@ export class EmbeddedCluster {
     return this.#client(name, more, (all, dial) => connectClerk(this.#configAddresses, all, dial))
   }
 
-  /** As kill -9: what its disk does not hold is gone. */
+  /** Like kill -9: everything that is not on the server's disk is lost. */
   async crash(id: NodeId): Promise<void> {
     await this.#server(id).crash()
   }
 
   /**
-   * Starts a server that crashed on what its disk holds. Resolves when it has loaded that; it joins
-   * the group by itself.
+   * Restarts a crashed server from its disk. Resolves when it has loaded its data; it then rejoins the group
+   * automatically.
    */
   async restart(id: NodeId): Promise<void> {
     await this.#server(id).start()
@@ -126,9 +124,8 @@ export class EmbeddedCluster {
   }
 
   /**
-   * Nothing gets from one of these sides to another any more, either way; whoever is on no side
-   * reaches all. Sides name servers, and clients by the name they were connected with. What was cut
-   * before stays cut.
+   * Blocks all traffic between the sides, in both directions. A name that is on no side reaches all of them. Sides list
+   * servers, and clients by their `name` option. Earlier partitions stay in effect.
    */
   async partition(...sides: readonly (readonly string[])[]): Promise<void> {
     this.#refuseClosed()
@@ -147,31 +144,31 @@ export class EmbeddedCluster {
   }
 
   /**
-   * Moves the group to these members, primary first. Answers the epoch; fails with CONFLICT when it
-   * cannot be.
+   * Moves the group to these members, primary first. Returns the new epoch; fails with CONFLICT if the change is not
+   * possible.
    */
   async reconfigure(to: readonly NodeId[], options?: AdminCallOptions): Promise<{ readonly epoch: Epoch }> {
     for (const id of to) this.#replica(id)
     return this.#change((admin) => admin.reconfigure(to, randomId(), options))
   }
 
-  /** Makes a member the primary. Answers the epoch; fails with CONFLICT when it cannot be. */
+  /** Makes a member the primary. Returns the new epoch; fails with CONFLICT if the change is not possible. */
   async handover(to: NodeId, options?: AdminCallOptions): Promise<{ readonly epoch: Epoch }> {
     this.#replica(to)
     return this.#change((admin) => admin.handover(to, randomId(), options))
   }
 
-  /** The first group, its servers and the config servers, as they say themselves. */
+  /** The status of the first group, its replicas and the config servers, as they report it. */
   async status(options?: AdminCallOptions): Promise<EmbeddedStatus> {
-    // Servers of further groups refuse whoever asks for the first one.
+    // The servers of additional groups refuse requests for the first group.
     const others = this.#settings.groups.slice(1).flatMap(({ replicas }) => replicas)
     const servers = this.#servers.filter(({ id }) => !others.includes(id))
     return this.#asking((admin) => statusOf(admin, servers, options))
   }
 
   /**
-   * Closes its clients and stops all servers; nothing is left open. Fails when a server stopped by
-   * itself, saying why.
+   * Closes all clients and stops all servers, leaving nothing open. Fails with the reason if a server had stopped on
+   * its own.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#closeOnce())
@@ -203,14 +200,14 @@ export class EmbeddedCluster {
       throw wrong('INVALID_ARGUMENT', `a client cannot be called ${name}: that is a server`)
     this.#clientNames.add(name)
     const { signal } = this.#ending
-    // One that cannot be listened to is refused by `open`.
+    // `open` rejects a signal that is not an AbortSignal.
     const both = typeof options.signal?.addEventListener === 'function' ? eitherOf(signal, options.signal) : undefined
     try {
       const client = await open(
         { silence: SILENCE, ...options, signal: both?.signal ?? options.signal ?? signal },
         this.#network.dialOf(name),
       )
-      // Closed in the very moment in which it was connected.
+      // The cluster was closed just as the client connected.
       if (signal.aborted) await client.close()
       else this.#clients.add(client)
       return client
@@ -228,7 +225,7 @@ export class EmbeddedCluster {
     return { epoch }
   }
 
-  /** Questions to the cluster; they end when it is closed. */
+  /** Runs admin requests, which are aborted when the cluster is closed. */
   async #asking<T>(ask: (admin: AdminClient) => Promise<T>): Promise<T> {
     this.#refuseClosed()
     const admin = connectAdmin(this.#configAddresses, { timeout: ANSWER }, this.#network.dialOf(OPERATOR))

@@ -12,10 +12,10 @@ import { MemoryStore } from './memory-store.js'
 export interface Disks {
   /** Directory of a server; undefined: in memory. */
   dirOf(id: NodeId): string | undefined
-  /** What the last process of this name left there, or a fresh store. */
+  /** Opens the store that the last process with this id left, or a new one. */
   openReplica(id: NodeId, group: GroupName): Promise<ReplicaStorage>
   openRegister(id: NodeId): Promise<RegisterStore>
-  /** Where a replica notes the log's time; undefined: beside its store. */
+  /** The place where a replica records the log's time; undefined for a file beside its store. */
   timesOf(id: NodeId): TimeNotes | undefined
 }
 

@@ -8,7 +8,7 @@ export class Gate {
   #held: (() => void)[] = []
   #heldBytes = 0
 
-  /** `maxBytes`: kept while it is shut, at the most; whoever sends more is cut off. */
+  /** `maxBytes` bounds the bytes that are held while the gate is shut. A connection that sends more is closed. */
   constructor(maxBytes = MAX_SEND_QUEUE_BYTES) {
     this.#maxBytes = maxBytes
   }
@@ -30,7 +30,7 @@ export class Gate {
     return new GuardedChannel(channel, this)
   }
 
-  /** Runs it now, or once the gate is open. False: there is no room to keep so many bytes. */
+  /** Runs `run` now, or once the gate opens. Returns false if there is no capacity to hold this many bytes. */
   pass(bytes: number, run: () => void): boolean {
     if (!this.#isShut) run()
     else {
@@ -61,7 +61,7 @@ class GuardedChannel implements Channel {
     channel.owner = {
       onOpen: () => owner.onOpen(),
       onFrame: (frame, isBinary) => {
-        // What waits must not lie in the buffer that the next read overwrites.
+        // A held frame must not be in the buffer that the next read overwrites.
         const own = gate.shuts ? frame.slice() : frame
         if (!gate.pass(own.length, () => owner.onFrame(own, isBinary))) channel.cut()
       },

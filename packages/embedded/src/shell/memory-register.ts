@@ -9,7 +9,7 @@ interface Queued {
   readonly durable: () => void
 }
 
-/** What is on the disk. */
+/** The durable contents of the register. */
 export interface RegisterContent {
   register: RecoveredRegister
 }

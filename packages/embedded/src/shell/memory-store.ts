@@ -6,7 +6,7 @@ import { afterSending } from '@coppice/runtime/server'
 import type { DiskWrite, ReplicaMeta, StoreContent, UnfinishedSnapshot } from '@coppice/replica'
 import type { HeldStore, LogSlice, RecoverySink, ReplicaStorage, SnapshotPiece } from '@coppice/replica/server'
 
-/** The event loop runs after so many bytes of recovery. */
+/** Recovery yields to the event loop after this many bytes. */
 const SLICE_BYTES = 16 * CHUNK_BYTES
 
 interface Queued {
@@ -33,7 +33,7 @@ export class MemoryStore implements ReplicaStorage {
     return this.#content.meta
   }
 
-  /** As it will be when everything queued is written, which nobody asks for before that. */
+  /** The state after all queued writes. No caller reads it before they are complete. */
   get unfinished(): UnfinishedSnapshot | undefined {
     return this.#content.unfinished
   }
@@ -76,7 +76,7 @@ export class MemoryStore implements ReplicaStorage {
 
   async recover(sink: RecoverySink, known: string | undefined): Promise<void> {
     const { snapshot, chunksBySnapshot } = this.#content
-    // Whoever was writing these is gone; what was being brought goes on.
+    // The writer of the other snapshots has crashed. An unfinished state transfer continues.
     const kept = [snapshot?.snapshotId, this.unfinished?.snapshotId]
     for (const id of chunksBySnapshot.keys()) if (!kept.includes(id)) chunksBySnapshot.delete(id)
     let bytes = 0
@@ -119,7 +119,7 @@ export class MemoryStore implements ReplicaStorage {
     const queue = this.#queue
     this.#queue = []
     for (const { token, writes } of queue) {
-      // Somebody may end it when he hears of a write.
+      // A write's completion handler may have closed the store.
       if (this.#ended) return
       try {
         for (const write of writes) this.#content.apply(owned(write))

@@ -1,19 +1,18 @@
-// The network of a cluster inside one process: who listens where, and what gets through. Partitions
-// and pauses hold frames back, as TCP does, until they are over or the heartbeat has given the
-// connection up.
+// The network of a cluster inside one process: the listeners, and which traffic passes. Partitions and pauses hold
+// frames back, as TCP does, until they end or the heartbeat closes the connection.
 import { setImmediate, type Channel, type Dial, type Listener, type Transport } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import { Gate } from './gate.js'
 import { PipeEnd, type PipeNetwork } from './pipe.js'
 
 type OnChannel = (channel: Channel, from: string) => void
-/** What a listener takes beside them. */
+/** The remaining parameters of `listen`. */
 type Others = Parameters<Transport['listen']> extends [unknown, unknown, ...infer Rest] ? Rest : never
 
 export class Network implements PipeNetwork {
   readonly #nameByAddress = new Map<string, string>()
   readonly #listeners = new Map<string, OnChannel>()
-  /** Pairs of names, either way. */
+  /** The pairs of names that are partitioned, in both directions. */
   readonly #cut = new Set<string>()
   readonly #paused = new Set<string>()
   #due: PipeEnd[] = []
@@ -21,7 +20,7 @@ export class Network implements PipeNetwork {
   readonly #gates = new Map<string, Gate>()
   #scheduled = false
 
-  /** Says where a server listens, for ever. */
+  /** Permanently assigns an address to a server. */
   name(name: string, address: string): void {
     this.#nameByAddress.set(address, name)
   }
@@ -59,7 +58,7 @@ export class Network implements PipeNetwork {
     return end
   }
 
-  /** Nothing gets from a name of one side to one of the other any more, either way. */
+  /** Blocks all traffic between names on different sides, in both directions. */
   partition(sides: readonly (readonly string[])[]): void {
     for (const [i, side] of sides.entries())
       for (const other of sides.slice(i + 1)) for (const a of side) for (const b of other) this.#cut.add(pair(a, b))
@@ -106,7 +105,7 @@ export class Network implements PipeNetwork {
       try {
         end.arrive()
       } catch (error) {
-        // A defect must not keep back what others sent; it is thrown where the process sees it.
+        // A bug must not hold up other connections, so it is rethrown asynchronously, where the process sees it.
         queueMicrotask(() => {
           throw error
         })

@@ -1,4 +1,4 @@
-// What a test says when it starts a cluster, checked once; a mistake names the field.
+// The options of an embedded cluster. They are validated once, and an error names the field.
 import {
   CoppiceError,
   DEFAULT_ELECTION,
@@ -16,17 +16,17 @@ import type { LogFields } from '@coppice/runtime/server'
 import type { MakeMachine } from '@coppice/replica/server'
 import { z } from 'zod'
 
-/** Of an embedded cluster; nothing is needed. */
+/** The options of `startEmbedded`. All are optional. */
 export interface EmbeddedOptions {
   /** Members of the group, named r1, r2, …. Default 3. */
   readonly replicas?: number | undefined
-  /** Further replicas that stand by, named after them. Default 0. */
+  /** Spare replicas, numbered after the members. Default 0. */
   readonly spares?: number | undefined
   /** Config servers, named c1, c2, …: 1, 3 or 5. Default 1. */
   readonly configServers?: number | undefined
   /**
-   * 'memory' (default): disks that end with the cluster. Else a directory with the stores of
-   * production; a later cluster goes on there.
+   * 'memory' (default): the data is discarded with the cluster. Otherwise a directory for production stores, from which
+   * a later cluster continues.
    */
   readonly storage?: string | undefined
   /** Timing of the group, over EMBEDDED_PARAMS. */
@@ -42,30 +42,30 @@ export interface EmbeddedOptions {
    */
   readonly machine?: MakeMachine | undefined
   /**
-   * Further groups by name, each with its machine and as many members: those of `bank` are bank-1, bank-2, ….
-   * A client is connected with `{ group: 'bank' }`.
+   * Additional groups by name, each with its state machine and the same number of members: those of `bank` are bank-1,
+   * bank-2, …. Connect a client with `{ group: 'bank' }`.
    */
   readonly groups?: Readonly<Record<string, MakeMachine>> | undefined
   /** Other processes reach the cluster over TCP at `cluster.url`, on 127.0.0.1. Default false. */
   readonly listen?: boolean | undefined
-  /** Hears what servers tell of themselves: the events and lines of their logs. */
+  /** Receives the events and lines that the servers log. */
   readonly onLog?: ((line: EmbeddedLogLine) => void) | undefined
-  /** @internal Highest version of the wire protocol that a server speaks, asked at each of its starts. Default: the newest. */
+  /** @internal The highest wire protocol version of a server, called at each of its starts. Default: the newest. */
   readonly speaks?: ((id: NodeId) => number) | undefined
 }
 
-/** What a server of an embedded cluster told: an event of the fixed list, or a line. */
+/** An event or a line that a server of an embedded cluster has logged. */
 export interface EmbeddedLogLine {
   readonly server: NodeId
   readonly level: 'event' | 'debug' | 'warn' | 'error'
-  /** Name of the event, or plain words. */
+  /** The name of the event, or the text of the line. */
   readonly text: string
   readonly fields: LogFields
 }
 
 /** A failover takes some 300 ms with these; with those of production, half a second. */
 export const EMBEDDED_PARAMS: Params = { ...DEFAULT_PARAMS, leaseMs: 150, renewMs: 50, failMs: 200, sealWaitMs: 20 }
-/** One config server has nobody to agree with. */
+/** The election timing for a single config server, which needs no other votes. */
 export const EMBEDDED_ELECTION: ElectionParams = {
   ...DEFAULT_ELECTION,
   heartbeatMs: 20,
@@ -73,12 +73,12 @@ export const EMBEDDED_ELECTION: ElectionParams = {
   timeoutMs: 60,
 }
 /**
- * Several have: what holds up this process holds up all of them, and must not make them change
- * their leader.
+ * The election timing for several config servers. A stall of this process stalls all of them, and must not cause a
+ * leader change.
  */
 export const EMBEDDED_ELECTION_OF_SEVERAL: ElectionParams = { ...EMBEDDED_ELECTION, heartbeatMs: 30, timeoutMs: 400 }
 
-/** What one group hosts, and where. */
+/** The state machine and the replicas of one group. */
 export interface Group {
   readonly name: GroupName
   readonly replicas: readonly NodeId[]
@@ -99,7 +99,7 @@ export interface Settings {
 }
 
 const MAX_SPARES = 15
-/** Its members are called after it. */
+/** The ids of a group's members are derived from its name. */
 const MAX_GROUP_CHARS = 60
 const count = (least: number, most: number): z.ZodOptional<z.ZodNumber> =>
   z.number().int().min(least).max(most).optional()

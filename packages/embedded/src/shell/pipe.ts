@@ -3,13 +3,13 @@
 // them back.
 import type { Channel, ChannelOwner } from '@coppice/runtime'
 
-/** What the pipes of a network ask of it. */
+/** The interface that pipes need from their network. */
 export interface PipeNetwork {
-  /** Whether anything gets from one of these to the other now. */
+  /** Whether traffic passes from one name to the other now. */
   passes(from: string, to: string): boolean
   /** Calls `end.arrive()` soon, when what was sent to it may pass. */
   schedule(end: PipeEnd): void
-  /** A connection of `from` to this address: its other end, or why there is none. */
+  /** Connects `from` to this address. Returns the other end, or undefined if the connection fails. */
   accept(from: PipeEnd, address: string): PipeEnd | undefined
 }
 
@@ -18,14 +18,14 @@ type Item =
   | { readonly kind: 'frame'; readonly frame: Uint8Array; readonly sent: (() => void) | undefined }
   | { readonly kind: 'close'; readonly code: number; readonly reason: string }
 
-/** What ws says of a connection that ended without a word. */
+/** The code that ws reports for a connection that ended without a close frame. */
 const CLOSE_ABNORMAL = 1006
 
 export class PipeEnd implements Channel {
   owner!: ChannelOwner
   /** Bytes sent that have not arrived. */
   bufferedBytes = 0
-  /** Names of the process that has this end and of the one at the other. */
+  /** The names of the processes at this end and at the other end. */
   readonly local: string
   readonly remote: string
   readonly #network: PipeNetwork
@@ -83,7 +83,7 @@ export class PipeEnd implements Channel {
     this.#closed(CLOSE_ABNORMAL, '')
   }
 
-  /** What was sent to this end and may pass arrives. */
+  /** Delivers the frames that were sent to this end and may pass. */
   arrive(): void {
     const items = this.#inbox
     this.#inbox = []
@@ -118,7 +118,7 @@ export class PipeEnd implements Channel {
         return
       }
       case 'close':
-        // Answered, so that the other end knows that nothing more comes.
+        // Confirm the close, so that the other end knows that nothing follows.
         if (this.#state === 'open') this.#give(item)
         return this.#closed(item.code, item.reason)
     }

@@ -1,9 +1,9 @@
-// Free ports of this machine for servers that listen on loopback.
+// Free ports on this host, for servers that listen on loopback.
 import { createServer, type AddressInfo } from 'node:net'
 
 const HOST = '127.0.0.1'
 
-/** So many addresses that nobody listened at a moment ago. */
+/** Returns `count` addresses that were free a moment ago. */
 export async function freeAddresses(count: number): Promise<string[]> {
   const servers = await Promise.all(Array.from({ length: count }, () => bound()))
   const addresses = servers.map((server) => `${HOST}:${(server.address() as AddressInfo).port}`)

@@ -1,8 +1,8 @@
-// One server of the cluster as its test sees it: a process that runs, stands still or is dead.
+// One server of the cluster as a test sees it: a process that is running, paused or crashed.
 import { CoppiceError, type NodeId } from '@coppice/protocol'
 import type { Network } from './network.js'
 
-/** What a running server can be made to do; replicas and config servers alike. */
+/** The controls of a running replica or config server. */
 export interface Process {
   pause(): void
   resume(): void
@@ -11,7 +11,7 @@ export interface Process {
   readonly stopped: Promise<{ readonly exitCode: 0 | 1; readonly reason: string }>
 }
 
-/** As its test left it; `crashed` also when it stopped by itself. */
+/** The state in which the test left the server. It is also `crashed` if it stopped on its own. */
 export type ServerState = 'running' | 'paused' | 'crashed'
 
 export class Server {
@@ -19,12 +19,12 @@ export class Server {
   readonly kind: 'config' | 'replica'
   readonly address: string
   state: ServerState = 'crashed'
-  /** Why it stopped by itself, which no fault of a test makes it do. */
+  /** The reason why the server stopped on its own, which no injected fault should cause. */
   failure: string | undefined
   readonly #network: Network
   readonly #launch: () => Promise<Process>
   #process: Process | undefined
-  /** What changes its state goes one after the other. */
+  /** State changes run one after the other. */
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(

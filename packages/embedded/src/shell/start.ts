@@ -16,12 +16,12 @@ import { Server, type Process } from './server.js'
 /** Longest time from the start of the servers to a primary, ms. */
 const FORM_MS = 30_000
 const MiB = 1024 * 1024
-/** In memory the log and its snapshot take what the app's own tests could use. */
+/** In memory, the log and its snapshot compete with the application's tests, so they are kept small. */
 const MEMORY_LOG = { snapshotEveryBytes: 16 * MiB, minLogBytesKept: 4 * MiB }
-/** The servers share this process's clock, which they look at ten times a second. */
+/** The servers share this process's clock, which they read ten times a second. */
 const ONE_CLOCK_ERROR_MS = 10
 
-/** The newest log lines, told when no primary comes. */
+/** The number of recent log lines in the error when no primary is elected. */
 const KEPT_LINES = 20
 
 /**
@@ -41,7 +41,7 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
     await all(servers, 'replica')
     await Promise.all(settings.groups.map(({ replicas }) => launcher.told('primaryClaimed', replicas)))
   } catch (error) {
-    // Why it could not start says more than how it ended.
+    // The reason for the failed start is more useful than an error from closing.
     await cluster.close().catch(() => undefined)
     throw error
   }
@@ -65,7 +65,7 @@ class Launcher {
   readonly #addressById: ReadonlyMap<NodeId, string>
   readonly #disks: Disks
   readonly #lines: string[] = []
-  /** Events that were told of, as `server name`, and who waits for one. */
+  /** The events that have been logged, as `server name`, and the callers that wait for one. */
   readonly #toldOf = new Set<string>()
   readonly #onTold = new Map<string, () => void>()
 
@@ -82,7 +82,7 @@ class Launcher {
     ]
   }
 
-  /** Resolves when one of these servers has told of this event. */
+  /** Resolves when one of these servers has logged this event. */
   told(name: EventName, by: readonly NodeId[]): Promise<void> {
     const awaited = by.map((id) => `${id} ${name}`)
     if (awaited.some((each) => this.#toldOf.has(each))) return Promise.resolve()
@@ -159,7 +159,7 @@ class Launcher {
     try {
       this.#settings.onLog?.(line)
     } catch (error) {
-      // A mistake of the test's is not the server's.
+      // An error in the test's callback must not stop the server.
       queueMicrotask(() => {
         throw error
       })

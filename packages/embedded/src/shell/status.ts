@@ -1,9 +1,9 @@
-// What a test can see of its cluster.
+// The status of an embedded cluster, for tests.
 import type { AdminCallOptions, AdminClient } from '@coppice/clerk'
 import { CoppiceError, type AbortSignalLike, type Epoch, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import type { Server, ServerState } from './server.js'
 
-/** A server in this process that says nothing for so long will say nothing, ms. */
+/** The timeout of a status request to a server in this process, in ms. */
 const ANSWER_MS = 500
 
 /** One server of an embedded cluster. */
@@ -11,20 +11,20 @@ export interface EmbeddedServerStatus {
   readonly id: NodeId
   readonly kind: 'config' | 'replica'
   readonly state: ServerState
-  /** Why it stopped by itself, if it did. */
+  /** The reason why the server stopped on its own, if it did. */
   readonly failure?: string
-  /** What it says of itself; undefined when it does not answer. */
+  /** The status that the server reports; undefined if it does not respond. */
   readonly said: ProcessStatus | undefined
 }
 
 /** An embedded cluster: its configuration and its servers. */
 export interface EmbeddedStatus {
-  /** Of the running configuration, as the config service knows it. */
+  /** The epoch of the running configuration, according to the config service. */
   readonly epoch: Epoch
   readonly members: readonly NodeId[]
   /** First of the members. */
   readonly primary: NodeId
-  /** Who leads the config service; '' when nobody is known to. */
+  /** The leader of the config service; '' if none is known. */
   readonly leader: NodeId | ''
   readonly servers: readonly EmbeddedServerStatus[]
 }

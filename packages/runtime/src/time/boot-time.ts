@@ -37,7 +37,7 @@ function readBoot(): string {
   try {
     return readFileSync(BOOT_ID, 'latin1').trim()
   } catch {
-    // Only Linux has it. Elsewhere the wall clock is asked.
+    // Only Linux has a boot id. Other systems use the wall clock.
     return ''
   }
 }

@@ -1,24 +1,20 @@
-// How far two clocks are apart, of which neither can be read at an exact moment: the bounds that
-// all readings leave, until a reading does not fit.
+// Tracks the offset between two clocks that cannot be read at the same instant. It keeps the bounds that all readings
+// agree on, until a reading falls outside them.
 import type { Millis } from '@coppice/protocol'
 
-/**
- * By how much one clock has moved against the other: at least, and at most; both are negative when
- * it went back.
- */
+/** The lower and upper bound of a jump of one clock against the other. Both are negative for a jump backwards. */
 export interface Jump {
   readonly least: Millis
   readonly most: Millis
 }
 
-/** One clock's distance from another. Drift between the two is told as many small jumps. */
+/** The offset of one clock from another. Drift is reported as many small jumps. */
 export class ClockDistance {
   #low: Millis = -Infinity
   #high: Millis = Infinity
 
   /**
-   * A reading says that the distance is between `low` and `high`. The answer is undefined if it can
-   * be what it was.
+   * Records that the offset is between `low` and `high`. Returns undefined if that is consistent with earlier readings.
    */
   observe(low: Millis, high: Millis): Jump | undefined {
     const before = { low: this.#low, high: this.#high }

@@ -4,12 +4,12 @@ import { MachineClock } from './host-clock.js'
 import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
 import { atEndOfTurn } from './turn.js'
 
-// Node keeps larger delays as 1 ms.
+// Node treats larger delays as 1 ms.
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
 
-/** The time that passes on this machine, and timers that do not keep the process alive. */
+/** The elapsed time on this host, and timers that do not keep the process alive. */
 export const systemClock: Required<Clock> = {
   now: () => machine.now(),
   latest: () => machine.latest(),
@@ -26,9 +26,8 @@ export const systemClock: Required<Clock> = {
 }
 
 /**
- * Keeps the process alive until the answer is called. Timers of `systemClock` do not, so whoever
- * owes a user an answer while no socket is open (a call that waits to reconnect) holds this
- * meanwhile.
+ * Keeps the process alive until the returned function is called. The timers of `systemClock` do not, so code that owes
+ * a result while no socket is open, such as a call that waits to reconnect, needs this.
  */
 export function holdProcess(): () => void {
   const timer = setInterval(() => undefined, MAX_TIMER_MS)

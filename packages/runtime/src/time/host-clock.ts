@@ -1,51 +1,51 @@
-// The time that passes on this machine, its sleep included (PROTOCOL 3, guards). The monotonic
-// clock of Linux stands still while the machine sleeps, so it is compared with the wall clock
-// whenever somebody must know how late it can be, and with the time since the machine started.
+// The elapsed time on this host, including suspension (PROTOCOL 3, guards). Linux's monotonic clock stops during
+// suspension, so it is compared with the wall clock whenever an upper bound of the time is needed, and with the time
+// since boot.
 import type { Millis } from '@coppice/protocol'
 import { ClockDistance } from './clock-offset.js'
 import { clearInterval, setInterval, type Timer } from './timers.js'
 
-/** The clocks of one machine, ms. */
+/** The clocks of one host, in ms. */
 export interface MachineClocks {
   readonly monotonic: () => Millis
   /** In whole milliseconds. */
   readonly wall: () => Millis
   /**
-   * Since the machine started, its sleep included. Undefined: the monotonic clock counts that
-   * itself, or nothing does.
+   * The time since boot, including suspension. Undefined if the monotonic clock includes suspension, or if no clock
+   * does.
    */
   readonly boot: (() => Millis) | undefined
 }
 
 /**
- * Listeners hear of a jump so soon, and for so long a wall clock that was set back meanwhile can
- * hide a sleep, ms.
+ * The polling interval in ms. Listeners learn of a jump within this time, and a wall clock that is set back within it
+ * can hide a suspension.
  */
 const LOOK_EVERY_MS = 50
-/** How exactly the time since the start is told, ms; some systems tell whole seconds. */
+/** The resolution of the time since boot, in ms. Some systems report whole seconds. */
 const BOOT_GRAIN_MS = 10
 const SECOND_MS = 1_000
 /**
- * Smaller jumps count, but listeners are not told: a wall clock that is brought to the right time
- * slowly makes them all the time.
+ * Smaller jumps are counted but not reported to listeners, because a wall clock that is being slewed makes them
+ * constantly.
  */
 const TELL_MS = 5
 
-/** Counts the time that passes, as well as the clocks of this machine can tell together. */
+/** Measures elapsed time by combining the clocks of this host. */
 export class MachineClock {
   readonly #clocks: MachineClocks
   readonly #bootGrain: Millis
   readonly #wallApart = new ClockDistance()
   readonly #bootApart = new ClockDistance()
-  /** What the machine has slept for sure, which the monotonic clock does not count. */
+  /** The certain duration of suspensions, which the monotonic clock does not count. */
   #slept: Millis = 0
   #doubt: Millis = 0
   #bootDue: Millis = -Infinity
-  /** The last comparison: what the wall clock showed, since when, and what `latest` said. */
+  /** The last comparison: the wall clock's value, since when it had that value, and the result of `latest`. */
   #wallAt: Millis = Number.NaN
   #wallSince: Millis = 0
   #latestAt: Millis = 0
-  /** A wall clock that was not seen to go says nothing by standing still. */
+  /** An unchanged wall clock proves nothing unless it has been seen to advance. */
   #wallGoes = false
   readonly #listeners = new Set<() => void>()
   #timer: Timer | undefined
@@ -56,34 +56,25 @@ export class MachineClock {
     this.#bootGrain = wholeSeconds ? SECOND_MS : BOOT_GRAIN_MS
   }
 
-  /**
-   * What has passed for sure: monotonic time, and what the machine has slept as far as it was seen.
-   */
+  /** A lower bound of the elapsed time: monotonic time plus the suspensions that were detected. */
   now(): Millis {
     return this.#clocks.monotonic() + this.#slept
   }
 
-  /**
-   * How much more than `now` says may have passed, as of the last comparison. It grows with each
-   * jump of a clock.
-   */
+  /** The time that may have elapsed in addition to `now`, as of the last comparison. It grows with each clock jump. */
   get doubtMs(): Millis {
     return this.#doubt
   }
 
   /**
-   * The latest that it can be now, to the millisecond. Each call looks for a sleep: that moves the
-   * wall clock, so while it shows the same millisecond there was none, and no other clock need be
-   * read.
+   * An upper bound of the current time, to the millisecond. Each call checks for a suspension. A suspension moves the
+   * wall clock, so no other clock is read while that shows the same millisecond.
    */
   latest(): Millis {
     return this.#wallGoes && this.#clocks.wall() === this.#wallAt ? this.#latestAt : this.#compare()
   }
 
-  /**
-   * Calls `run` soon after a clock has jumped, also when nobody asks for the time. The answer ends
-   * that.
-   */
+  /** Calls `run` soon after a clock jump, even if no one reads the time. Returns a function that unsubscribes. */
   onJump(run: () => void): () => void {
     const listener = (): void => run()
     this.#listeners.add(listener)
@@ -104,8 +95,8 @@ export class MachineClock {
     const wallAt = wall()
     let at = monotonic()
     const stepped = this.#wallApart.observe(wallAt - at, wallAt + 1 - before)
-    // Whichever way it was set, so much may have passed: a machine that was stopped from outside
-    // gets its wall clock set afterwards.
+    // A step in either direction may stand for elapsed time, because a paused virtual machine has its wall clock set
+    // afterwards.
     let passed = stepped === undefined ? 0 : Math.abs(stepped.most)
     let slept = 0
     if (boot !== undefined && (passed > 0 || at >= this.#bootDue)) {

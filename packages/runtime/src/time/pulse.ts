@@ -1,11 +1,10 @@
-// One timer for the cores of all groups that a process hosts beside its first one. What each does now and
-// then it does in the same turn as the others: then it goes to another server in one piece, and a config
-// leader confirms all their leases by one round.
+// One timer for the cores of all additional groups of a process. Their periodic work happens in the same turn, so their
+// messages to a server leave together and the config leader confirms all their leases in one round.
 import { clearInterval, setInterval, type Timer } from './timers.js'
 
-/** How often it looks at them. */
+/** The interval of the shared timer. */
 const PULSE_MS = 100
-/** What is due sooner does not wait for a pulse. */
+/** A wake-up that is due sooner than this does not wait for the shared timer. */
 export const PULSED_FROM_MS = 50
 
 export interface Pulsed {

@@ -1,12 +1,12 @@
-// The timers and clocks of this process, taken when this module is loaded. An app's tests may fake
-// Node's own later; links, elections and leases must go on.
+// The timers and clocks of this process, captured when this module is loaded. An application's tests may fake Node's
+// timers later, and links, elections and leases must continue.
 import { uptime } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import * as timers from 'node:timers'
 
 /** A timer that was set. */
 export interface Timer {
-  /** It does not keep the process alive. */
+  /** Stops the timer from keeping the process alive. */
   unref(): this
 }
 
@@ -31,9 +31,8 @@ export const monotonicMs: () => number = performance.now.bind(performance)
 export const wallMs: () => number = Date.now
 
 /**
- * Milliseconds since the machine started, its sleep included, where the monotonic clock leaves that
- * out: on Linux. A call costs some 10 µs. Node reads it from /proc/uptime, or from the clock itself
- * where there is none.
+ * Milliseconds since boot, including suspension. Defined only on Linux, where the monotonic clock excludes suspension.
+ * A call costs about 10 µs. Node reads /proc/uptime, or the clock itself if that file is missing.
  */
 export const bootMs: (() => number) | undefined =
   process.platform === 'linux' || process.platform === 'android' ? () => uptime() * 1_000 : undefined

@@ -1,15 +1,11 @@
-// The ends of an event-loop turn, in order: batches are closed (a core's flush, a clerk's frame);
-// sockets are uncorked, so that everything one turn has produced leaves in one system call per
-// connection; then the disk writes, for a short durable write blocks the loop and everybody else
-// has their work by then. What a durable write lets leave leaves in the same turn. One shared
-// setImmediate a turn.
+// The phases at the end of an event loop turn, on one shared setImmediate. First, batches are closed (a core's flush, a
+// clerk's frame). Then sockets are uncorked, so that a turn's output takes one system call per connection. Disk writes
+// come last, because a short durable write blocks the loop and the other processes have their work by then. Messages
+// that such a write releases are sent in the same turn.
 import { setImmediate } from './timers.js'
 
 const PHASES = 3
-/**
- * Rounds of one turn: what is registered after them waits for the next turn, so that sockets are
- * heard in between.
- */
+/** The number of rounds per turn. Later callbacks wait for the next turn, so that sockets are read in between. */
 const MAX_ROUNDS = 3
 
 type Run = () => void
@@ -57,8 +53,7 @@ function isDone(): boolean {
   return lists[0]!.length === 0 && lists[1]!.length === 0 && lists[2]!.length === 0
 }
 
-// One failing callback must not swallow the others: it is thrown again outside, where the process
-// sees it.
+// One failing callback must not prevent the others. Its error is rethrown asynchronously, where the process sees it.
 function runAll(phase: number): void {
   const list = lists[phase]!
   if (list.length === 0) return

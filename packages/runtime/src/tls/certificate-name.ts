@@ -1,9 +1,9 @@
-// Who a certificate is for: one URI name, `coppice://CLUSTER/ROLE/ID` (PROTOCOL 10). The names of
-// hosts in it are not looked at: servers move, and their names do not.
+// The identity in a certificate: one URI name, `coppice://CLUSTER/ROLE/ID` (PROTOCOL 10). Host names in the certificate
+// are ignored, because a server keeps its identity when it moves.
 import { isName, type NodeId } from '@coppice/protocol'
 import type { X509Certificate } from '../process/node-types.js'
 
-/** Who a certificate is for. */
+/** The identity in a certificate. */
 export interface CertificateName {
   /** Name that `init` or `secure` gave the cluster; not the id of its register. */
   readonly cluster: string
@@ -13,7 +13,7 @@ export interface CertificateName {
 
 const URI = /^coppice:\/\/([^/]+)\/(config|replica|client)\/([^/]+)$/
 
-/** The URI in a certificate. Throws a RangeError for parts that are no names. */
+/** Formats the URI for a certificate. Throws a RangeError if a part is not a valid name. */
 export function textOfCertificateName({ cluster, role, id }: CertificateName): string {
   const text = `coppice://${cluster}/${role}/${id}`
   if (parseCertificateName(text) === undefined)
@@ -21,16 +21,16 @@ export function textOfCertificateName({ cluster, role, id }: CertificateName): s
   return text
 }
 
-/** undefined: it is no such name. */
+/** Returns undefined if the text is not such a URI. */
 export function parseCertificateName(text: string): CertificateName | undefined {
   const [, cluster = '', role, id = ''] = URI.exec(text) ?? []
   return isName(cluster) && isName(id) ? { cluster, role: role as CertificateName['role'], id } : undefined
 }
 
-/** The name in a certificate; undefined: it has none, or more than one. */
+/** The identity in a certificate, or undefined if it has none or more than one. */
 export function nameIn(certificate: X509Certificate): CertificateName | undefined {
   const names = certificate.subjectAltName ?? ''
-  // Node puts names in quotes that could be taken for several.
+  // Node quotes a name that could be mistaken for several names.
   if (names.includes('"')) return undefined
   const found = names.split(', ').filter((each) => each.startsWith('URI:coppice:'))
   return found.length === 1 ? parseCertificateName(found[0]!.slice('URI:'.length)) : undefined

@@ -7,7 +7,7 @@ import { StartupError } from '../process/startup-error.js'
 import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 import { readSecret, replaceSecret } from './secret-file.js'
 
-/** What the files say. `door`: '' where there is none. */
+/** The contents of the files. `door` is the authentication mode, or '' if none is stored. */
 export interface CredentialTexts {
   readonly key: string
   readonly chain: string
@@ -15,7 +15,7 @@ export interface CredentialTexts {
   readonly door: string
 }
 
-/** `door` undefined: it is kept in no file. */
+/** The paths of the files. `door` is undefined if the authentication mode is not stored. */
 export interface CredentialPaths {
   readonly key: string
   readonly chain: string
@@ -23,7 +23,7 @@ export interface CredentialPaths {
   readonly door: string | undefined
 }
 
-/** Where a server has them, below its data directory. */
+/** The paths below a server's data directory. */
 export function filesBelow(dataDir: string): CredentialPaths {
   const at = (name: string): string => join(dataDir, 'tls', name)
   return { key: at('server.key'), chain: at('server.crt'), roots: at('roots.crt'), door: at('door') }
@@ -34,7 +34,7 @@ const LOOK_EVERY_MS = 1_000
 export class CredentialFiles {
   readonly paths: CredentialPaths
   #known: CredentialTexts | undefined
-  /** What the last look found, if that was new. */
+  /** The contents that the last check found, if they were new. */
   #found: CredentialTexts | undefined
   #timer: Timer | undefined
   #isLooking = false
@@ -43,11 +43,12 @@ export class CredentialFiles {
     this.paths = paths
   }
 
-  /** undefined: a server that has never had any. */
+  /** Returns undefined if the server has never had credentials. */
   read(): CredentialTexts | undefined {
     const { key, chain, roots, door } = this.paths
     const said = door === undefined ? 'closed' : readSecret(door)
-    // A door without a certificate is a loss: such a server must not open to everybody.
+    // A stored mode without a certificate means that files were lost. Such a server must not start without
+    // authentication.
     if (door !== undefined && said === undefined && readSecret(chain) === undefined) return undefined
     this.#known = { key: needed(key), chain: needed(chain), roots: needed(roots), door: (said ?? '').trim() }
     return this.#known
@@ -59,10 +60,10 @@ export class CredentialFiles {
     const writeDoor = (): void => {
       if (door !== undefined) put(door, texts.door === '' ? '' : `${texts.door}\n`)
     }
-    // A crash half-way must not leave a door open that is to be closed.
+    // A crash halfway must not leave authentication off when it is to be enforced.
     if (texts.door === 'closed') writeDoor()
     const keyBefore = readSecret(key) ?? ''
-    // Until the certificate is there, the old one's key is needed too.
+    // The old key is needed until the new certificate has been written.
     if (keyBefore !== texts.key) put(key, texts.key + keyBefore)
     put(roots, texts.roots)
     put(chain, texts.chain)
@@ -71,10 +72,10 @@ export class CredentialFiles {
     this.#known = texts
   }
 
-  /** Tells of what others write, until `unwatch`. */
+  /** Reports changes by other processes, until `unwatch`. */
   watch(onChange: (texts: CredentialTexts) => void): void {
     this.#timer = setInterval(() => {
-      // In the background, and one look at a time: a disk may hang.
+      // Checks run asynchronously and one at a time, because a disk may hang.
       if (this.#isLooking) return
       this.#isLooking = true
       void this.#look(onChange).finally(() => (this.#isLooking = false))
@@ -92,13 +93,13 @@ export class CredentialFiles {
     this.#found = undefined
     // This process may have written meanwhile.
     if (texts === undefined || before !== this.#known || isSame(before, texts)) return
-    // Several files change one after the other: only what stays is looked at.
+    // The files change one after the other, so only contents that two checks agree on are used.
     if (last === undefined || !isSame(last, texts)) return void (this.#found = texts)
     this.#known = texts
     onChange(texts)
   }
 
-  /** undefined: something cannot be read. A door is not open because of that. */
+  /** Returns undefined if a file cannot be read. An unreadable file never turns authentication off. */
   async #readNow(doorBefore: string): Promise<CredentialTexts | undefined> {
     const read = (path: string): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined)
     const { paths } = this

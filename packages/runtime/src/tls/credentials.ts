@@ -1,6 +1,5 @@
-// What a server shows and whom it trusts: key, certificate, CAs and its door. One object for every
-// listener and dialler of a process. It follows its files, whoever changes them, and connections
-// that are open stay.
+// A server's key, certificate, trusted CAs and authentication mode. All listeners and dialers of a process share one
+// object. It reloads its files when they change, and open connections are not affected.
 import { createSecureContext } from 'node:tls'
 import type { SecureContext, SecureContextOptions } from '../process/node-types.js'
 import { StartupError } from '../process/startup-error.js'
@@ -9,12 +8,12 @@ import { CredentialFiles, filesBelow, type CredentialPaths, type CredentialTexts
 import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.js'
 
 /**
- * Whom a server admits. `open`: everybody. `both`: everybody, and it counts whom a closed door
- * would refuse. `closed`: TLS, with a token or a server's certificate.
+ * A server's authentication mode. `open` admits everyone. `both` admits everyone, and counts the clients that `closed`
+ * would refuse. `closed` requires TLS, with an access token or a server's certificate.
  */
 export type Door = 'open' | 'both' | 'closed'
 
-/** New words for some of the files; PEM. `chain`: the server's certificate first, then its CAs. */
+/** New PEM contents for some of the files. `chain` has the server's certificate first, then its CAs. */
 export interface NewCredentials {
   readonly key?: string
   readonly chain?: string
@@ -34,7 +33,7 @@ interface Loaded {
   readonly callerContext: SecureContext
 }
 
-/** Key, certificate, trusted CAs and door of one server. */
+/** The key, certificate, trusted CAs and authentication mode of one server. */
 export class Credentials {
   readonly #files: CredentialFiles
   #loaded: Loaded
@@ -47,8 +46,7 @@ export class Credentials {
   }
 
   /**
-   * Those below a server's data directory; undefined: it has none. Throws a StartupError for what
-   * cannot be used.
+   * Loads the credentials in a data directory; undefined if it has none. Throws a StartupError if they are unusable.
    */
   static open(dataDir: string): Credentials | undefined {
     const files = new CredentialFiles(filesBelow(dataDir))
@@ -56,17 +54,17 @@ export class Credentials {
     return texts === undefined ? undefined : new Credentials(files, texts)
   }
 
-  /** Puts credentials below a data directory, for a server that has none or is to have others. */
+  /** Writes credentials into a data directory, replacing any that it has. */
   static write(dataDir: string, parts: Required<NewCredentials> & { readonly door: Door }): Credentials {
     const files = new CredentialFiles(filesBelow(dataDir))
     const texts = { ...parts, door: parts.door === 'open' ? '' : parts.door }
-    // What cannot be used is not written.
+    // Unusable credentials are not written.
     load(texts, files.paths)
     files.write(texts)
     return new Credentials(files, texts)
   }
 
-  /** Certificates that somebody else makes and renews: paths of PEM files. The door is closed. */
+  /** Loads certificates from an external CA, given the paths of their PEM files. The mode is `closed`. */
   static ofFiles(paths: { readonly ca: string; readonly cert: string; readonly key: string }): Credentials {
     const files = new CredentialFiles({ roots: paths.ca, chain: paths.cert, key: paths.key, door: undefined })
     return new Credentials(files, files.read()!)
@@ -76,7 +74,7 @@ export class Credentials {
     return this.#loaded.door
   }
 
-  /** Why the files as they are now are not used; undefined: they are. */
+  /** The reason why the current files are not in use, or undefined if they are. */
   get problem(): string | undefined {
     return this.#problem
   }
@@ -98,7 +96,7 @@ export class Credentials {
     return this.#loaded.notAfterMs
   }
 
-  /** From when until when it counts, as a doorkeeper says it. */
+  /** The validity period of the certificate. */
   get certificate(): { readonly notBeforeMs: number; readonly notAfterMs: number } {
     const { notBeforeMs, notAfterMs } = this.#loaded
     return { notBeforeMs, notAfterMs }
@@ -119,22 +117,22 @@ export class Credentials {
     return this.#loaded.texts.roots
   }
 
-  /** @internal The same for who makes a context of it. */
+  /** @internal The options for creating a TLS context. */
   get contextOptions(): SecureContextOptions {
     return this.#loaded.contextOptions
   }
 
-  /** @internal What connections are made with from now on. */
+  /** @internal The TLS context for new connections. */
   get context(): SecureContext {
     return this.#loaded.context
   }
 
-  /** @internal The same for connections of others, which show no certificate. */
+  /** @internal The TLS context for connections on behalf of clients, which presents no certificate. */
   get callerContext(): SecureContext {
     return this.#loaded.callerContext
   }
 
-  /** Writes what is new and uses it from now on. Throws for what does not fit together. */
+  /** Writes the new parts and starts to use them. Throws if the parts do not match. */
   replace(parts: NewCredentials): void {
     this.#write({ ...this.#loaded.texts, ...parts })
   }
@@ -143,7 +141,7 @@ export class Credentials {
     this.#write({ ...this.#loaded.texts, door: door === 'open' ? '' : door })
   }
 
-  /** Calls `run` after each change; answers how to end that. */
+  /** Calls `run` after each change. Returns a function that unsubscribes. */
   onChange(run: () => void): () => void {
     this.#listeners.add(run)
     if (this.#listeners.size === 1) this.#files.watch((texts) => this.#use(texts))
@@ -159,7 +157,10 @@ export class Credentials {
     this.#become(loaded)
   }
 
-  /** Somebody else has changed the files. What cannot be used is told, and those before stay. */
+  /**
+   * Handles a change of the files by another process. Unusable files are reported, and the previous credentials stay in
+   * use.
+   */
   #use(texts: CredentialTexts): void {
     try {
       this.#become(load(texts, this.#files.paths))

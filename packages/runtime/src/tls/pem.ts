@@ -1,4 +1,4 @@
-// Certificates and keys as the text that files have them in.
+// Certificates and keys in PEM format.
 import { createPrivateKey, X509Certificate as Certificate, type KeyObject } from 'node:crypto'
 import type { X509Certificate } from '../process/node-types.js'
 
@@ -19,7 +19,7 @@ function keyOf(pem: string): KeyObject {
   return createPrivateKey(pem)
 }
 
-/** How a URL names a CA: SHA-256 of its certificate. */
+/** The SHA-256 fingerprint of a certificate, by which a URL names a CA. */
 export function fingerprintOf(certificate: X509Certificate): string {
   return `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`
 }

@@ -1,13 +1,13 @@
-// CAs of which only fingerprints are known, as a URL names them. A server sends its whole chain.
-// The certificate with the right fingerprint is taken from the first connection, which then ends:
-// from there on OpenSSL judges each connection by it.
+// Trusts CAs that are known only by the fingerprints in a URL. A server sends its whole chain. The certificate with a
+// matching fingerprint is taken from the first connection, which is then closed, and OpenSSL verifies all later
+// connections against it.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type DetailedPeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
 import { fingerprintOf, trustAnchors } from './pem.js'
 import { certificateFrom } from './proof.js'
 
 const FINGERPRINT = /^sha256:[0-9a-f]{64}$/
-/** Certificates of a chain that are looked at. */
+/** The maximum number of certificates of a chain that are examined. */
 const MAX_CHAIN_LENGTH = 10
 
 export class PinnedCas {
@@ -15,13 +15,13 @@ export class PinnedCas {
   readonly #pems: string[] = []
   context: SecureContext = contextOf([])
 
-  /** Throws a RangeError for what is no fingerprint. */
+  /** Throws a RangeError for an invalid fingerprint. */
   constructor(fingerprints: readonly string[]) {
     this.#wanted = new Set(fingerprints.map(normal))
     if (this.#wanted.size === 0) throw new RangeError('no fingerprint of a CA is given')
   }
 
-  /** Looks for wanted CAs in what a server has sent; answers whether one was new. */
+  /** Looks for the pinned CAs in a server's chain. Returns whether it found a new one. */
   learn(socket: TLSSocket): boolean {
     const before = this.#pems.length
     for (const certificate of chainOf(socket)) {
@@ -59,7 +59,7 @@ function normal(fingerprint: string): string {
   return `sha256:${hex}`
 }
 
-// An empty list trusts nobody; none would trust the CAs of the web.
+// An empty list trusts no CA, whereas an absent list would trust the public CAs.
 function contextOf(ca: string[]): SecureContext {
   return createSecureContext({ ca, minVersion: 'TLSv1.3' })
 }

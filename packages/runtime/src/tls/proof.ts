@@ -1,5 +1,5 @@
-// What TLS has shown of the other end of a socket. Without a certificate there is no name; without
-// TLS there is no proof.
+// The verified identity of the other end of a socket. A TLS socket without a certificate has a proof without a name; a
+// plain socket has no proof.
 import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { fingerprintOf } from './pem.js'
@@ -8,7 +8,7 @@ export interface Proof {
   readonly name: CertificateName | undefined
 }
 
-/** The other end of a dialed connection is not who was meant. */
+/** The other end of a dialed connection has failed verification. */
 export class NotProved extends Error {}
 
 const proofs = new WeakMap<Socket, Proof>()
@@ -20,8 +20,8 @@ export function proofOf(socket: Socket): Proof | undefined {
 const shown = new WeakMap<TLSSocket, X509Certificate | undefined>()
 
 /**
- * The certificate that the other end has shown, with those above it as issuers. Node tells it once:
- * asked again, a client's socket has none.
+ * The certificate of the other end, with its issuers. The result is cached, because Node returns it only once for a
+ * client socket.
  */
 export function certificateFrom(socket: TLSSocket): X509Certificate | undefined {
   if (!shown.has(socket)) shown.set(socket, socket.getPeerX509Certificate())
@@ -29,8 +29,8 @@ export function certificateFrom(socket: TLSSocket): X509Certificate | undefined 
 }
 
 /**
- * Takes note of who is at the other end of a socket that has shaken hands; answers why it may not
- * be believed. `cluster`: the only one whose certificates count.
+ * Verifies and records the identity of the other end after the TLS handshake. Returns the reason if it is not trusted.
+ * `cluster` restricts the certificates to one cluster.
  */
 export function prove(socket: TLSSocket, who: string, cluster?: string): string | undefined {
   const leaf = certificateFrom(socket)
@@ -53,7 +53,7 @@ export function prove(socket: TLSSocket, who: string, cluster?: string): string 
   return undefined
 }
 
-/** The same of a client, which need not show a certificate. */
+/** Like `prove`, but for a client, which need not present a certificate. */
 export function proveClient(socket: TLSSocket, who: string, cluster: string): string | undefined {
   if (certificateFrom(socket) !== undefined) return prove(socket, who, cluster)
   proofs.set(socket, { name: undefined })

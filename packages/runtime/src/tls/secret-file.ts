@@ -1,8 +1,8 @@
-// Small files that nobody but their own user may read.
+// Small files that only their owner may read.
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { StartupError } from '../process/startup-error.js'
 
-/** undefined: there is none. Throws a StartupError for one that cannot be read. */
+/** Returns undefined if the file does not exist. Throws a StartupError if it cannot be read. */
 export function readSecret(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
@@ -12,7 +12,7 @@ export function readSecret(path: string): string | undefined {
   }
 }
 
-/** The new one is on the disk before the old one goes. */
+/** The new file is durable before it replaces the old one. */
 export function replaceSecret(path: string, text: string): void {
   const next = `${path}.new`
   const file = openSync(next, 'w', 0o600)

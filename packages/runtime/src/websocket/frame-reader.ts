@@ -1,6 +1,5 @@
-// Reads whole binary frames directly from the bytes of a socket, once ws has shaken hands. At the
-// first frame that is anything else, or malformed, it stops and leaves that frame and everything
-// after it to ws, which knows the rules.
+// Reads whole binary frames directly from a socket after ws has completed the handshake. At the first other or
+// malformed frame, it passes that frame and all later bytes to ws, which implements the full protocol.
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { uninitialized } from '../process/node-bytes.js'
@@ -11,12 +10,9 @@ const LENGTH_16 = 126
 const LENGTH_64 = 127
 const MASK_BYTES = 4
 
-/**
- * Frames from here on are put together in memory that is used again: fresh memory of that size
- * costs more than the copy.
- */
+/** Frames of this size or more are assembled in reused memory, because allocating it costs more than the copy. */
 const LARGE_BYTES = 16 * 1024
-/** Kept for later, at the most; many connections may have half a frame at a time. */
+/** The maximum number of buffers kept for reuse. Many connections may have a partial frame at the same time. */
 const MAX_SPARE = 8
 const spare: Uint8Array[] = []
 
@@ -33,12 +29,12 @@ export class FrameReader {
   readonly #masked: boolean
   readonly #onFrame: (frame: Uint8Array) => void
   readonly #toWs: (bytes: Uint8Array) => void
-  /** A frame whose bytes have not all come: its own bytes, and how many of them are here. */
+  /** A partially received frame: its buffer, and the number of bytes received. */
   #whole: Uint8Array | undefined
   #have = 0
-  /** The beginning of a head that was cut by the end of a read. */
+  /** The start of a frame header that was split between two reads. */
   #head: Uint8Array | undefined
-  /** Everything goes to ws. */
+  /** All further bytes go to ws. */
   #givenUp = false
   #ended = false
 
@@ -52,7 +48,7 @@ export class FrameReader {
     this.#toWs = toWs
   }
 
-  /** Nothing that comes is read any more. */
+  /** Discards all further input. */
   end(): void {
     this.#ended = true
     this.#whole = this.#head = undefined
@@ -83,8 +79,8 @@ export class FrameReader {
   }
 
   /**
-   * Reads the frame that begins at `at`; answers where to go on, `at` itself when its head is not
-   * all here, or it is for ws.
+   * Reads the frame at `at`, and returns the next offset. Returns `at` if the header is incomplete or the frame is for
+   * ws.
    */
   #frameAt(bytes: Uint8Array, at: number): number {
     const left = bytes.length - at

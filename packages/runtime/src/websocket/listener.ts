@@ -18,7 +18,7 @@ import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
 import { Relay } from './relay.js'
 
-/** A request that is not complete after this ends its connection; Node looks every so often. */
+/** A connection is closed if its request is not complete within this time. Node checks at the second interval. */
 const REQUEST_MS = 5_000
 const LOOK_EVERY_MS = 1_000
 /** A connection that a route has kept open is closed after this time without a request. Clients' pools give up sooner. */
@@ -26,18 +26,18 @@ const KEEP_ALIVE_MS = 120_000
 
 const SOCKETS = { ...SOCKET_LIMITS, clientTracking: false, WebSocket: CoppiceSocket } as const
 
-/** What a listener does beside taking links. */
+/** The options of a listener. */
 export interface ListenOptions {
-  /** Answers HTTP requests before the server itself is asked. */
+  /** Handles HTTP requests before the server's own routes. */
   readonly requests?: OnRequest | undefined
-  /** Web pages that may speak with the server beside its own, as `https://host[:port]`. */
+  /** The origins of other web pages that may connect to the server, as `https://host[:port]`. */
   readonly allowOrigins?: readonly string[] | undefined
 }
 
-/** What accepts connections in place of a listener's HTTP server, and gives it those that may speak. */
+/** A server that accepts connections in front of a listener's HTTP server, and passes them on. */
 export interface Entrance {
   readonly server: Server
-  /** Why somebody is not heard, in one line, when a request comes; it has told of it. */
+  /** The reason why a request on this socket is refused, in one line. The refusal has already been logged. */
   refuse(socket: Socket): string | undefined
 }
 
@@ -81,7 +81,7 @@ export async function listenOn(
   http.on('request', (request, response) => {
     const { socket } = request
     strangers.asks(request)
-    // Node itself ends those that stay silent only where the HTTP server is the one that listens.
+    // Node closes idle connections only if the HTTP server is the one that listens.
     response.setHeader('connection', 'close')
     const refusal = refusalOf(request)
     if (refusal !== undefined) return void response.writeHead(403, refusal).end(`${refusal}\n`)
@@ -118,7 +118,7 @@ export async function listenOn(
 
 const nobody: OnRequest = () => false
 
-/** The answer to HTTP that nobody here has an answer for. */
+/** The response to an HTTP request that has no route. */
 function sayWhatIsSpoken(response: ServerResponse): void {
   response
     .writeHead(426, { 'content-type': 'text/plain', upgrade: 'websocket' })
@@ -129,10 +129,7 @@ function nameOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`
 }
 
-/**
- * Above the limit nobody else is heard out: whoever waits there takes the place of a file that a
- * server needs.
- */
+/** Above the limit, connections are refused unread, because each one uses a file descriptor that a server needs. */
 function takePlace(socket: Socket): void {
   accepted.count++
   socket.once('close', () => accepted.count--)
@@ -141,7 +138,7 @@ function takePlace(socket: Socket): void {
 }
 
 function turnAway(socket: Socket, status: number, reason: string): void {
-  // Node leaves an upgraded socket to whoever takes it, its errors too.
+  // Node leaves an upgraded socket, including its errors, to the upgrade handler.
   socket.on('error', () => socket.destroy())
   socket.end(`HTTP/1.1 ${status} ${reason}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`)
   socket.destroySoon()

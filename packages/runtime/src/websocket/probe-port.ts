@@ -1,15 +1,15 @@
-// Whether anybody listens at an address. A process that was killed leaves a port that refuses at once; one
-// that is overloaded, stopped or cut off does not.
+// Probes whether a process listens at an address. The port of a killed process refuses connections immediately; that of
+// an overloaded, stopped or partitioned process does not.
 import { parseHostPort } from '@coppice/protocol'
 import { connect } from 'node:net'
 import { lookup } from '../dns/lookup.js'
 
 const TIMEOUT_MS = 200
 
-/** `silent`: neither, in this time. */
+/** `silent`: the connection was neither accepted nor refused within the timeout. */
 export type Knock = 'open' | 'refused' | 'silent'
 
-/** Connects over TCP, and says nothing. */
+/** Connects over TCP without sending anything. */
 export function knockAt(address: string): Promise<Knock> {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.resolve('silent')

@@ -1,4 +1,4 @@
-// The dialling side of TLS. Nothing is said to the other end before its certificate is believed.
+// The client side of TLS. Nothing is sent before the other end's certificate has been verified.
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { parseFingerprint, parseHostPort, type HostPort } from '@coppice/protocol'
@@ -15,25 +15,25 @@ import { lookup } from '../dns/lookup.js'
 import type { Connect } from '../http/client.js'
 
 /**
- * Whom a dialling end believes, and what it shows. `ca`: fingerprints `sha256:…` of CAs, or the PEM
- * of some. `credentials`: those of a server, on whose machine this runs.
+ * The trust and the identity of a dialer. `ca`: the `sha256:…` fingerprints or the PEM of trusted CAs. `credentials`:
+ * those of a server on this host.
  */
 export type Trust = { readonly ca: string | readonly string[] } | { readonly credentials: Credentials }
 
-/** What the next connection is made with. */
+/** The TLS settings for the next connection. */
 interface Belief {
   readonly context: SecureContext
-  /** The only cluster whose certificates count; undefined: the CA alone counts. */
+  /** The only cluster whose certificates are accepted. If undefined, only the CA is checked. */
   readonly cluster?: string
-  /** Servers without TLS are spoken with, too. */
+  /** Whether servers without TLS are accepted too. */
   readonly alsoPlain?: boolean
-  /** Whether something was learnt from a connection with which the next one may be believed. */
+  /** Learns CAs from an unverified connection. Returns whether the next attempt may succeed. */
   learn?(socket: TLSSocket): boolean
 }
 
 const TIMEOUT_MS = 3_000
 
-/** Connects by TLS, to servers of this trust alone. Throws a RangeError for a `ca` that is none. */
+/** Dials with TLS, and accepts only trusted servers. Throws a RangeError for an invalid `ca`. */
 export function secureDial(trust: Trust): Dial {
   const belief = beliefIn(trust)
   const trusts = 'ca' in trust ? fingerprintsOf(trust.ca) : undefined
@@ -51,8 +51,8 @@ function fingerprintsOf(ca: string | readonly string[]): readonly string[] | und
 }
 
 /**
- * The same for a server that speaks for one of its callers: it shows no certificate, so the caller's
- * token counts.
+ * Like `secureDial`, for a server that acts on behalf of a client. It presents no certificate, so the client's token
+ * decides.
  */
 export function secureDialForCallers(credentials: Credentials): Dial {
   const connect = secureConnectForCallers(credentials)
@@ -65,12 +65,12 @@ export function secureConnectForCallers(credentials: Credentials): Connect {
   return (address) => secureSocket(address, belief)
 }
 
-/** A connection for something else than links. Rejects in words, as `secureDial` does. */
+/** Opens a TLS connection for other uses than links, such as HTTP. Rejects with a descriptive error. */
 export function secureConnect(address: string, trust: Trust): Promise<Socket> {
   return secureSocket(address, beliefIn(trust))
 }
 
-/** A connection whose other end is believed. Rejects in words that name what is wrong. */
+/** Opens a connection to a verified server. Rejects with an error that names the problem. */
 async function secureSocket(address: string, belief: () => Belief): Promise<Socket> {
   const at = parseHostPort(address)
   if (at === undefined) throw new Error(`'${address}' is not an address`)
@@ -87,19 +87,19 @@ async function secureSocket(address: string, belief: () => Belief): Promise<Sock
     }
     const problem = prove(socket, address, cluster) ?? posing(socket, address)
     if (problem === undefined) return socket
-    // In order, so that the other end sees whom it has shown itself to.
+    // Close gracefully, so that the other end can log the connection.
     socket.destroySoon()
     throw new NotProved(problem)
   }
 }
 
-/** Whoever has a client's certificate must not get the tokens of others. */
+/** The holder of a client certificate must not receive the tokens of other clients. */
 function posing(socket: Socket, address: string): string | undefined {
   const name = proofOf(socket)?.name
   return name?.role === 'client' ? `${address} has the certificate of client ${name.id}, not of a server` : undefined
 }
 
-/** undefined: the other end speaks no TLS. */
+/** Resolves to undefined if the other end does not use TLS. */
 function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Promise<TLSSocket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({
@@ -108,7 +108,7 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
       lookup,
       secureContext,
       servername: isIP(host) === 0 ? host : '',
-      // Judged by `prove`, with words; names of hosts do not matter.
+      // `prove` verifies the certificate, with better messages. Host names are not checked.
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
@@ -122,7 +122,7 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
     socket.once('error', onError)
     socket.once('secureConnect', () => {
       clearTimeout(timer)
-      // Whoever takes it over hears of its errors a little later.
+      // The new owner of the socket adds its error handler a little later.
       socket.off('error', onError).on('error', () => undefined)
       resolve(socket)
     })

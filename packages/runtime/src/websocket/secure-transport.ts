@@ -1,5 +1,5 @@
-// Links between servers by TLS 1.3, with a certificate at both ends, and one port for TLS and plain
-// connections: the first byte tells them apart.
+// Links between servers with mTLS (TLS 1.3). One port serves TLS and plain connections, which the first byte
+// distinguishes.
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
@@ -14,7 +14,7 @@ import { Relay } from './relay.js'
 /** First byte of a TLS handshake; HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16
 
-/** What the hosts of servers take as `transport` in a cluster with certificates. */
+/** The `transport` of a server in a cluster with certificates. */
 export function secureTransport(credentials: Credentials, options: ListenOptions = {}): Transport {
   return {
     dial: secureDial({ credentials }),
@@ -38,7 +38,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
 const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its URL, which contains ?ca=sha256:...'
 
 function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused = () => undefined): Entrance {
-  /** Who is not believed, and why. */
+  /** The sockets whose certificate was rejected, with the reason. */
   const problems = new WeakMap<Socket, string>()
   // HTTP/2 serves only gRPC, whose clients offer nothing else. A client that offers both gets HTTP/1.1.
   const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['http/1.1', 'h2'] })
@@ -48,7 +48,7 @@ function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused
     const from = `${socket.remoteAddress}`
     const problem = proveClient(socket, from, credentials.name.cluster)
     if (problem !== undefined) problems.set(socket, problem)
-    // Who does not believe this server goes without a word.
+    // A client that rejects this server's certificate disconnects without giving a reason, so log our own problem.
     const told = problem ?? ownProblem(credentials)
     if (told !== undefined) onRefused(`${from}:${socket.remotePort}`, told)
     http.emit('connection', socket)
@@ -75,7 +75,7 @@ function ownProblem({ name, notAfterMs }: Credentials): string | undefined {
   return `the certificate of this server, ${name.id}, expired on ${new Date(notAfterMs).toUTCString()}`
 }
 
-/** `run` gets the first byte, which stays to be read; nothing happens when none comes. */
+/** Calls `run` with the first byte, without consuming it. Does nothing if no byte arrives. */
 function onFirstByte(socket: Socket, run: (first: number) => void): void {
   socket.once('readable', () => {
     const bytes = socket.read() as Buffer | null

@@ -13,12 +13,11 @@ let shared: Buffer | undefined
  */
 export function takeReads(socket: Socket, masked: boolean, onFrame: (frame: Uint8Array) => void): FrameReader {
   const ofWs = socket.listeners('data').at(-1) as (chunk: Buffer) => void
-  // What came with the handshake, and everything where the buffer cannot be shared.
+  // Handles the bytes that arrived with the handshake, and all bytes if the buffer cannot be shared.
   const onData = (chunk: Buffer): void => reader.push(plain(chunk))
   let isGivenUp = false
   const reader = new FrameReader(masked, onFrame, (bytes) => {
-    // From here on ws listens again, for as long as it wants to: not after a close frame, nor after
-    // an error.
+    // From here on, ws reads the socket again, until a close frame or an error.
     if (!isGivenUp) socket.off('data', onData).on('data', ofWs)
     isGivenUp = true
     socket.emit('data', Buffer.from(bytes.buffer))
@@ -33,9 +32,8 @@ interface UserBufferHandle {
 }
 
 /**
- * Node's `onread` option, for a socket that exists already: an accepted socket cannot be given
- * options. Where this Node keeps the option elsewhere nothing is changed, and reads go on to come
- * as events.
+ * Applies Node's `onread` option to an existing socket, because an accepted socket cannot be given options. If this
+ * version of Node stores the option differently, nothing changes and reads still arrive as events.
  */
 function shareBuffer(socket: Socket, push: (bytes: Uint8Array) => void): void {
   const handle = (socket as unknown as { _handle?: UserBufferHandle | null })._handle

@@ -1,10 +1,10 @@
-// The WebSocket of both ends: limits, no masking work, no compression, and closing with words.
+// The WebSocket settings of both ends: limits, no masking work, no compression, and close reasons.
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { WebSocket, type ClientOptions } from './ws.js'
 import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
 import { lookup } from '../dns/lookup.js'
 
-/** Says in words what ws closes with a bare code: what its own receiver refused. */
+/** Adds a reason when ws closes with only a code, which it does when its receiver rejects a frame. */
 export class CoppiceSocket extends WebSocket {
   override close(code?: number, reason?: string | Buffer): void {
     if (code === undefined) return super.close()

@@ -1,14 +1,13 @@
-// Accepted connections that have not said who they are. They get little time and little room: who
-// comes next takes the place of the one that has waited longest, so that no crowd of silent ones
-// keeps a server's peers or its clients out.
+// Accepted connections that have not identified themselves. They have a short timeout and limited capacity: a new one
+// evicts the oldest, so that a flood of idle connections cannot keep out peers or clients.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { accepted } from '../process/open-files.js'
 import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
-/** Who has asked for nothing after this is cut off, whatever it has begun. */
+/** A connection that has sent no complete request within this time is closed. */
 const TIMEOUT_MS = 5_000
-/** From one address, at the most: more than clients that all come back at once. */
+/** The limit per remote address. It exceeds the number of clients that reconnect at once. */
 const MAX_PER_ADDRESS = 4_096
 
 interface Stranger {
@@ -19,10 +18,10 @@ interface Stranger {
 
 export class UnauthenticatedConnections {
   readonly #mostOfOne: () => number
-  /** By the ends of the connection, in the order in which they came. */
+  /** Keyed by the connection's endpoints, in the order of arrival. */
   readonly #all = new Map<string, Stranger>()
   readonly #byAddress = new Map<string, number>()
-  /** They have said who they are, and were not served yet. */
+  /** Connections that have identified themselves and have not been served yet. */
   readonly #guests = new Map<string, Socket>()
 
   constructor(mostOfOne = () => Math.min(MAX_PER_ADDRESS, accepted.limits.clients / 2)) {
@@ -35,7 +34,7 @@ export class UnauthenticatedConnections {
 
   admit(socket: Socket): void {
     const { remoteAddress: address } = socket
-    // It is gone already.
+    // The socket is already closed.
     if (address === undefined) return
     const key = keyOf(socket)
     const count = (this.#byAddress.get(address) ?? 0) + 1
@@ -45,7 +44,7 @@ export class UnauthenticatedConnections {
     socket.once('close', () => this.#forget(key))
   }
 
-  /** It sends a request that is no link: that must come in full, its answer may take longer. */
+  /** Records a plain HTTP request. The request must arrive in time, but the response may take longer. */
   asks(request: IncomingMessage): void {
     const stranger = this.#all.get(keyOf(request.socket))
     if (stranger === undefined) return
@@ -56,8 +55,8 @@ export class UnauthenticatedConnections {
   }
 
   /**
-   * It has said who it is, which may be a lie: it stays as long as there is room. The TLS socket above
-   * an admitted one stands for it.
+   * Records an unverified identity. The connection stays as long as there is capacity. A TLS socket may be passed for
+   * its underlying socket.
    */
   hears(socket: Socket): void {
     const key = keyOf(socket)
@@ -66,12 +65,12 @@ export class UnauthenticatedConnections {
     if (stranger !== undefined) this.#guests.set(key, stranger.socket)
   }
 
-  /** It is whom it says to be, or nobody asks. */
+  /** Records that the connection is authenticated, or needs no authentication. */
   knows(socket: Socket): void {
     this.#forget(keyOf(socket))
   }
 
-  /** Cuts off who has waited longest; false: nobody waits. */
+  /** Closes the oldest connection. Returns false if there is none. */
   makeRoom(): boolean {
     if (this.#cutFirst(() => true)) return true
     for (const [key, socket] of this.#guests) {
@@ -82,7 +81,7 @@ export class UnauthenticatedConnections {
     return false
   }
 
-  /** A server that listened on this port stops. */
+  /** Closes the connections of a server that stops listening on this port. */
   leave(port: number): void {
     while (this.#cutFirst(({ socket }) => socket.localPort === port)) continue
   }
@@ -113,5 +112,5 @@ function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): 
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`
 }
 
-/** Of all servers in this process. */
+/** The instance that all servers in this process share. */
 export const strangers = new UnauthenticatedConnections()

@@ -20,7 +20,7 @@ export class WsChannel implements Channel {
   readonly #ws: WebSocket
   #socket: Socket | undefined
   #reader: FrameReader | undefined
-  /** Accepted, and nothing was heard yet. */
+  /** The connection was accepted and has not sent a frame yet. */
   #isStranger = false
 
   /**
@@ -37,8 +37,7 @@ export class WsChannel implements Channel {
         this.#begin(upgraded, false)
         this.owner.onOpen()
       })
-      // A server without room for the connection says so in its status line, and so does one that
-      // does not admit it.
+      // A server that is full or refuses the connection gives the reason in its status line.
       ws.once('unexpected-response', (_, { statusCode, statusMessage = '' }) => {
         if (statusCode === FORBIDDEN) this.owner.onError(statusMessage, true)
         else this.owner.onError(`refused with ${statusCode}: ${statusMessage}`)
@@ -101,14 +100,14 @@ export class WsChannel implements Channel {
       this.#isStranger = false
       strangers.hears(this.#socket!)
     }
-    // Whoever gets a large one may keep it instead of a copy: it must not lie in the buffer that
-    // the next read overwrites. A fragment is copied into its message.
+    // The receiver may keep a large frame instead of copying it, so it must not be in the buffer that the next read
+    // overwrites. A fragment is copied into its message.
     const isLent = isFragment(frame[0]) || (frame.length <= FRAGMENT_BYTES && isUsedAtOnce(frame))
     this.owner.onFrame(isLent ? frame : frame.slice(), true)
   }
 }
 
-/** Connects over TCP; `connect` makes another connection than a plain one. */
+/** Dials a WebSocket. `connect` replaces the plain TCP connection. */
 export function dialWs(address: string, path = '/', connect?: (address: string) => Promise<Socket>): WsChannel {
   const at = parseHostPort(address)
   const url = `ws://${at === undefined ? address : textOfHostPort(at)}${path}`
@@ -120,7 +119,7 @@ export function dialWs(address: string, path = '/', connect?: (address: string) 
 
 type Connected = (error: Error | null, socket?: Socket) => void
 
-/** Node takes a connection that is made later, too; the types of ws do not know it. */
+/** Node also accepts a connection that is created asynchronously, which the types of ws do not declare. */
 function by(connect: () => Promise<Socket>): ClientOptions {
   const createConnection = (_: unknown, done: Connected): void => {
     connect().then((socket) => done(null, socket), done)

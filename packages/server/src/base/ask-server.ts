@@ -1,15 +1,12 @@
-// Asks one server about itself. Silence is an answer too: commands go on and say so.
+// Requests the status of one server. No response is a result too, which commands report before they continue.
 import type { AdminClient } from '@coppice/clerk'
 import type { ProcessStatus } from '@coppice/protocol'
 import { messageOf } from './exit.js'
 
-/**
- * A server that runs answers within this, also a closed one on a busy machine; one that is dead is
- * known at once.
- */
+/** A running server responds within this time, even with TLS on a busy host. A dead one fails immediately. */
 export const ASK_MS = 3_000
 
-/** What a server says about itself, or why it says nothing. */
+/** A server's status, or the reason why it did not respond. */
 export type Answer = ProcessStatus | { readonly silence: string }
 
 export function askServer(

@@ -1,4 +1,4 @@
-// DATA/last-words.json: why a server ended by itself, for whoever looks for it later.
+// DATA/last-words.json records why a server exited on its own, for later diagnosis.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
@@ -9,22 +9,22 @@ const lastWordsSchema = z.object({ words: z.string(), code: z.string().optional(
 /** `code`: the kind of a StartupError. */
 export type CrashReason = z.infer<typeof lastWordsSchema>
 
-/** Where a server has been: it leaves this file there. */
+/** Every server leaves this file in its data directory. */
 const LOCK_FILE = 'LOCK'
 
 export function writeCrashReason(dataDir: string, error: unknown): void {
-  // The directory is another server's, or none's.
+  // The directory belongs to another server, or to none.
   const { code } = error as { code?: unknown }
   if (code === 'DIRECTORY_IN_USE') return
   if (!existsSync(join(dataDir, LOCK_FILE))) return
   try {
     writeFileSync(join(dataDir, FILE), `${JSON.stringify({ words: messageOf(error), code })}\n`)
   } catch {
-    // It is on stderr, too, and a full disk may be the reason.
+    // The reason is on stderr too, and it may be a full disk.
   }
 }
 
-/** It runs. */
+/** Called once the server is running. */
 export function removeCrashReason(dataDir: string): void {
   rmSync(join(dataDir, FILE), { force: true })
 }
@@ -33,7 +33,7 @@ export function readCrashReason(dataDir: string): CrashReason | undefined {
   try {
     return lastWordsSchema.parse(JSON.parse(readFileSync(join(dataDir, FILE), 'utf8')))
   } catch {
-    // It was killed, or could not write them.
+    // The server was killed, or could not write the file.
     return undefined
   }
 }

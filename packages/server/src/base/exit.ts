@@ -7,11 +7,11 @@ export const EXIT = {
   error: 1,
   usage: 2,
   notFound: 3,
-  /** A comparison failed, a lock is another's or was lost, a history is not linearizable. */
+  /** A comparison failed, a lock is held by another client or was lost, or a history is not linearizable. */
   conditionNotMet: 4,
   noQuorum: 5,
   outcomeUnknown: 6,
-  /** The cluster is closed, and the token is missing, over, or does not allow this. */
+  /** The cluster is secured, and the access token is missing, has expired, or does not allow the operation. */
   auth: 7,
   /** Import, export or undo: something was left out, each listed by name. */
   incomplete: 8,
@@ -59,14 +59,14 @@ export function exitCodeOf(error: unknown): number {
   }
 }
 
-/** Of Node's own functions, when their signal is aborted. */
+/** Recognises the error that Node's functions throw when their signal is aborted. */
 function isAbort(error: unknown): boolean {
   return error instanceof Error && error.name === 'AbortError'
 }
 
 /**
- * What to tell the user about a failure: plain words for what is expected to fail, the stack for a
- * defect. Secrets that somebody typed in a wrong place are not repeated.
+ * The message for a failure: plain text for an expected error, the stack trace for a bug. Secrets that were typed in
+ * the wrong place are removed.
  */
 export function messageOf(error: unknown): string {
   return withoutSecrets(wordsOf(error))

@@ -1,10 +1,9 @@
-// Files in which the command keeps what it knows of servers: JSON, replaced at once, checked when it
-// is read.
+// The JSON files in which the command records servers. They are replaced atomically and validated when read.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
 import { CliError, EXIT } from './exit.js'
 
-/** undefined when there is none. Throws when it cannot be understood. */
+/** Returns undefined if the file does not exist. Throws if it is invalid. */
 export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.infer<T> | undefined {
   let text: string
   try {
@@ -22,10 +21,7 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   }
 }
 
-/**
- * Replaces the file at once, so that no reader sees half of it, nor an empty one after a power
- * failure.
- */
+/** Replaces the file atomically, so that no reader sees a partial file, or an empty one after a power failure. */
 export function writeStateFile(path: string, value: unknown): void {
   writeFileSync(`${path}.new`, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true })
   renameSync(`${path}.new`, path)

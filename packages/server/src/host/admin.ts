@@ -1,4 +1,4 @@
-// The operator's client of a machine: it speaks for the machine's replica, by its certificate.
+// The admin client of a host. It authenticates with the certificate of the host's replica.
 import { join } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
 import { Credentials, secureDial } from '@coppice/runtime'
@@ -9,7 +9,7 @@ const TIMEOUT_MS = 10_000
 export async function adminOf(dataDir: string, { configServers, replica }: Machine): Promise<AdminClient> {
   const { connectAdmin } = await import('@coppice/clerk')
   const credentials = Credentials.open(join(dataDir, replica.id))
-  // Its server renews it; who follows its files shows the newest one.
+  // The replica renews the certificate. Watching its files keeps this client's copy current.
   credentials?.onChange(() => undefined)
   return connectAdmin(
     configServers.map(({ address }) => address),

@@ -1,4 +1,4 @@
-// The directory of a machine, held by the one command that sets it up or runs it.
+// The data directory of a host, locked by the one command that sets it up or runs it.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { CliError, EXIT } from '../base/exit.js'
@@ -7,7 +7,7 @@ import { MACHINE_FILE, readMachine } from './machine-file.js'
 /** Every server that ever ran has one in its directory. */
 const LOCK_FILE = 'LOCK'
 
-/** Runs `work` while no other command has the directory. `what` names this one to others. */
+/** Runs `work` with the directory locked. `what` names this command to others. */
 export async function withDirectory(dataDir: string, what: string, work: () => Promise<void>): Promise<void> {
   const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, what)
@@ -18,7 +18,7 @@ export async function withDirectory(dataDir: string, what: string, work: () => P
   }
 }
 
-/** A machine is set up once. */
+/** A host can be set up only once. */
 export function refuseSecondSetup(dataDir: string): void {
   const machine = readMachine(dataDir)
   if (machine === undefined) return
@@ -30,7 +30,7 @@ export function refuseSecondSetup(dataDir: string): void {
   )
 }
 
-/** The data of other servers is not taken for that of new ones. */
+/** Refuses a directory that holds the data of other servers. */
 export function refuseUsed(dataDir: string): void {
   const id = entriesOf(dataDir).find((name) => entriesOf(join(dataDir, name)).includes(LOCK_FILE))
   if (id === undefined) return
@@ -44,7 +44,7 @@ function entriesOf(dir: string): readonly string[] {
   try {
     return readdirSync(dir)
   } catch {
-    // Not there yet, or a file.
+    // The path does not exist yet, or is a file.
     return []
   }
 }

@@ -1,21 +1,18 @@
-// What a machine does for its cluster, by the newest register: three config servers as long as there
-// are machines for them, and a group that grows from one member to three when the third machine has
-// come. Two of either would stop when one of them does, so one is followed by three.
+// Decides from the newest register how a host should grow its cluster: to three config servers when there are enough
+// hosts, and from one member to three when the third host has joined. Two of either would stop when one fails, so the
+// count goes from one to three.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import type { Machine } from './machine-file.js'
 
-/** So many config servers, and members, survive the death of one. */
+/** The number of config servers, and of members, that survives the loss of one. */
 export const SURVIVING = 3
 
-/** A change to ask for. `adminId`: the same on all machines that see the same state. */
+/** A change to request. `adminId` is the same on all hosts that see the same state. */
 export type GrowthStep =
   | { readonly do: 'addConfigServer'; readonly adminId: string }
   | { readonly do: 'addMembers'; readonly adminId: string; readonly to: readonly NodeId[] }
 
-/**
- * Whether this machine's config server has work: it is one of them, or there are too few and it may
- * be added.
- */
+/** Whether this host's config server should run: it is a voter, or there are too few and it may be added. */
 export function needsConfigServer({ configServer }: Machine, state: ConfigState): boolean {
   const { configServers, formerConfigServers, servers } = state
   if (configServers.some(({ id }) => id === configServer.id)) return true
@@ -23,7 +20,7 @@ export function needsConfigServer({ configServer }: Machine, state: ConfigState)
   return configServers.length < SURVIVING && servers.length >= SURVIVING
 }
 
-/** `answering`: replicas that are well. undefined: all is as it should be, or others must come. */
+/** `answering` lists the healthy replicas. Returns undefined if nothing needs to change, or more hosts are needed. */
 export function nextStep(machine: Machine, state: ConfigState, answering: readonly NodeId[]): GrowthStep | undefined {
   const { configServers, formerConfigServers, members, epoch } = state
   const votes = configServers.some(({ id }) => id === machine.configServer.id)
@@ -39,8 +36,8 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
   return to.length < SURVIVING ? undefined : { do: 'addMembers', adminId: nextName(state, `members-${epoch}`), to }
 }
 
-// Of machines that want the same change at once only the first one gets it, for a name counts once.
-// A change that failed is tried again under the next one.
+// When several hosts request the same change, only the first succeeds, because an id is used once. A failed change is
+// retried under the next id.
 function nextName({ adminResults }: ConfigState, seen: string): string {
   const begin = `grow-${seen}-`
   const failed = adminResults.filter(({ requestId, ok }) => !ok && requestId.startsWith(begin))

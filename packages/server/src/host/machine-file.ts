@@ -1,5 +1,5 @@
-// DATA/machine.json: what a machine of a cluster runs, as `init` or `join` set it up. Each of its
-// servers has the directory DATA/ID, with its certificate in it.
+// DATA/machine.json describes the servers of a host, as `init` or `join` set them up. Each server has the directory
+// DATA/ID, which contains its certificate.
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
@@ -8,32 +8,32 @@ import { readStateFile, writeStateFile } from '../base/state-file.js'
 const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })
 const machineSchema = z.strictObject({
   format: z.literal(1),
-  /** Runs while it is one of the cluster's three; otherwise it is kept in reserve. */
+  /** Runs while it is one of the cluster's three config servers, and is on standby otherwise. */
   configServer: serverSchema,
   replica: serverSchema,
-  /** Where the replica stands. */
+  /** The replica's zone. */
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
-  /** How wrong this machine's clock can be, ms. */
+  /** The largest possible error of this host's clock, in ms. */
   clockErrorMs: z.number().positive().optional(),
   /** Absolute paths for the replica's options --machine and --machines. */
   machine: z.string().min(1).optional(),
   machines: z.string().min(1).optional(),
-  /** The config servers, as far as this machine knows. */
+  /** The config servers that this host knows. */
   configServers: z.array(serverSchema).min(1),
   /**
-   * Whether the group has had three members since this machine came. Until then it makes the group
-   * grow; later an operator decides.
+   * Whether the group has had three members since this host joined. Until then the host grows the group; afterwards an
+   * operator decides.
    */
   settled: z.boolean(),
 })
-/** What a machine runs. */
+/** The servers and settings of a host. */
 export type Machine = z.infer<typeof machineSchema>
-/** One of its servers, or of the cluster's. */
+/** The id and address of a server. */
 export type MachineServer = z.infer<typeof serverSchema>
 
 export const MACHINE_FILE = 'machine.json'
 
-/** undefined: this directory is of no machine. Throws when it cannot be understood. */
+/** Returns undefined if this is not the directory of a host. Throws if the file is invalid. */
 export function readMachine(dataDir: string): Machine | undefined {
   return readStateFile(join(dataDir, MACHINE_FILE), machineSchema)
 }
@@ -42,7 +42,7 @@ export function writeMachine(dataDir: string, machine: Machine): void {
   writeStateFile(join(dataDir, MACHINE_FILE), machine)
 }
 
-/** Directories of this machine's servers: each has a certificate with which an operator may act. */
+/** The directories of this host's servers. Each has a certificate with which an operator can authenticate. */
 export function serverDirs(dataDir: string, { configServer, replica }: Machine): string[] {
   return [configServer, replica].map(({ id }) => join(dataDir, id))
 }

@@ -1,5 +1,5 @@
-// Keeps a machine in step with its cluster: looks at the register from time to time, starts or stops
-// the config server of this machine, and asks for what the cluster lacks.
+// Reconciles a host with its cluster: reads the register periodically, starts or stops the host's config server, and
+// requests the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
 import { askServer } from '../base/ask-server.js'
@@ -13,7 +13,7 @@ import type { MachineServers } from './servers.js'
 
 const GROWING_MS = 1_000
 const SETTLED_MS = 10_000
-/** New members learn the state first. */
+/** The timeout of a change, which includes the state transfer to new members. */
 const CHANGE_MS = 60_000
 
 export class HostReconciler {
@@ -32,7 +32,7 @@ export class HostReconciler {
     this.#admin = admin
   }
 
-  /** Looks now, and again and again until `stop`. */
+  /** Reconciles now, and periodically until `stop`. */
   start(): void {
     this.#look()
       .catch((error: unknown) => this.#say(`cannot check the state of the cluster: ${messageOf(error)}`))
@@ -70,11 +70,11 @@ export class HostReconciler {
             step.adminId,
             options,
           )
-    // A config server is added one at a time: who came second asks again.
+    // Config servers are added one at a time, so a host that came second retries.
     if (!result.ok) this.#say(result.message)
   }
 
-  /** The register learns of a move later than the machines that were told of it. */
+  /** The register learns of a move later than the hosts whose operator entered it. */
   async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
     const before = this.#machine.configServers.find((each) => each.id === id)
     if (before === undefined || before.address === address) return { id, address }
@@ -110,7 +110,7 @@ export class HostReconciler {
     this.#machine = machine
   }
 
-  /** What is the same as before is not said again. */
+  /** Logs a message unless it repeats the last one. */
   #say(words: string): void {
     if (words !== this.#said) note(words)
     this.#said = words

@@ -1,5 +1,5 @@
-// A config server in reserve does not run, and nobody else would renew its certificate: one day it is
-// needed, and then it must be a server of the cluster still.
+// Renews the certificate of a standby config server. It does not run and cannot renew it itself, but must have a valid
+// certificate when it is needed.
 import { join } from 'node:path'
 import { Credentials } from '@coppice/runtime'
 import type { Machine } from './machine-file.js'

@@ -1,4 +1,4 @@
-// Runs what a machine has to be, in the foreground, until a signal ends it.
+// Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
 import { fenceOf } from '@coppice/runtime/server'
@@ -13,18 +13,18 @@ import { HostReconciler } from './reconciler.js'
 export interface RunOptions {
   /** The file that runs the coppice command, which starts each server. */
   readonly commandFile: string
-  /** Of the servers; undefined: all on the way to a journal, what matters on a terminal. */
+  /** The servers' log level. Default: `info`, or `warn` on a terminal. */
   readonly logLevel: string | undefined
   /**
-   * Whether the machine was just set up: when one of its servers cannot start, the command ends.
-   * Later one server's trouble must not end the other, and it is started again and again.
+   * Whether the host has just been set up, in which case the command fails if a server cannot start. Later, a failing
+   * server is restarted repeatedly and does not stop the other one.
    */
   readonly isNew: boolean
-  /** Called once they run. */
+  /** Called once the servers are running. */
   readonly whenReady: (admin: AdminClient) => Promise<void> | void
 }
 
-/** Resolves when a signal has ended it and both servers have stopped. The directory is locked. */
+/** Resolves after a signal, when both servers have stopped. The directory must be locked. */
 export async function runMachine(dataDir: string, machine: Machine, options: RunOptions): Promise<void> {
   refuseFencedHost(dataDir, machine)
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')

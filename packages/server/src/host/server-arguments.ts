@@ -1,9 +1,9 @@
-// The arguments of a machine's servers: how `coppice server` is told what machine.json says. Secrets
-// are none of them: a server finds its certificate in its directory.
+// Translates machine.json into the arguments of `coppice server`. The arguments contain no secrets, because a server
+// reads its certificate from its directory.
 import { join } from 'node:path'
 import type { Machine, MachineServer } from './machine-file.js'
 
-/** What both servers of a machine are told. */
+/** The settings that both servers of a host get. */
 export interface ServerSettings {
   readonly dataDir: string
   readonly logLevel: string
@@ -12,7 +12,7 @@ export interface ServerSettings {
 export function configServerArguments(machine: Machine, settings: ServerSettings): string[] {
   const { configServer: server, configServers } = machine
   const known = namesOf(configServers)
-  // The first one forms a cluster of its own, whose group begins with this machine's replica alone.
+  // The first config server forms a new cluster, whose group starts with only this host's replica.
   const isFirst = configServers.every(({ id }) => id === server.id)
   const part = isFirst ? ['--peers', known, '--wanted', '1'] : ['--join', known]
   return ['server', 'configsvc', ...common(server, settings), ...part]
@@ -30,7 +30,7 @@ export function replicaArguments(machine: Machine, settings: ServerSettings): st
 }
 
 function common({ id, address }: MachineServer, { dataDir, logLevel }: ServerSettings): string[] {
-  // By a host name too: the address behind it changes, as that of a container does at each start.
+  // A host name is advertised as given, because its IP address may change, as that of a container does at each start.
   return ['--id', id, '--listen', address, '--advertise', address, '--data', join(dataDir, id), '--log-level', logLevel]
 }
 

@@ -1,5 +1,4 @@
-// The two servers of a machine as processes: started, started again when they die, and stopped in
-// order.
+// The two server processes of a host: starts them, restarts them when they die, and stops them in order.
 import { note } from '../base/note.js'
 import { Child } from '../process/child.js'
 import type { Machine } from './machine-file.js'
@@ -50,8 +49,8 @@ export class MachineServers {
   }
 
   /**
-   * `signal`: SIGTERM when this machine ends and the others go on. The replica goes first, so that
-   * the config servers can let it leave.
+   * `signal` is SIGTERM when this host stops and the others continue. The replica stops first, so that the config
+   * servers can let it leave.
    */
   async stop(signal: 'SIGTERM' | 'SIGINT'): Promise<void> {
     await this.#replica?.stop(signal)

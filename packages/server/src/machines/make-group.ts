@@ -1,6 +1,5 @@
-// What a replica hosts for a further group: the key-value store as it has it itself, or a machine of one's
-// own. A file is named by whoever may create groups, so it is taken from the one directory that the
-// server's operator has set aside for machines.
+// Creates the state machine of an additional group: the key-value store, or a user-defined machine. Anyone who may
+// create groups can name the file, so it must be in the one directory that the server's operator has designated.
 import { existsSync, realpathSync } from 'node:fs'
 import { isAbsolute, relative, resolve } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
@@ -11,15 +10,15 @@ import { findArchive } from './archive.js'
 
 export interface GroupMakerOptions {
   readonly id: string
-  /** Where machines are taken from; undefined: from nowhere. */
+  /** The directory of state machine modules; undefined if none may be loaded. */
   readonly machines: string | undefined
   /** The directory in which a restore has left the code of machines. */
   readonly archives?: string | undefined
-  /** Machines run as their authors try them out. */
+  /** Runs state machines with the checks of development mode. */
   readonly inDevelopment: boolean
   /** The ids of changes to machines that the operator accepts without a new version. */
   readonly acceptedChanges?: readonly string[] | undefined
-  /** Of a group without a machine of its own. */
+  /** Creates the parts of a group that hosts the key-value store. */
   readonly store: () => Pick<GroupParts, 'machine' | 'shows'>
   readonly loggerOf: (group: GroupName) => Logger
 }
@@ -36,7 +35,7 @@ export function groupMaker({ id, machines, archives, store, loggerOf, ...options
   }
 }
 
-/** The file on this machine. Throws when it is not there, or not where machines may be. */
+/** The path of the module on this host. Throws if it does not exist or is outside the directory. */
 export function fileIn(directory: string | undefined, machine: string, id: string): string {
   const refused = (why: string): CliError => new CliError(EXIT.conditionNotMet, why)
   if (directory === undefined)

@@ -1,10 +1,10 @@
-// Types and rules of one's own for mergeable values: a module that every replica of a group loads.
+// Loads user-defined types and rules for mergeable values, from a module that every replica of a group has.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Mergeable } from '@coppice/vkv/core'
 import { CliError, EXIT } from '../base/exit.js'
 
-/** What the module's default export lists. */
+/** Returns the list that the module exports by default. */
 export async function loadMergeables(file: string): Promise<readonly Mergeable[]> {
   const wrong = (what: string): CliError => new CliError(EXIT.usage, `--mergeables ${file}: ${what}`)
   let module: { readonly default?: unknown }

@@ -1,6 +1,5 @@
-// One server process of a dev cluster, or of a machine. A channel tells it when its parent is gone,
-// however that died. It is started again when it dies, unless `chaos kill --no-restart` holds it
-// down.
+// One server process of a dev cluster or a host. An IPC channel lets it detect the exit of its parent. It is restarted
+// when it dies, unless `chaos kill --no-restart` keeps it down.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
@@ -11,22 +10,22 @@ import { answerChild, FROM_DEV, type FromChild } from './parent.js'
 
 export interface ChildOptions {
   readonly id: string
-  /** Who started it, and does what people ask for on its page. */
+  /** The supervisor that started the server, and carries out the admin actions of its dashboard. */
   readonly keeper: Keeper
   /** The file that runs the coppice command. */
   readonly commandFile: string
   /** Arguments of the coppice command. */
   readonly args: readonly string[]
-  /** Its logs are appended here; none: they go where those of this process go. */
+  /** The file to which its logs are appended. Default: the output of this process. */
   readonly logFile?: string
   /**
-   * Pause before a dead one is started again, ms; one that ended in order (SIGTERM) is started
-   * again at once.
+   * The delay before a dead server is restarted, in ms. A server that stopped gracefully (SIGTERM) is restarted
+   * immediately.
    */
   readonly restartMs: number
   /** Whether it must stay down for now; default: never. */
   readonly isHeld?: () => boolean
-  /** It was started, is ready, or has ended; `pid` 0 when it is down. */
+  /** Called when the process has started, is ready, or has exited. `pid` is 0 while it is down. */
   readonly onChange: (what: 'started' | 'ready' | 'ended' | 'died' | 'held', detail: string) => void
 }
 
@@ -34,13 +33,13 @@ const MAX_RESTART_MS = 30_000
 const HELD_POLL_MS = 300
 const TERM_GRACE_MS = 8_000
 const LOG_TAIL_BYTES = 4_096
-/** How a failure begins: as the command says it, or as Node tells what nobody has caught. */
+/** The start of a failure message, from the command or from an uncaught error. */
 const FAILURE = /^(error: |[A-Z]\w*Error\b)/
-/** What is no reason: log lines, advice on the command's use, stacks, and Node's farewell. */
+/** Lines that are not a failure message: log lines, usage hints, stack frames and Node's version line. */
 const BESIDE = /^([{(]|\s+at |Node\.js v|$)/
 /**
- * The state lies in glibc's memory: in large pages a look-up among a million keys takes a fifth
- * less (Linux; others do not know it).
+ * The state is in memory from glibc's allocator. With huge pages, a lookup among a million keys takes a fifth less
+ * time. Other systems ignore this setting.
  */
 const LARGE_PAGES = 'glibc.malloc.hugetlb=1'
 
@@ -60,14 +59,13 @@ export class Child {
     this.#options = options
   }
 
-  /** Resolves when it is ready; rejects with its last words when it ends before that. */
+  /** Resolves when the server is ready. Rejects with its error message if it exits before that. */
   start(): Promise<void> {
     const { commandFile, args, keeper, logFile, onChange } = this.#options
     return new Promise((resolve, reject) => {
       const log = logFile === undefined ? 2 : openSync(logFile, 'a')
       const logFrom = logFile === undefined ? 0 : statSync(logFile).size
-      // Its own session: Ctrl-C on the terminal reaches only the parent, which stops everything in
-      // order.
+      // The child gets its own session, so Ctrl-C reaches only the parent, which stops the servers in order.
       const child = spawn(process.execPath, [commandFile, ...args], {
         detached: true,
         stdio: ['ignore', log, log, 'ipc'],
@@ -97,8 +95,8 @@ export class Child {
   }
 
   /**
-   * Ends it, politely first: by the signal of a terminal when all of the cluster ends, by SIGTERM
-   * when its group goes on without it.
+   * Stops the server, gracefully at first: with SIGINT when the whole cluster stops, with SIGTERM when its group
+   * continues without it.
    */
   async stop(signal: 'SIGINT' | 'SIGTERM' = 'SIGINT'): Promise<void> {
     this.#stopping = true
@@ -144,7 +142,7 @@ export class Child {
   }
 }
 
-/** Why a server has ended, as it says to people, in one line. */
+/** The reason why a server has exited, in one line from its output. */
 function lastWords(logFile: string, from: number): string | undefined {
   const log = readFileSync(logFile)
     .subarray(Math.max(from, statSync(logFile).size - LOG_TAIL_BYTES))

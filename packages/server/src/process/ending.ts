@@ -1,4 +1,4 @@
-// How a command ends that runs servers as its children: on a signal, all of them in order.
+// The shutdown of a command that runs servers as child processes: a signal stops all of them in order.
 import { EXIT } from '../base/exit.js'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const

@@ -1,20 +1,20 @@
-// The channel between `coppice dev` or `coppice run` and its children. A child says when it is ready, stops
-// when the channel closes, and passes on what a person asks for on its page.
+// The IPC channel between `coppice dev` or `coppice run` and its children. A child reports when it is ready, stops when
+// the channel closes, and forwards the admin actions of its dashboard.
 import type { Deed, Keeper } from '@coppice/lookout'
 
 /** Set in the environment of a child: the command that started it. */
 export const FROM_DEV = 'COPPICE_FROM_DEV'
 
-/** What a child says. */
+/** A message from a child. */
 export type FromChild = { readonly ready: true } | { readonly deed: Deed; readonly number: number }
-/** What its parent answers. */
+/** The parent's reply. */
 interface Done {
   readonly number: number
   readonly words: string
   readonly failed: boolean
 }
 
-/** Who started this process. */
+/** The supervisor that started this process. */
 export function keeperOf(): Keeper {
   const by = process.env[FROM_DEV]
   if (by === 'run') return { by }
@@ -43,7 +43,7 @@ function askParent(deed: Deed): Promise<string> {
   })
 }
 
-/** What the parent does when a child asks for something. */
+/** The parent's handler for a request from a child. */
 export function answerChild(child: ChildChannel, said: FromChild, carryOut: Keeper['carryOut']): void {
   if (!('deed' in said) || carryOut === undefined) return
   const answer = (words: string, failed: boolean): void => {
@@ -64,8 +64,8 @@ export function answerChild(child: ChildChannel, said: FromChild, carryOut: Keep
 export function attachToParent(stop: () => void): void {
   if (process.env[FROM_DEV] === undefined || process.send === undefined) return
   process.once('disconnect', stop)
-  // The channel must not keep a server alive that has stopped by itself: the parent starts it again
-  // when it is gone.
+  // The channel must not keep a stopped server's process alive, because the parent restarts it only after it has
+  // exited.
   process.channel?.unref()
   process.send({ ready: true } satisfies FromChild)
 }

@@ -1,12 +1,10 @@
-// Other processes by pid. A pid alone is reused sooner or later; together with the moment it began
-// it names one process.
+// Inspects other processes by pid. Pids are reused, so a process is identified by its pid and its start time.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { windowsProcesses, windowsStartTimeOf } from './windows-processes.js'
 
 /**
- * When the process began, in whatever form the system has; undefined when there is no such process
- * (or it is a zombie).
+ * The start time of a process, in the system's own format; undefined if there is no such process, or it is a zombie.
  */
 export function startTimeOf(pid: number): string | undefined {
   if (pid <= 0) return undefined
@@ -44,7 +42,10 @@ export function isRunning({ pid, startTime }: { readonly pid: number; readonly s
   return pid > 0 && startTime !== '' && startTimeOf(pid) === startTime
 }
 
-/** As Linux says it: R runs, S sleeps, D waits for a disk, T was stopped by a signal, t by a debugger. */
+/**
+ * The process state on Linux: R running, S sleeping, D waiting for a disk, T stopped by a signal, t stopped by a
+ * debugger.
+ */
 export function stateOf(pid: number): string | undefined {
   return process.platform === 'linux' ? statOf(pid)?.[0] : undefined
 }
@@ -54,7 +55,7 @@ export function isPaused(pid: number): boolean {
   return stateOf(pid) === 'T'
 }
 
-/** Whether the environment that it began with has this text; false where the system does not tell. */
+/** Whether the process's initial environment contains this text; false if the system does not expose it. */
 export function hasInEnvironment(pid: number, text: string): boolean {
   try {
     return process.platform === 'linux' && readFileSync(`/proc/${pid}/environ`).includes(text)
@@ -81,22 +82,19 @@ export interface ProcessLine {
   readonly session: number
 }
 
-/**
- * All processes that run; those that have ended and wait for their parent to notice (zombies) are
- * none.
- */
+/** All running processes, without zombies. */
 export function allProcesses(): ProcessLine[] {
   if (process.platform === 'win32') return windowsProcesses()
   return process.platform === 'linux' ? allFromProc() : allFromPs()
 }
 
-/** A machine that starts processes without pause must not keep the caller for ever. */
+/** A host that starts processes continuously must not keep the caller in the loop forever. */
 const MAX_LISTINGS = 100
 
 function allFromProc(): ProcessLine[] {
   const lines: ProcessLine[] = []
   const seen = new Set<number>()
-  // One that has ended since it was listed may have started another, which is in the next listing.
+  // A process that has exited since it was listed may have started another one, which the next listing has.
   for (let listings = 0, someEnded = true; someEnded && listings < MAX_LISTINGS; listings++) {
     someEnded = false
     for (const pid of readdirSync('/proc').map(Number)) {

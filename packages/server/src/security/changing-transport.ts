@@ -1,5 +1,5 @@
-// The transport of a server that may get certificates while it runs. Until then it speaks plain, and
-// what is connected then stays connected.
+// The transport of a server that may get certificates while it runs. It uses plain connections until then, and those
+// stay open afterwards.
 import { plainConnect, type Doorkeeper, type Listener, type Transport } from '@coppice/runtime'
 
 type Accept = Tail<Parameters<Transport['listen']>>
@@ -37,10 +37,10 @@ export class ChangingTransport implements Transport {
 
   readonly dial: Transport['dial'] = (address) => this.#now.dial(address)
 
-  /** Each of those that it becomes can do that. */
+  /** Both underlying transports support this. */
   readonly dialForCallers: Transport['dial'] = (address) => this.#now.dialForCallers!(address)
 
-  /** This, too. */
+  /** Both underlying transports support this. */
   readonly knock: NonNullable<Transport['knock']> = (address) => this.#now.knock!(address)
 
   readonly connect = (address: string): ReturnType<typeof plainConnect> => (this.#now.connect ?? plainConnect)(address)
@@ -55,12 +55,12 @@ export class ChangingTransport implements Transport {
     }
   }
 
-  /** From now on connections are made and taken by `next`, at the same address. */
+  /** Switches to `next` for all new connections, at the same address. */
   async become(next: Transport): Promise<void> {
     const before = this.#listener
     this.#now = next
     if (before !== undefined) {
-      // It takes no more at once, and is over when the last of its connections is.
+      // The old listener stops accepting immediately, and finishes closing with its last connection.
       void before.close()
       this.#listener = await next.listen(before.address, ...this.#accept!)
     }

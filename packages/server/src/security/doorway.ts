@@ -1,5 +1,5 @@
-// The way into one server and out of it: a transport by the certificates in its data directory, what
-// keeps those fresh, and the change of its door while it runs.
+// The network security of one server: a transport that uses its certificates, their renewal, and changes of the
+// authentication mode at run time.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { finished } from 'node:stream/promises'
 import { wordsOfFinding } from '@coppice/lookout/words'
@@ -27,13 +27,13 @@ export interface DoorwayOptions {
   readonly id: string
   readonly dataDir: string
   readonly configServers: readonly { readonly address: string }[]
-  /** Certificates that somebody else makes and renews, as paths; none: those in `dataDir`. */
+  /** The paths of certificates from an external CA. Default: the certificates in `dataDir`. */
   readonly certificates?: { readonly ca: string; readonly cert: string; readonly key: string } | undefined
-  /** Web pages that may speak with the server, as https://HOST. */
+  /** The origins of web pages that may connect to the server, as https://HOST. */
   readonly allowOrigins?: readonly string[] | undefined
   readonly logger: Logger
 }
-/** A server that runs, as far as its door is concerned. */
+/** The parts of a running server that this class uses. */
 interface Running {
   readonly address: string
   readonly advertised?: string | undefined
@@ -45,7 +45,7 @@ export class Doorway {
   readonly #transport: ChangingTransport
   readonly #audit: ReturnType<typeof certificateAudit>
   #credentials: Credentials | undefined
-  /** While the door is open. */
+  /** The certificate request of a server that has no certificate yet. */
   #pending: Promise<PendingRequest> | undefined
   #kept: KeptCertificates | undefined
   #cluster: OwnCluster | undefined
@@ -62,13 +62,13 @@ export class Doorway {
     const doorway = new Doorway(options)
     const { certificates, dataDir } = options
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
-    // A crash came between the certificate of an open server and its door.
+    // The server crashed after it had stored its first certificate and before it had stored the mode.
     if (credentials?.door === 'open') credentials.setDoor('both')
     if (credentials !== undefined) await doorway.#use(credentials)
     return doorway
   }
 
-  /** Starts a server that others reach through here, until it has stopped. */
+  /** Starts a server with this transport, and manages its certificates until it has stopped. */
   async through<T extends Running>(start: (transport: Transport) => Promise<T>): Promise<T> {
     const running = await start(this.#transport)
     // The server has locked its data directory by now.
@@ -114,7 +114,7 @@ export class Doorway {
 
   readonly #answer: OnRequest = (request, response, asker) => {
     this.#audit(request, response, asker.peer)
-    // Asked of open servers by every "coppice status": they have no use for more than this.
+    // Every "coppice status" requests this, so it is answered without loading the certificate code.
     if (request.url === '/door') response.end(JSON.stringify(this.#state))
     else if (OWN_PATHS.has(request.url ?? '')) void this.#answerOwn(request, response, asker.peer)
     else return this.#kept?.requests(request, response, asker) ?? false
@@ -143,7 +143,7 @@ export class Doorway {
       }),
     }
     await answerHttp(answers, request, response, peer)
-    // The way by which the answer leaves ends with the old listener.
+    // Wait for the response, because its connection belongs to the old listener.
     await finished(response).catch(() => undefined)
     if (got !== undefined) await this.#use(got)
   }

@@ -1,4 +1,4 @@
-// A cluster gets its CA: made by the first config server, for the servers of its own machine.
+// Creates a cluster's CA on its first config server, and issues the certificates of that host.
 import { randomBytes } from 'node:crypto'
 import { Credentials, type Door } from '@coppice/runtime'
 

@@ -1,15 +1,15 @@
-// The first secrets of a closed cluster: who has them can make all others.
+// The first secrets of a secured cluster. Their holder can create all others.
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError } from '@coppice/protocol'
 import type { Duration } from '@coppice/protocol'
 
 const JOIN_LIFE = '24h'
 const JOIN_USES = 8
-/** A group that has just begun, or was upgraded, makes itself ready for tokens first. */
+/** A new or upgraded group must first switch to a version that supports tokens. */
 const READY_MS = 60_000
 const AGAIN_MS = 500
 
-/** A token that allows everything; undefined: there is one already, whose secret nobody can tell. */
+/** Creates a token with all rights. Returns undefined if one exists, because its secret cannot be shown again. */
 export async function firstToken(admin: AdminClient): Promise<string | undefined> {
   const known = await whenReady(admin, () => admin.tokens.list())
   if (known.some(({ scopes, revoked }) => scopes.includes('admin') && !revoked)) return undefined
@@ -25,13 +25,13 @@ export async function applicationToken(admin: AdminClient): Promise<string> {
   return (await whenReady(admin, () => admin.tokens.create({ id, scopes: ['read', 'write', 'lock'] }))).secret
 }
 
-/** How often, and for how long, machines may join with one secret. */
+/** The number of hosts that may join with one secret, and its lifetime. */
 export interface JoinUses {
   readonly machines?: number | undefined
   readonly expiresIn?: Duration | undefined
 }
 
-/** What stands in the line with which machines join. */
+/** Creates the secret of a join line. */
 export async function joinSecret(admin: AdminClient, uses: JoinUses = {}): Promise<string> {
   const { machines = JOIN_USES, expiresIn = JOIN_LIFE } = uses
   const wanted = { scopes: ['join'] as const, expiresIn, uses: machines }

@@ -1,25 +1,24 @@
-// What `coppice secure` says to the servers of a running cluster, as JSON over HTTP at their own
-// ports.
+// The requests of `coppice secure` to the servers of a running cluster, as JSON over HTTP.
 import { nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
 
 const pem = z.string().max(20_000)
 
-/** /door, by anybody: how a server admits others. Its certificate tells no less. */
+/** /door returns a server's authentication mode to anyone. Its certificate reveals as much. */
 export const doorSchema = z.object({
   id: nodeIdSchema,
   door: z.enum(['open', 'both', 'closed']),
   /** Fingerprints of the CAs that it trusts; none while it is open. */
   ca: z.array(z.string()),
 })
-/** How a server admits others. */
+/** A server's authentication mode and trusted CAs. */
 export type DoorAnswer = z.infer<typeof doorSchema>
 
-/** /request, of an open server: what it wants a certificate for. */
+/** /request returns the certificate signing request of an unsecured server. */
 export const requestSchema = z.object({ request: pem })
 
-/** /certificate, to that server: from then on it takes TLS, too. Answered with its door. */
+/** /certificate installs that server's certificate, after which it accepts TLS too. The response is that of /door. */
 export const certificateSchema = z.strictObject({ chain: pem, roots: pem })
 
-/** /close, by a server of its cluster: from then on it takes nothing else. Answered with its door. */
+/** /close, from a server of the same cluster, makes TLS mandatory. The response is that of /door. */
 export const closeSchema = z.strictObject({})

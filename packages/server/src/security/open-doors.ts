@@ -1,5 +1,5 @@
-// What an operator is told of doors that are not closed: on one machine that is as it should be, on
-// an address that others reach the cluster is everybody's.
+// Findings about servers that do not enforce authentication. That is fine on loopback, but on a reachable address
+// anyone can use the cluster.
 import type { Finding } from '@coppice/lookout/words'
 import { parseHostPort } from '@coppice/protocol'
 import type { DoorAnswer } from './messages.js'
@@ -14,13 +14,13 @@ export interface SeenDoor {
   readonly lacking: number
 }
 
-/** Whether others than this machine can come to an address. */
+/** Whether other hosts can reach an address. */
 export function isReachable(address: string): boolean {
   const host = parseHostPort(address)?.host ?? ''
   return host !== '' && host !== 'localhost' && host !== '::1' && !host.startsWith('127.')
 }
 
-/** Who may come in that should not, and what to do. */
+/** Reports the servers that admit unauthenticated clients, with the remedy. */
 export function doorFindings(servers: readonly SeenDoor[]): Finding[] {
   const open = servers.filter(({ door, address }) => door === 'open' && isReachable(address))
   const both = servers.filter(({ door }) => door === 'both')

@@ -1,5 +1,5 @@
-// The cluster as one of its servers asks it, with its own certificate: who the config servers are
-// now, and what its tokens allow.
+// A server's client of its own cluster, authenticated by its certificate. It tracks the config servers and manages
+// tokens.
 import type { ClusterClient } from '@coppice/authority'
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'

@@ -1,12 +1,12 @@
-// What an open server wants a certificate for: a request that lies in its data directory as well, so
-// that an operator there knows which server it is of. The key stays in memory until it is certified.
+// The certificate signing request of an unsecured server. A copy is written to its data directory, so that an operator
+// can tell which server it belongs to. The key stays in memory until the certificate arrives.
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Credentials, makeDirectory } from '@coppice/runtime'
 
 const pathIn = (dataDir: string): string => join(dataDir, 'tls', 'request.pem')
 
-/** undefined: no open server has this directory. */
+/** Returns undefined if the directory has no pending request. */
 export function requestIn(dataDir: string): string | undefined {
   try {
     return readFileSync(pathIn(dataDir), 'utf8')

@@ -1,6 +1,5 @@
-// Names of the config servers that a server is told of by address alone: those that answer say who
-// they are, and who else there is. Some of the addresses may be of config servers that were
-// replaced since somebody wrote them down.
+// Finds the ids of config servers that are given only by address. Those that respond report their own ids and the other
+// config servers. Some addresses may belong to config servers that have since been replaced.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
@@ -20,21 +19,24 @@ export interface NamedServer {
   readonly address: string
 }
 
-/** Of a replica and of a config server. Other files, such as the lost+found of a new volume, know nobody. */
+/**
+ * The stores of a replica and of a config server. Other files, such as the lost+found of a new volume, hold no
+ * addresses.
+ */
 const STORES = ['replica.lmdb', 'register']
 const FIND_TIMEOUT_MS = 60_000
 /** A server whose store knows the config servers need not find one before it starts. */
 const FIND_WITH_STORE_MS = 3_000
-/** Before it is said who is waited for. */
+/** The delay before the server reports which addresses it is waiting for. */
 const QUIET_MS = 5_000
 const PAUSE_MS = 300
-/** Some of the addresses may be nobody's any more. */
+/** A short timeout, because some addresses may no longer be in use. */
 const ASK_MS = 1_000
 
 /**
- * Config servers with their ids. Waits until one of them
- * knows the others, or all have answered: in a new cluster they may still be starting. With a store
- * in `dataDir` that is no condition. `credentials`: what the server shows; undefined: it has none.
+ * Returns the config servers with their ids. Waits until one of them knows the others or all have responded, because in
+ * a new cluster they may still be starting. A server with a store in `dataDir` starts even without a response.
+ * `credentials` are the server's own, if it has any.
  */
 export async function findConfigServers(
   given: readonly ConfigServerAddress[],
@@ -77,7 +79,7 @@ async function idOf(admin: AdminClient, address: string): Promise<NamedServer> {
   return { id: (await admin.status(address, 'config', { timeout: ASK_MS })).id, address }
 }
 
-/** As the register has them; none when nothing is chosen yet. */
+/** The config servers in the register; none if no value has been chosen yet. */
 async function chosenServers(admin: AdminClient): Promise<readonly NamedServer[]> {
   const configuration = await admin.getConfig().catch(() => undefined)
   return (configuration?.configServers ?? []).map(({ id, address }) => ({ id, address }))
