@@ -1,4 +1,4 @@
-// npm run bench:backup: what callers feel of a backup of a large state.
+// npm run bench:backup: the effect of backing up a large state on the latency of callers.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { statSync } from 'node:fs'
@@ -30,14 +30,14 @@ Usage: npm run bench:backup -- [options]
 Example:
   npm run bench:backup -- --keys 100000`
 
-/** Until clients have dialled and code is compiled. */
+/** Long enough for clients to connect and for the code to be compiled. */
 const WARMUP_MS = 5_000
-/** What is under way when the backup stands still is over by then, and belongs to neither. */
+/** Calls in flight when the backup is paused finish within this time, and count towards neither histogram. */
 const SETTLE_MS = 250
 const POLL_MS = 50
 const WHAT = ['writes', 'reads'] as const
 
-/** Latencies while the backup went on, and while it stood. */
+/** Latencies while the backup was running, and while it was paused. */
 type Pair = readonly [during: Histogram, without: Histogram]
 
 await runTool(async (atEnd) => {
@@ -96,13 +96,13 @@ await runTool(async (atEnd) => {
   process.stdout.write(`${given.output === 'json' ? JSON.stringify(report) : textOf(taken, pairs, failures)}\n`)
 })
 
-/** How long backups went on, and what they wrote. */
+/** The running time and the output size of the backups. */
 interface Taken {
   ms: number
   bytes: number
 }
 
-/** Takes one backup that stands still every other slice; `onSlice` is given what ends with the slice. */
+/** Takes one backup that is paused in every other time slice. `onSlice` is called at the end of each slice. */
 async function takeSliced(
   atEnd: AtEnd,
   taken: Taken,
@@ -114,11 +114,11 @@ async function takeSliced(
 ): Promise<void> {
   const command = [join(ROOT, 'packages/cli/bin/coppice.js'), 'backup', path, '--data', dataDir]
   const child = spawn(process.execPath, command, { stdio: ['ignore', 'ignore', 'inherit'] })
-  // One that stands still hears nothing else.
+  // A stopped process reacts to no other signal.
   atEnd(() => void child.kill('SIGKILL'))
   let ended = false
   const exited = once(child, 'close').then(() => (ended = true))
-  // It has found a replica, and reads.
+  // Wait until the backup has found a replica and is reading from it.
   while (!ended && sizeOf(`${path}.unfinished`) === 0) await sleep(POLL_MS)
   while (!ended && performance.now() < until) {
     const begun = performance.now()

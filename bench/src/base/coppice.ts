@@ -1,5 +1,4 @@
-// A Coppice cluster of its own, as `coppice dev` starts it: real processes, data on disk, free
-// ports.
+// Starts a Coppice cluster as `coppice dev` does: real processes, data on disk and free ports.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -12,7 +11,7 @@ import type { Side } from './side.js'
 import type { AtEnd } from './tool.js'
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-/** Lets the cluster end when this process does, even by SIGKILL. */
+/** Makes the cluster exit when this process does, even after SIGKILL. */
 const ATTACHED = join(ROOT, 'packages/cli/dist/dev/attached.js')
 const START_TIMEOUT_MS = 60_000
 
@@ -21,13 +20,13 @@ export interface ClusterOptions {
   readonly replicas: number
   readonly configServers?: number | undefined
   readonly spares?: number | undefined
-  /** The checkout whose servers run, built; default this one. */
+  /** The built checkout whose servers run. Default: this one. */
   readonly root?: string | undefined
   /** The checkout whose SDK is measured; default this one. */
   readonly sdkRoot?: string | undefined
   readonly name?: string | undefined
   readonly maxInFlight?: number | undefined
-  /** Zones of the replicas, one after the other. */
+  /** The zones that are assigned to the replicas in turn. */
   readonly zones?: readonly string[] | undefined
 }
 
@@ -61,7 +60,7 @@ export async function startCoppice(atEnd: AtEnd, options: ClusterOptions): Promi
     ...(zones.length === 0 ? [] : ['--zones', zones.join(',')]),
   ]
   const command = [ATTACHED, join(root, 'packages/cli/bin/coppice.js'), 'dev', '-o', 'json', ...flags.map(String)]
-  // A session of its own: Ctrl-C reaches this process alone, which stops everything in order.
+  // The child gets its own process session, so Ctrl-C reaches only this process, which then stops everything in order.
   const child = spawn(process.execPath, command, { detached: true, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] })
   const said: string[] = []
   createInterface({ input: child.stderr! }).on('line', (line) => said.push(line))
@@ -92,7 +91,7 @@ export async function startCoppice(atEnd: AtEnd, options: ClusterOptions): Promi
   }
 }
 
-// Replicas first, as they cost most.
+// Lists the replicas first, because they use the most resources.
 function processesOf(dataDir: string): { id: string; pid: number }[] {
   const file = JSON.parse(readFileSync(join(dataDir, 'cluster.json'), 'utf8')) as Record<
     string,

@@ -1,4 +1,4 @@
-// What the numbers were measured on.
+// Describes the host on which the results were measured.
 import { cpus, release, totalmem } from 'node:os'
 
 export function machine(): Record<string, string | number> {

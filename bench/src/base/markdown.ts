@@ -1,6 +1,6 @@
-// Tables in Markdown, and numbers as people read them.
+// Formats Markdown tables and human-readable numbers.
 
-/** Columns after the first `left` ones are numbers, to the right. */
+/** Columns after the first `left` ones hold numbers and are right-aligned. */
 export function markdownTable(headings: readonly string[], rows: readonly (readonly string[])[], left = 1): string {
   const widths = headings.map((heading, i) => Math.max(heading.length, 3, ...rows.map((row) => row[i]!.length)))
   const line = (cells: readonly string[]): string =>
@@ -13,7 +13,7 @@ export function whole(n: number): string {
   return Math.round(n).toLocaleString('en')
 }
 
-/** Three digits that matter. */
+/** Rounds to three significant digits. */
 export function short(n: number): string {
   if (!Number.isFinite(n)) return '-'
   return n >= 100 ? whole(n) : n.toPrecision(n < 0.1 ? 2 : 3)

@@ -1,5 +1,5 @@
-// The runs of a comparison, sides in turn (A B C, A B C, …), so that whatever the machine does
-// besides meets all alike; and what they say.
+// Runs a comparison and summarizes it. The systems take turns (A B C, A B C, …), so background load on the host affects
+// all of them alike.
 import { cpuMicrosPerOp, latencyMs, MIX_NAMES } from '@coppice/cli/bench'
 import type { BenchResult, LatencyMs, MixName } from '@coppice/cli/bench'
 import { short, whole } from './markdown.js'
@@ -19,13 +19,13 @@ export interface Run {
   readonly run: number
   readonly opsPerSecond: number
   readonly latencyMs: LatencyMs
-  /** Of all its processes, the client's included. */
+  /** The total over all processes of the system, including the client. */
   readonly cpuMicrosPerOp: number
   readonly cpu: BenchResult['cpu']
   readonly failures: BenchResult['failures']
 }
 
-/** One side under one load, over all runs. */
+/** The results of one system under one load, over all runs. */
 export interface Cell extends Pick<Run, 'system' | 'setting' | 'replicas' | 'mix' | 'callers' | 'valueBytes'> {
   readonly opsPerSecond: Spread
   /** Medians over the runs. */
@@ -36,11 +36,11 @@ export interface Cell extends Pick<Run, 'system' | 'setting' | 'replicas' | 'mix
 }
 
 export interface Ratio extends Pick<Run, 'mix' | 'callers' | 'valueBytes'> {
-  /** Of our side. */
+  /** The number of replicas on our side of the ratio. */
   readonly replicas: number
   readonly against: string
   readonly againstReplicas: number
-  /** Median of the ratios of runs that were made one after the other. */
+  /** The median of the ratios of consecutive runs. */
   readonly ratio: number
   readonly min: number
   readonly max: number
@@ -52,11 +52,11 @@ export interface Rounds {
   readonly runs: number
   readonly seconds: number
   readonly keys: number
-  /** Bytes of a value; each size has keys of its own. */
+  /** Value sizes in bytes. Each size has its own keys. */
   readonly values: readonly number[]
 }
 
-/** From the command line. Throws a UsageError that names what is wrong. */
+/** Parses the command line options. Throws a UsageError that names the invalid one. */
 export function roundsOf(
   given: Readonly<Record<'mix' | 'callers' | 'runs' | 'seconds' | 'keys' | 'value', string>>,
 ): Rounds {
@@ -70,7 +70,7 @@ export function roundsOf(
   }
 }
 
-/** Writes the keys of all sizes, where they are missing. */
+/** Writes any missing keys, for all value sizes. */
 export async function fillAll(side: Side, { keys, values }: Rounds): Promise<void> {
   for (const valueBytes of values) await fill(side, { keys, valueBytes })
 }
@@ -104,7 +104,7 @@ function runOf({ name, setting, replicas }: Side, load: Load, run: number, resul
   return { ...of, opsPerSecond, latencyMs: latencyMs(all), cpuMicrosPerOp: cpuMicrosPerOp(result), cpu, failures }
 }
 
-/** Runs by cell. Of a system with several settings only the fastest of each cell is kept. */
+/** Groups runs by cell. If a system has several settings, only the fastest one is kept in each cell. */
 export function byCell(runs: readonly Run[]): Run[][] {
   const cellOfRun = ({ system, replicas, mix, callers, valueBytes }: Run): unknown[] => [
     mix,
@@ -137,7 +137,7 @@ export function cellOf(runs: readonly Run[]): Cell {
   }
 }
 
-/** Of every cell of the system `ours` to every other system under the same load. */
+/** The ratio of each cell of the system `ours` to every other system under the same load. */
 export function ratiosOf(
   cells: readonly (readonly Run[])[],
   ours: string,

@@ -1,4 +1,4 @@
-// Small programs of the benchmarks, each in a process of its own, that tell numbers.
+// Runs the benchmarks' small helper programs, each in its own process, and receives their results.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
@@ -12,7 +12,7 @@ export function startScript(atEnd: AtEnd, script: URL, ...args: readonly (string
   return child
 }
 
-/** Its next message. */
+/** Resolves with the child's next message. */
 export async function told<T>(child: ChildProcess): Promise<T> {
   const heard = new AbortController()
   const { signal } = heard

@@ -1,4 +1,4 @@
-// A server that is not ours: found, started in a session of its own, awaited, stopped.
+// Finds, starts, waits for and stops a third-party server. The server runs in its own process session.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { accessSync, constants } from 'node:fs'
@@ -11,7 +11,7 @@ const READY_MS = 20_000
 const POLL_MS = 50
 const TERM_GRACE_MS = 5_000
 
-/** Where the program is, or undefined. */
+/** Returns the path of the program, or undefined if it is not installed. */
 export function findProgram(name: string): string | undefined {
   const dirs = (process.env['PATH'] ?? '').split(delimiter)
   return dirs.map((dir) => join(dir, name)).find(isExecutable)
@@ -45,7 +45,7 @@ export function startServer(atEnd: AtEnd, program: string, args: readonly string
   return { pid: child.pid ?? 0, stop }
 }
 
-/** Asks again until it says yes. */
+/** Polls `isReady` until it returns true. */
 export async function untilReady(what: string, isReady: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + READY_MS
   while (!(await isReady().catch(() => false))) {
@@ -54,7 +54,7 @@ export async function untilReady(what: string, isReady: () => Promise<boolean>):
   }
 }
 
-/** Different ones: all are held open together. */
+/** The ports are distinct, because all of them are held open at the same time. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {

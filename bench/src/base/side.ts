@@ -1,19 +1,19 @@
-// One of the systems that are compared, running and ready to be measured.
+// One of the compared systems, running and ready to be measured.
 import { MIXES, runBench } from '@coppice/cli/bench'
 import type { BenchObserver, BenchResult, BenchSpec, MixName, Watched } from '@coppice/cli/bench'
 
 export interface Side {
   readonly name: string
-  /** How its client is set, where several settings compete. */
+  /** The configuration of the system's client, if several configurations are compared. */
   readonly setting?: string
-  /** Servers that hold the data. */
+  /** The number of servers that hold the data. */
   readonly replicas: number
   readonly store: BenchSpec['store']
   readonly watched: readonly Watched[]
   stop(): Promise<void>
 }
 
-/** Each has so many writes under way. */
+/** The number of clerks that load the keys, each with many writes in flight. */
 const LOADING_CLERKS = 4
 
 export interface Measurement {
@@ -30,7 +30,7 @@ export interface Measurement {
   readonly observer?: BenchObserver
 }
 
-/** Runs one workload on one side, in client processes of its own. Throws when nothing succeeded. */
+/** Runs one workload on one system, in separate client processes. Throws if no operation succeeded. */
 export async function measure({ name, store, watched }: Side, measurement: Measurement): Promise<BenchResult> {
   const { mix, callers, keys, valueBytes, seconds, observer } = measurement
   const { warmupMs = 1_000, load = false, clients = 1, clerks = 1, seed = 1 } = measurement
@@ -53,7 +53,7 @@ export async function measure({ name, store, watched }: Side, measurement: Measu
   throw new Error(`${name}: no operation of ${mix} succeeded; failures: ${JSON.stringify(result.failures)}`)
 }
 
-/** Writes all keys, where they are missing. */
+/** Writes any missing keys. */
 export async function fill(
   side: Side,
   { keys, valueBytes }: Pick<Measurement, 'keys' | 'valueBytes'>,

@@ -1,6 +1,5 @@
-// Medians and pairwise ratios of repeated runs. Runs of two sides are taken alternately, so that
-// each pair met the same state of the machine; the ratio of a pair says more than the ratio of two
-// averages.
+// Medians and pairwise ratios of repeated runs. The runs of two systems alternate, so both runs of a pair see the host
+// in the same state. The ratio of a pair is therefore more meaningful than the ratio of two averages.
 
 export interface Spread {
   readonly median: number
@@ -19,7 +18,7 @@ export function spreadOf(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) }
 }
 
-/** Of `ours` to `theirs`, run by run. */
+/** The ratios of `ours` to `theirs`, run by run. */
 export function pairRatios(ours: readonly number[], theirs: readonly number[]): Spread {
   const pairs = Math.min(ours.length, theirs.length)
   return spreadOf(Array.from({ length: pairs }, (_, i) => ours[i]! / theirs[i]!))

@@ -1,16 +1,16 @@
-// What every program here is run in: what it started is stopped in reverse order, however it ends,
-// also by Ctrl-C.
+// The common frame of all benchmark programs. Everything that a program started is stopped in reverse order, however
+// the program exits, including on Ctrl-C.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-/** Registers something to be undone at the end. */
+/** Registers a cleanup function that runs when the program exits. */
 export type AtEnd = (undo: () => Promise<void> | void) => void
 
 const INTERRUPTED = 130
 
-/** Wrong options: said without a stack. */
+/** An invalid option. Reported without a stack trace. */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
 }
@@ -29,7 +29,7 @@ export async function runTool(work: (atEnd: AtEnd) => Promise<void>): Promise<vo
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {
-      // The second one does not wait.
+      // A second interrupt exits without waiting for the cleanup.
       if (interrupted) process.exit(INTERRUPTED)
       interrupted = true
       note('stopping …')
@@ -40,13 +40,13 @@ export async function runTool(work: (atEnd: AtEnd) => Promise<void>): Promise<vo
     await work((undo) => undos.push(undo))
   } catch (error) {
     process.exitCode = 1
-    // What was running when the user interrupted fails of course.
+    // Work that the user interrupted is expected to fail, so its error is not reported.
     if (!interrupted) note(error instanceof UsageError ? error.message : String((error as Error).stack ?? error))
   }
   if (!interrupted) await undoAll()
 }
 
-/** A directory of its own, gone at the end. */
+/** Creates a temporary directory that is removed when the program exits. */
 export function tempDir(atEnd: AtEnd, parent: string = tmpdir()): string {
   const dir = mkdtempSync(join(parent, 'coppice-bench-'))
   atEnd(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }))
@@ -54,8 +54,8 @@ export function tempDir(atEnd: AtEnd, parent: string = tmpdir()): string {
 }
 
 /**
- * Text options by name, all with a default; prints the help and ends for --help. `positional` names
- * the one argument that is no option.
+ * Parses named string options, all of which have defaults. For --help it prints the help and exits. `positional` names
+ * the only positional argument.
  */
 export function optionsOf<T extends Readonly<Record<string, string>>>(
   help: string,
@@ -85,7 +85,7 @@ export function optionsOf<T extends Readonly<Record<string, string>>>(
   process.exit(0)
 }
 
-/** Numbers of "64,256". */
+/** Parses a list of numbers, such as "64,256". */
 export function numbersOf(name: string, text: string, least = 1): number[] {
   return text.split(',').map((part) => {
     const value = Number(part)
@@ -98,7 +98,7 @@ export function numberOf(name: string, text: string, least = 1): number {
   return numbersOf(name, text.includes(',') ? 'one number' : text, least)[0]!
 }
 
-/** Those of "a,b" that are known; refuses others. */
+/** Parses a list of names, such as "a,b", and rejects those that are not in `known`. */
 export function namesOf<T extends string>(name: string, text: string, known: readonly T[]): T[] {
   return text.split(',').map((part) => {
     const found = known.find((each) => each === part.trim())
@@ -107,7 +107,7 @@ export function namesOf<T extends string>(name: string, text: string, known: rea
   })
 }
 
-/** One line for the user, not data. */
+/** Prints a line for the user that is not part of the results. */
 export function note(line: string): void {
   process.stderr.write(`${line}\n`)
 }

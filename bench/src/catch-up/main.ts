@@ -1,4 +1,4 @@
-// npm run bench:catch-up: what a replica that returns is shipped, by how much it missed.
+// npm run bench:catch-up: how much data a returning replica is sent, depending on how much it missed.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -81,7 +81,7 @@ async function write(db: Db, count: number, valueBytes: number): Promise<void> {
   await Promise.all(Array.from({ length: IN_FLIGHT }, writer))
 }
 
-/** The newest epoch once its members are such. */
+/** Waits until the members of the newest epoch satisfy `such`, and returns that epoch. */
 async function epochWith(admin: AdminClient, such: (members: readonly string[]) => boolean): Promise<EpochSummary> {
   const until = performance.now() + TIMEOUT_MS
   while (performance.now() < until) {

@@ -1,4 +1,4 @@
-// Axes: where their ticks are and what is written at them.
+// The positions and labels of the ticks on a chart's axes.
 import { FAINT, INK, element, label } from './svg.js'
 
 export interface Frame {
@@ -8,7 +8,7 @@ export interface Frame {
   readonly bottom: number
 }
 
-/** Round numbers from 0 to at least `max`, four to eight of them. */
+/** Returns four to eight round numbers from 0 to at least `max`. */
 export function ticksUpTo(max: number): number[] {
   const rough = (max > 0 ? max : 1) / 5
   const unit = 10 ** Math.floor(Math.log10(rough))
@@ -17,14 +17,14 @@ export function ticksUpTo(max: number): number[] {
   return Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(12)))
 }
 
-/** Powers of ten around what is to be shown. */
+/** Returns the powers of ten that enclose the range from `min` to `max`. */
 export function logTicks(min: number, max: number): number[] {
   const first = Math.floor(Math.log10(min))
   const last = Math.max(Math.ceil(Math.log10(max)), first + 1)
   return Array.from({ length: last - first + 1 }, (_, i) => 10 ** (first + i))
 }
 
-/** 1500 is "1.5k". */
+/** Abbreviates a number: 1500 becomes "1.5k". */
 export function brief(n: number): string {
   const units: [number, string][] = [
     [1e9, 'G'],
@@ -35,7 +35,7 @@ export function brief(n: number): string {
   return `${Number((n / unit).toPrecision(3))}${name}`
 }
 
-/** The vertical axis with lines across; `yOf` places a value. */
+/** Draws the vertical axis with horizontal grid lines. `yOf` maps a value to its position. */
 export function verticalAxis(
   frame: Frame,
   ticks: readonly number[],

@@ -1,5 +1,5 @@
-// Bars in groups, one colour a series, each with its value above and a whisker from the least to
-// the greatest of its runs.
+// A grouped bar chart with one colour per series. Each bar has its value above it, and a whisker from the minimum to
+// the maximum of its runs.
 import { brief, ticksUpTo, verticalAxis } from './axis.js'
 import type { Frame } from './axis.js'
 import { INK, colourOf, element, label, legend, picture } from './svg.js'
@@ -11,7 +11,7 @@ export interface Bar {
 }
 export interface BarChart {
   readonly title: string
-  /** What the bars measure, with its unit. */
+  /** The quantity that the bars measure, with its unit. */
   readonly axis: string
   readonly series: readonly string[]
   /** One bar for each series; undefined where there is none. */

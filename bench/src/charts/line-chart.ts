@@ -1,4 +1,4 @@
-// Lines over a common horizontal axis: measured points with markers, or a curve over time without.
+// A line chart with a shared horizontal axis. Measured points get markers, and a curve over time gets none.
 import { brief, logTicks, ticksUpTo, verticalAxis } from './axis.js'
 import type { Frame } from './axis.js'
 import { INK, colourOf, element, label, legend, picture } from './svg.js'
@@ -14,29 +14,29 @@ export interface Point {
 export interface Series {
   readonly name: string
   readonly points: readonly Point[]
-  /** Place in the palette; default its place among the series. */
+  /** The index in the palette. Default: the index of the series. */
   readonly colour?: number
   readonly dashed?: boolean
 }
 export interface LineChart {
   readonly title: string
-  /** What the axes are, with their units. */
+  /** The labels of the axes, with their units. */
   readonly x: string
   readonly y: string
   readonly xTicks: readonly { readonly at: number; readonly label: string }[]
   readonly series: readonly Series[]
   /** Shaded spans of the horizontal axis. */
   readonly bands?: readonly { readonly from: number; readonly to: number }[]
-  /** Vertical axis by powers of ten. */
+  /** If true, the vertical axis is logarithmic. */
   readonly log?: boolean
 }
 
 const WIDTH = 720
 const HEIGHT = 400
 const FRAME: Frame = { left: 76, right: WIDTH - 30, top: 76, bottom: HEIGHT - 62 }
-/** More points than these are a curve. */
+/** A line with more points than this is drawn without markers. */
 const MAX_MARKED = 40
-/** With more lines than these the numbers would hide each other. */
+/** With more lines than this, the value labels would overlap. */
 const MAX_LABELLED = 2
 const MARGIN = 0.04
 const BAND = '#e8eaef'

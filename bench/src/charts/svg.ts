@@ -1,11 +1,11 @@
-// The little of SVG that the charts need: elements as text, one look for all of them.
+// The small part of SVG that the charts need: elements as strings, in one common style.
 
 export type Attributes = Readonly<Record<string, string | number>>
 
 export const FONT = 'system-ui, -apple-system, Segoe UI, Helvetica, Arial, sans-serif'
 export const INK = '#1f2430'
 export const FAINT = '#d5d8de'
-/** Told apart by people with any kind of colour vision (Okabe and Ito). */
+/** The palette of Okabe and Ito, which people with any kind of colour vision can tell apart. */
 export const COLOURS = ['#0072b2', '#56b4e9', '#d55e00', '#009e73', '#cc79a7', '#e69f00'] as const
 
 export function colourOf(i: number): string {
@@ -25,7 +25,7 @@ export function label(x: number, y: number, text: string, attributes: Attributes
   return element('text', { x, y, fill: INK, 'font-size': 12, ...attributes }, escaped(text))
 }
 
-/** The whole picture, on white whatever is behind it. */
+/** Returns the complete image, with its own white background. */
 export function picture(width: number, height: number, title: string, parts: readonly string[]): string {
   const attributes = { xmlns: 'http://www.w3.org/2000/svg', viewBox: `0 0 ${width} ${height}`, 'font-family': FONT }
   const background = element('rect', { width, height, fill: '#ffffff' })
@@ -37,7 +37,7 @@ export function picture(width: number, height: number, title: string, parts: rea
 export interface LegendEntry {
   readonly name: string
   readonly colour: string
-  /** Drawn as an outline, like a line that is dashed. */
+  /** Drawn as an outline, to match a dashed line. */
   readonly hollow?: boolean
 }
 

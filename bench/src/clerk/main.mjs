@@ -1,6 +1,6 @@
-// What a call costs in the client process without sockets: the store's client and the clerk over
-// links in memory, whose server answers each frame at the next turn with bytes made beforehand.
-// Encoding and decoding of frames are included, the server's work is not.
+// Measures the cost of a call in the client process, without sockets. The KV store's client and the clerk run over
+// in-memory links, whose server replies to each frame in the next turn with prepared bytes. The result includes
+// encoding and decoding of frames, but not the server's work.
 //   npm run bench:clerk -- [--seconds N] [--callers 1,64,256] [--only get|put] [--bytes 128] [--text]
 import { parseArgs } from 'node:util'
 import { DEFAULT_PARAMS, decodeMessage, encodeMessage, writeU32, writeU53 } from '@coppice/protocol'
@@ -64,7 +64,7 @@ const configDialer = dialer('client-config', (bytes) => {
   return [encodeMessage({ kind: 'config', requestId, leader: 'c1', configuration }, nodeText)]
 })
 
-/** Frames with so many answers, made once; only their first id changes. */
+/** Reply frames by their number of replies. Each is built once, and only its first id changes. */
 const framesByCount = new Map()
 function frame(kind, count, first) {
   const key = `${kind}${count}`
@@ -103,7 +103,7 @@ const u32 = (b, at) => (b[at] | (b[at + 1] << 8) | (b[at + 2] << 16) | (b[at + 3
 const u53 = (b, at) => u32(b, at + 4) * 2 ** 32 + u32(b, at)
 const replicaDialer = dialer('client-replica', (bytes) => {
   frames++
-  // By the places of the layout: decoding would be the server's work.
+  // Read the fields at their fixed offsets, because decoding would be the server's work.
   if (bytes[0] === 16) return [frame('reads', u32(bytes, 22), u53(bytes, 1))]
   if (bytes[0] === 1 || bytes[0] === 26) return [frame('requests', u32(bytes, 25), u53(bytes, 9))]
   const message = decodeMessage(bytes, 'client-replica', nodeText)

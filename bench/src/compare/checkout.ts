@@ -1,5 +1,5 @@
-// Another commit of this repository, checked out and built in a directory of its own. The
-// repository itself is left alone.
+// Checks out and builds another commit of this repository in a separate directory. The repository itself is not
+// changed.
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ export function commitOf(name: string): Commit {
   return { hash: line.slice(0, line.indexOf(' ')), subject: line.slice(line.indexOf(' ') + 1) }
 }
 
-/** Leaves it built in `dir`, which must not exist yet. */
+/** Checks the commit out into `dir`, which must not exist yet, and builds it. */
 export function checkOut({ hash }: Commit, dir: string): void {
   note(`checking out and building ${hash} …`)
   run(ROOT, 'git', 'clone', '--quiet', '--shared', '--no-checkout', ROOT, dir)

@@ -1,5 +1,4 @@
-// Two commits side by side: medians of each, and the ratios of runs that were made one after the
-// other.
+// Reports two commits side by side: the medians of each, and the ratios of consecutive runs.
 import { markdownTable, short, whole } from '../base/markdown.js'
 import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.js'
 import type { Cell, Ratio, Rounds, Run } from '../base/rounds.js'
@@ -13,7 +12,7 @@ export interface Comparison {
   readonly base: Commit
   readonly machine: Readonly<Record<string, string | number>>
   readonly options: Rounds
-  /** Of now to the base. */
+  /** The ratios of this checkout to the base commit. */
   readonly ratios: readonly Ratio[]
   readonly cpuRatios: readonly Ratio[]
   readonly cells: readonly Cell[]

@@ -1,4 +1,5 @@
-// npm run bench:embedded [-- RUNS]: how long an embedded cluster takes to start, to close, and to write and read one value after the other.
+// npm run bench:embedded [-- RUNS]: how long an embedded cluster takes to start, to close, and to write and read values
+// sequentially.
 
 const runs = Number(process.argv[2] ?? 7)
 const loading = performance.now()

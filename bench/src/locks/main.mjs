@@ -1,9 +1,9 @@
 #!/usr/bin/env node
-// What a lock lets through whose holder stands still for longer than it lasts. The same job on
-// Redlock (three Redis servers), on the locks of etcd3 (three members) and on Coppice (three config
-// servers, three replicas): one holder reads a counter, is stopped with SIGSTOP for three times the
-// ttl, goes on and writes one more; meanwhile another takes the lock and counts on. A system whose
-// server is not installed is left out.
+// Shows which writes a lock lets through when its holder stalls for longer than the lock's ttl. The same job runs on
+// Redlock (three Redis servers), on the locks of etcd3 (three members) and on Coppice (three config servers, three
+// replicas). One holder reads a counter, is stopped with SIGSTOP for three times the ttl, continues, and writes the
+// counter plus one. Meanwhile another worker takes the lock and increments the counter. A system whose server is not
+// installed is skipped.
 //
 //   npm run bench:locks [-- --rounds 5] [--ttl 2]
 import { spawn, spawnSync } from 'node:child_process'
@@ -17,7 +17,7 @@ import { parseArgs } from 'node:util'
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/coppice.js', import.meta.url))
-/** Increments of the other worker while the first stands still. */
+/** The number of increments by the other worker while the first one is stopped. */
 const OTHERS = 3
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -47,7 +47,7 @@ async function measure(name, servers) {
     const ended = await late
     if (ended.ended === 'wrote') {
       acknowledged++
-      // The other one has written in between: what was computed was computed from an old value.
+      // The other worker wrote in between, so this result was computed from a stale value.
       stale++
     } else refused++
     console.error(`${name}, round ${round}: the stopped holder ${ended.ended} ${ended.code ?? ended.value ?? ''}`)
@@ -190,7 +190,7 @@ async function untilOpen(port) {
   }
 }
 
-/** The clients of the other systems, as the lock file names them. */
+/** Installs the clients of the other systems, in the versions of their lock file. */
 function installClients() {
   const lock = readFileSync(join(HERE, 'package-lock.json'), 'utf8')
   const stamp = join(HERE, 'node_modules/.installed-lock.json')

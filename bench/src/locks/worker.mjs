@@ -1,7 +1,7 @@
-// One holder of a lock that protects a counter: node worker.mjs SYSTEM SERVERS TTL. On each "go" on
-// its stdin it takes the lock, reads the counter, makes sure that it still has the lock as far as
-// its client tells, computes for a while, and writes one more. Says on stdout what it came to, a
-// line of JSON each. All three systems do the same, each with its own store.
+// One holder of a lock that protects a counter: node worker.mjs SYSTEM SERVERS TTL. On each "go" on stdin it takes the
+// lock, reads the counter, checks with its client that it still holds the lock, computes for a while, and writes the
+// counter plus one. It reports each outcome on stdout as a line of JSON. All three systems do the same, each with its
+// own store.
 import { writeSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 
@@ -9,10 +9,10 @@ const [system, servers, ttlText] = process.argv.slice(2)
 const ttl = Number(ttlText)
 const COUNTER = 'counter'
 const LOCK = 'lock/counter'
-/** Between the last look at the lock and the write: the moment in which a holder may be stopped. */
+/** The time between the last check of the lock and the write, during which a holder may be stopped. */
 const COMPUTE_MS = 200
 
-/** Between two attempts where a client does not wait by itself. */
+/** The pause between two attempts, for clients that do not wait for a lock automatically. */
 const pause = () => new Promise((resolve) => setTimeout(resolve, 50))
 const say = (line) => writeSync(1, `${JSON.stringify(line)}\n`)
 const systems = { redlock, etcd3, coppice }
@@ -36,19 +36,18 @@ for await (const line of createInterface({ input: process.stdin })) {
       end({ ended: 'wrote', value: before + 1 })
     })
   } catch (error) {
-    // What fails after the write, such as the release of a lock that was lost, changes nothing
-    // about it.
+    // A failure after the write, such as the release of a lost lock, does not change the write's outcome.
     end({ ended: 'refused', code: error.code ?? error.name })
   }
 }
 await close()
 
-/** Redlock over its Redis servers, the counter in the first of them. */
+/** Redlock over its Redis servers, with the counter in the first of them. */
 async function redlock() {
   const { default: Redis } = await import('ioredis')
   const { default: Redlock } = await import('redlock')
   const clients = servers.split(',').map((port) => new Redis(Number(port), '127.0.0.1'))
-  // Without retries of its own: it would retry the release of a lost lock for as long.
+  // Disable Redlock's retries, because it would also retry the release of a lost lock.
   const locks = new Redlock(clients, { retryCount: 0 })
   locks.on('error', () => undefined)
   return {
@@ -74,7 +73,7 @@ async function redlock() {
   }
 }
 
-/** The lock of etcd3, kept by its lease, the counter in etcd. */
+/** The lock of etcd3, held by its lease, with the counter in etcd. */
 async function etcd3() {
   const { Etcd3 } = await import('etcd3')
   const client = new Etcd3({ hosts: servers.split(',') })
@@ -106,7 +105,7 @@ async function etcd3() {
   }
 }
 
-/** A lock of Coppice, the counter in Coppice, written through the lock. */
+/** A Coppice lock, with the counter in Coppice and written through the lock. */
 async function coppice() {
   const { connect } = await import('@coppice/vkv')
   const db = await connect(servers)

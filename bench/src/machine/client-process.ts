@@ -1,4 +1,5 @@
-// The client: it puts into the store, or has the machine do the same, for as long as it is told.
+// The client process. For the requested time it sends puts to the KV store, or equivalent commands to the state
+// machine.
 import { connect } from '@coppice/vkv'
 import { tellOfSelf, type Question } from './self.js'
 import { shelf } from './shelf.js'

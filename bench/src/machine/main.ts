@@ -1,5 +1,5 @@
-// npm run bench:machine: commands of a machine of one's own beside puts of the key-value store, on the same three
-// replicas and in turns; and where the processor time of both goes.
+// npm run bench:machine: commands of a user-defined state machine beside puts of the KV store, alternating on the same
+// three replicas, with a CPU profile of both.
 import { execFile, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -25,13 +25,13 @@ Usage: npm run bench:machine -- [options]
   --rounds N       of each; medians are told (default: 5)
   --seconds N      of a round (default: 3)`
 
-/** Rounds that only compile the code of all processes. */
+/** The number of warm-up rounds, in which all processes compile their code. */
 const WARM_UP = 2
 const ALL_PARTS = [...MACHINE_PARTS, ...PARTS]
 const SERVERS = ['c1', 'r1', 'r2', 'r3']
 
 interface Round extends Done {
-  /** µs of an operation. */
+  /** CPU time per operation, in µs. */
   readonly client: number
   readonly servers: number
 }
@@ -76,7 +76,7 @@ await runTool(async (atEnd) => {
   )
 })
 
-/** Both kinds in turns, so that they have the same neighbours. */
+/** The two kinds alternate, so that both see the same background load. */
 async function compared(cluster: Cluster, callers: number, rounds: number, ms: number): Promise<string[][]> {
   const found: Record<Kind, Round[]> = { put: [], command: [] }
   for (let round = -WARM_UP; round < rounds; round++) {
@@ -110,7 +110,7 @@ async function measured({ servers, client }: Cluster, work: Work): Promise<Round
   return { ...done, client: ofClient!, servers: ofServers! }
 }
 
-/** A profile says in which parts a process was; its processor time says how long that took. */
+/** A profile gives the share of each part of a process, and the process's CPU time gives the total. */
 async function profiled(cluster: Cluster, work: Omit<Work, 'kind'>): Promise<string> {
   const columns: ((part: MachinePart) => number)[] = []
   for (const kind of KINDS) {

@@ -1,8 +1,8 @@
-// What each process of this benchmark tells of itself: its processor time, and by part where that went.
+// The report of each process of this benchmark about itself: its CPU time, in total and by part.
 import { Session } from 'node:inspector/promises'
 import { BY_PLACE, timesOf, type Part } from '../profile/parts.js'
 
-/** Of commands, beside those of every operation. */
+/** The parts that only commands have, in addition to those of every operation. */
 export const MACHINE_PARTS = [
   'schemas',
   'drafts of the state',
@@ -13,7 +13,7 @@ export const MACHINE_PARTS = [
 ] as const
 export type MachinePart = Part | (typeof MACHINE_PARTS)[number]
 
-/** The first that fits. */
+/** The first matching pattern applies. */
 const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
   [/\/node_modules\/zod\//, 'schemas'],
   [/\/machine\/dist\/core\/(state\/checksum|entry-hashes)/, 'checksums'],
@@ -25,7 +25,7 @@ const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
 ]
 
 export type Question = 'micros' | 'profile' | 'parts'
-/** µs of processor time since it began; or by part since `profile` was asked. */
+/** CPU time in µs: the total since the process started, or by part since `profile` was requested. */
 export type Told = number | Partial<Record<MachinePart, number>>
 
 const EVERY_US = 250

@@ -1,4 +1,4 @@
-// One server: c1, the config server, or a replica that hosts the key-value store and the machine.
+// One server: either the config server c1, or a replica that hosts the KV store and the state machine.
 import { startConfigServer } from '@coppice/configsvc/server'
 import { startReplica } from '@coppice/replica/server'
 import { createLogger } from '@coppice/runtime/server'

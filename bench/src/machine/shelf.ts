@@ -1,4 +1,4 @@
-// A machine of one's own that does what a put does.
+// A user-defined state machine that does the same work as a put.
 import { command, defineMachine } from '@coppice/machine'
 import { z } from 'zod'
 

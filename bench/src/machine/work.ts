@@ -1,6 +1,6 @@
-// What the client is told to do, and what it answers.
+// The instructions that the client process receives, and the results that it returns.
 
-/** That hosts the machine; the store is the cluster's first. */
+/** The group that hosts the state machine. The KV store is the cluster's first group. */
 export const GROUP = 'shelf'
 export const KINDS = ['put', 'command'] as const
 export type Kind = (typeof KINDS)[number]

@@ -1,7 +1,8 @@
-// How much memory a million keys take, how long a restart with them lasts and how long the event
-// loop stands still while a snapshot is written. Starts a config server and replicas as processes
-// of its own, loads the keys through a clerk, then kills the primary with SIGKILL and starts it
-// again. npm run bench:memory -- [--keys N] [--bytes N] [--replicas N] [--dir DIR]
+// Measures the memory that a million keys take, the duration of a restart with them, and how long the event loop stalls
+// while a snapshot is written. Starts a config server and replicas as child processes, loads the keys through a clerk,
+// then kills the primary with SIGKILL and restarts it.
+//
+//   npm run bench:memory -- [--keys N] [--bytes N] [--replicas N] [--dir DIR]
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -17,7 +18,7 @@ const HERE = fileURLToPath(import.meta.url)
 const MiB = 1024 * 1024
 /** Calls in flight while loading. */
 const IN_FLIGHT = 4_000
-/** Keys are written again for no longer than this. */
+/** The longest time for which keys are rewritten. */
 const MAX_MS = 120_000
 
 // ---- a server process: prints nothing, sends what its parent asks for
@@ -61,7 +62,7 @@ class Child {
       this.#waiting = this.#waiting.filter((w) => !w(message))
     })
   }
-  /** The first message from now on that `test` accepts. */
+  /** Resolves with the next message that `test` accepts. */
   next(test) {
     return new Promise((resolve) => this.#waiting.push((m) => test(m) && (resolve(m), true)))
   }
@@ -91,8 +92,8 @@ async function freeAddress() {
 }
 
 /**
- * Resident memory as the kernel counts it: anonymous alone, because pages of the mapped store can
- * be dropped at any time.
+ * Resident memory as the kernel counts it. Only anonymous pages count, because the kernel can drop the pages of mapped
+ * files at any time.
  */
 function anonymousMiB(pid) {
   try {
@@ -102,7 +103,7 @@ function anonymousMiB(pid) {
   }
 }
 
-/** Writes keys one after the other, and goes on from the first until `enough()` says so. */
+/** Writes the keys in order, and starts over until `enough()` returns true. */
 async function load(clerk, keys, bytes, enough) {
   const encoder = new TextEncoder()
   let next = 0
@@ -148,8 +149,7 @@ async function measure({ keys, bytes, replicas, dir }) {
       `loaded ${keys} keys of ${bytes} bytes in ${seconds.toFixed(1)} s (${Math.round(keys / seconds)} puts/s, ${replicas} replicas)`,
     )
 
-    // Each member writes a snapshot once its log is long enough; keys are written again until all
-    // have.
+    // Each member writes a snapshot once its log is long enough. Keys are rewritten until all members have done so.
     const written = ids.map((id) => children.get(id).seen('snapshotCommitted'))
     let all = false
     void Promise.all(written).then(() => (all = true))

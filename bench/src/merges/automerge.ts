@@ -1,4 +1,4 @@
-// Automerge: documents that exchange the changes which the other lacks, by their heads.
+// Automerge: documents compare their heads and exchange the changes that the other one lacks.
 import { requireClient } from '../peers/clients.js'
 import type { Kind, Verbs } from './edits.js'
 import { processorMs, type Shared, type System } from './system.js'
@@ -80,7 +80,7 @@ export const automerge: System = {
     const empty: Content = { counter: new library.Counter(), set: {}, map: {}, list: [], queue: [], text: '' }
     let store = library.from({ [kind]: empty[kind] })
     const copies = Array.from({ length: COPIES }, () => library.clone(store))
-    /** What a copy and the store had in common when they met last. */
+    /** The heads that each copy had in common with the store at their last sync. */
     const met = copies.map((doc) => library.getHeads(doc))
     const shared: Shared<K> = {
       edit(copy, change) {

@@ -1,4 +1,4 @@
-// The store's own machine, and two workspaces of working copies over it, in this process: all that a
+// The KV store's state machine and two workspaces of working copies, all in this process. This covers everything that a
 // sync computes and sends, without the network and the disk.
 import {
   type Copy,
@@ -63,7 +63,7 @@ const VERBS: { readonly [K in Kind]: (draft: Drafts[K]) => Verbs[K] } = {
 
 const KEY = 'value'
 const COPIES = 2
-/** Idempotency keys end after a day; then nothing is left but values. */
+/** Idempotency keys expire after a day, and then only the values remain. */
 const MINUTE_MS = 60_000
 const TWO_DAYS_MS = 2 * 24 * 60 * MINUTE_MS
 
@@ -102,14 +102,14 @@ export const coppice: System = {
   },
 }
 
-/** One replica's machine, as a clerk sees a group; merges and their reads need no more of a clerk. */
+/** The state machine of one replica behind the part of the clerk's interface that merges and their reads use. */
 class Store implements Pick<ClerkLike, 'clock' | 'random' | 'timeoutMs' | 'now' | 'submit' | 'read'> {
   readonly clock = systemClock
   readonly random = Math.random
   readonly timeoutMs = 60_000
-  /** Of all operations, queries and their answers. */
+  /** The total size of all operations, queries and replies. */
   bytes = 0
-  /** Processor time of the machine. */
+  /** The CPU time of the state machine. */
   ms = 0
   #index = 0
   #elapsedMs = 0

@@ -1,18 +1,18 @@
-// The edits that every system makes: what a value is filled with, and what changes in it from then
-// on. Values keep their size, so what a system's state grows by is history.
+// The edits that every system makes: the initial content of a value, and the changes after that. Values keep their
+// size, so any growth of a system's state is history.
 import { Random } from '@coppice/cli/bench'
 
-/** Elements of a value, lines of a text. */
+/** The number of elements in a value, or of lines in a text. */
 export const SIZE = 1_000
 const WORDS_IN_LINE = 4
-/** With the space behind it. */
+/** The length of a word, including the space after it. */
 const WORD = 8
 
-/** What a copy can do with its value, by the kind of value. */
+/** The operations of a copy, for each kind of value. */
 export interface Verbs {
   readonly counter: { add(by: number): void }
   readonly set: { has(element: string): boolean; add(element: string): void; delete(element: string): void }
-  /** Records with a title and a counter, by keys. */
+  /** A map from keys to records that have a title and a counter. */
   readonly map: {
     has(key: string): boolean
     rename(key: string, title: string): void
@@ -27,11 +27,11 @@ export interface Verbs {
 export type Kind = keyof Verbs
 export const KINDS = ['counter', 'set', 'map', 'list', 'queue', 'text'] as const satisfies readonly Kind[]
 
-/** Who edits: the first copy or the second, with draws of its own. */
+/** The editor of the first or the second copy, with its own random numbers. */
 export interface Editor {
   readonly copy: number
   readonly random: Random
-  /** A text that nobody has used before. */
+  /** Returns a string that has not been used before. */
   fresh(): string
 }
 
@@ -80,8 +80,8 @@ export const SCRIPTS: { readonly [K in Kind]: Script<Verbs[K]> } = {
       else value.push(fresh())
     },
   },
-  // Each copy writes in a half of its own: the same word changed at both is a conflict for a person
-  // here, while others keep both.
+  // Each copy writes in its own half. Coppice reports a conflict if both change the same word, while the other systems
+  // keep both changes.
   text: {
     fill: (value, { random }) =>
       value.splice(0, 0, Array.from({ length: SIZE }, () => `${wordsOf(WORDS_IN_LINE, random)}\n`).join('')),
@@ -96,14 +96,14 @@ function times(count: number, work: (i: number) => void): void {
   for (let i = 0; i < count; i++) work(i)
 }
 
-/** Words of one length, so that each keeps its place. */
+/** All words have the same length, so each keeps its position. */
 function wordsOf(count: number, random: Random): string {
   return Array.from({ length: count }, () =>
     Array.from({ length: WORD - 1 }, () => String.fromCharCode(0x61 + random.below(26))).join(''),
   ).join(' ')
 }
 
-/** Draws the same for every system. */
+/** Draws the same random numbers for every system. */
 export function editorOf(copy: number): Editor {
   let made = 0
   return { copy, random: new Random(copy), fresh: () => `${copy}-${(made++).toString(36)}` }

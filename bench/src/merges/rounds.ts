@@ -1,16 +1,16 @@
-// Rounds of one value in one system: two copies are edited apart, then each syncs, and the first one
-// again, so that both have everything.
+// Runs rounds on one value in one system. In a round, two copies are edited independently, each one syncs, and the
+// first one syncs again, so that both have all edits.
 import { editorOf, type Kind, SCRIPTS } from './edits.js'
 import { type Json, textOf } from '@coppice/mergeable'
 import { median } from '../base/stats.js'
 import { processorMs, since, type Synced, type System } from './system.js'
 
 export interface Plan {
-  /** Of both copies together. */
+  /** The number of edits of both copies together. */
   readonly edits: number
-  /** Edits of each copy in a round. */
+  /** The number of edits of each copy in a round. */
   readonly each: number
-  /** No further round begins after so much processor time, seconds. */
+  /** No new round starts after this many seconds of CPU time. */
   readonly seconds: number
 }
 
@@ -27,7 +27,7 @@ export interface Row {
   readonly stateBytes: number
 }
 
-/** The first rounds are slower: code is being compiled. */
+/** The share of rounds that is not measured, because the code is still being compiled. */
 const WARMUP = 1 / 5
 
 export async function rowOf<K extends Kind>(system: System, kind: K, { edits, each, seconds }: Plan): Promise<Row> {

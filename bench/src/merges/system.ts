@@ -1,22 +1,22 @@
-// What is measured: values that two copies edit apart and bring together through one store.
+// The interface of a measured system: values that two copies edit independently and merge through one store.
 import type { Kind, Verbs } from './edits.js'
 
 /** One value with its store and two copies. */
 export interface Shared<K extends Kind> {
-  /** Changes a copy: everything that `change` does is one edit to the system. */
+  /** Changes a copy. The system treats everything that `change` does as one edit. */
   edit(copy: number, change: (value: Verbs[K]) => void): void
-  /** Brings edits of a copy to the store, and those of others to the copy. */
+  /** Sends the copy's edits to the store, and brings the other copy's edits to this one. */
   sync(copy: number): Promise<Synced>
-  /** What a reader of the copy sees, as JSON. */
+  /** The content that a reader of the copy sees, as JSON. */
   content(copy: number): unknown
-  /** What the store has to keep. */
+  /** The size of the state that the store has to keep. */
   stateBytes(): number
 }
 
 export interface Synced {
-  /** Both ways. */
+  /** The bytes sent in both directions. */
   readonly bytes: number
-  /** Of the time it took, what the store has worked. */
+  /** The part of the elapsed time that the store spent. */
   readonly storeMs: number
 }
 
@@ -25,7 +25,7 @@ export interface System {
   share<K extends Kind>(kind: K): Promise<Shared<K>>
 }
 
-/** Processor time of this process, which other programs of the machine disturb least. */
+/** Measures the CPU time of this process, which other programs on the host affect least. */
 export function processorMs<T>(work: () => T): { readonly result: T; readonly ms: number } {
   const before = process.cpuUsage()
   const result = work()

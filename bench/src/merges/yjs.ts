@@ -1,5 +1,5 @@
-// Yjs: documents that exchange what the other lacks, by their state vectors. It has no counter; one
-// number for each writer is what its users take.
+// Yjs: documents compare their state vectors and exchange what the other one lacks. Yjs has no counter, so this uses
+// one number per writer, as its users do.
 import { requireClient } from '../peers/clients.js'
 import type { Kind, Verbs } from './edits.js'
 import { processorMs, type Shared, type System } from './system.js'

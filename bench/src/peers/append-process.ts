@@ -1,6 +1,6 @@
-// Appends records to a file and syncs each to disk, at given instants, so that several such
-// processes do it at the same time: the least that a durable write on that many machines' disks
-// could take, were it free otherwise. Arguments: FILE BYTES BEGIN EVERY_MS COUNT
+// Appends records to a file and syncs each one to disk at given times, so that several such processes write
+// simultaneously. This gives a lower bound for a durable write on that many disks. Arguments: FILE BYTES BEGIN EVERY_MS
+// COUNT
 import { fdatasyncSync, openSync, writeSync } from 'node:fs'
 
 const [, , file, bytes, begin, everyMs, count] = process.argv
@@ -11,7 +11,7 @@ const took: number[] = []
 for (let i = 0; i < Number(count); i++) {
   const instant = Number(begin) + i * Number(everyMs) - performance.timeOrigin
   const waitMs = instant - performance.now()
-  // Finer than timers, and without spinning.
+  // Atomics.wait is more precise than a timer, and does not spin.
   if (waitMs > 0) Atomics.wait(nobody, 0, 0, waitMs)
   const begun = performance.now()
   writeSync(fd, record)

@@ -1,5 +1,5 @@
-// The clients of other stores, and other libraries of mergeable values, live in a folder of their own
-// with their own lock file, so that nobody installs them who does not compare.
+// The clients of other stores, and other libraries of mergeable values, have their own directory and lock file. Only
+// people who run the comparisons install them.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -22,7 +22,9 @@ export function installClients(): void {
   writeFileSync(STAMP, lock)
 }
 
-/** One of them; its types are not known to this checkout, so the caller says what it uses. */
+/**
+ * Loads one of the clients. Its types are not installed in this checkout, so the caller declares the part that it uses.
+ */
 export function requireClient<T>(name: string): T {
   return createRequire(join(FOLDER, 'package.json'))(name) as T
 }

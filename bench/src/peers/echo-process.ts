@@ -1,5 +1,5 @@
-// A WebSocket server that sends back what it gets (no arguments), or a client of one with one
-// message under way: PORT BYTES MS. The least that a question over a WebSocket could take.
+// Without arguments, a WebSocket echo server. With PORT BYTES MS, a client of that server with one message in flight.
+// This gives a lower bound for a request over a WebSocket.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { WebSocket, WebSocketServer } from 'ws'

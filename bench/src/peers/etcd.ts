@@ -1,4 +1,4 @@
-// etcd as it is run: three members, each with its log on disk.
+// Starts etcd as it is run in production: three members, each with its log on disk.
 import { join } from 'node:path'
 import { freePorts, startServer, untilReady } from '../base/server-process.js'
 import type { Side } from '../base/side.js'

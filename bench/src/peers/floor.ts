@@ -1,6 +1,5 @@
-// What one caller's put and get take with three replicas, beside the least that the machine could
-// do: the durable append of the same record by three processes at once, and one round trip over a
-// WebSocket.
+// Measures one caller's put and get with three replicas, beside the host's lower bounds: a durable append of the same
+// record by three processes at once, and one WebSocket round trip.
 import { join } from 'node:path'
 import { startScript, told } from '../base/script.js'
 import { measure } from '../base/side.js'
@@ -16,7 +15,7 @@ const START_MS = 500
 const SECONDS = 2
 
 export interface Floor {
-  /** Medians, ms. Of the appends: of the slowest of the three each time. */
+  /** Medians in ms. For appends, each sample is the slowest of the three. */
   readonly putMs: number
   readonly appendMs: number
   readonly getMs: number

@@ -1,4 +1,4 @@
-// npm run bench:peers: Coppice beside Redis and etcd on this machine, under the same generator.
+// npm run bench:peers: Coppice beside Redis and etcd on this host, under the same load generator.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { namesOf, note, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.js'
@@ -61,7 +61,7 @@ await runTool(async (atEnd) => {
   if (systems.some((system) => system !== 'coppice')) installClients()
   note('starting …')
   const sides = await startSystems(atEnd, dir, systems, replicas)
-  // One server may be there in several settings.
+  // One server may appear with several client settings.
   for (const side of new Map(sides.map((each) => [each.watched[0]?.pid, each])).values()) {
     note(`${side.name} ×${side.replicas}: writing ${whole(options.keys)} keys …`)
     await fillAll(side, options)

@@ -1,6 +1,6 @@
-// Redis through ioredis. Values are strings, which ioredis joins with their command into one write:
-// measured faster than buffers. Whether commands of a turn should travel together is left to the
-// caller: it pays with few callers and costs with many.
+// Redis through ioredis. Values are strings, which ioredis writes together with their command; that measured faster
+// than buffers. The caller chooses whether the commands of a turn are pipelined, which helps with few callers and hurts
+// with many.
 import type { Dataset, Store } from '@coppice/cli/bench'
 import { requireClient } from './clients.js'
 
@@ -9,7 +9,7 @@ export interface RedisOptions {
   readonly autoPipelining: boolean
 }
 
-/** The part of its client that is used. */
+/** The part of the ioredis client that is used here. */
 export interface Redis {
   set(key: string, value: string): Promise<unknown>
   getBuffer(key: string): Promise<Buffer | null>
@@ -46,7 +46,7 @@ export function openRedis(port: number, autoPipelining: boolean): Redis {
   return new Client({ host: '127.0.0.1', port, enableAutoPipelining: autoPipelining })
 }
 
-/** Some values in turn. */
+/** Returns a function that cycles through a few values. */
 export function valuesOf(dataset: Dataset): () => string {
   const values = Array.from({ length: VALUES }, () =>
     (dataset.value() as Buffer).toString('base64').slice(0, dataset.valueBytes),

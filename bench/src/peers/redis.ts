@@ -1,5 +1,5 @@
-// Redis as it is run when nothing may be lost: an append-only file, synced to disk before every
-// answer. Once alone, and once with two replicas that do the same.
+// Starts Redis configured to lose nothing: its append-only file is synced to disk before every reply. It runs either
+// alone, or with two replicas that are configured alike.
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { mkdirSync } from 'node:fs'
@@ -14,7 +14,7 @@ const REPLICATED_STORE = new URL('./replicated-redis-store.js', import.meta.url)
 const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', '']
 const COPIES = 2
 
-/** The same server twice, through both settings of its client: the faster one counts. */
+/** Returns the same server twice, once for each client setting. The faster one counts. */
 export async function startRedis(atEnd: AtEnd, program: string, dir: string): Promise<Side[]> {
   const [port] = (await freePorts(1)) as [number]
   const { pid, stop } = await startOne(atEnd, program, dir, port)
@@ -31,7 +31,7 @@ export async function startRedis(atEnd: AtEnd, program: string, dir: string): Pr
   })
 }
 
-/** A put is answered once both replicas have received it. */
+/** A put is acknowledged once both replicas have received it. */
 export async function startThreeRedis(atEnd: AtEnd, program: string, dir: string): Promise<Side> {
   const [port, ...others] = (await freePorts(1 + COPIES)) as [number, ...number[]]
   const primary = await startOne(atEnd, program, dir, port)
@@ -69,7 +69,7 @@ async function startOne(
   return started
 }
 
-/** The beginning of its answer to one command. */
+/** Sends one command and returns the beginning of the reply. */
 function ask(port: number, command: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(`${command}\r\n`))

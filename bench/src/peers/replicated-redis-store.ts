@@ -1,12 +1,12 @@
-// Redis with replicas through ioredis: the puts of a turn travel in one pipeline, which ends with a
-// WAIT for the replicas. That holds up whatever follows on its connection, so gets have one of their own.
+// Redis with replicas, through ioredis. The puts of a turn are sent in one pipeline that ends with a WAIT for the
+// replicas. WAIT blocks later commands on its connection, so gets use a separate one.
 import type { Dataset, Store } from '@coppice/cli/bench'
 import { openRedis, valuesOf } from './redis-store.js'
 import type { Pipeline, Redis } from './redis-store.js'
 
 export interface ReplicatedOptions {
   readonly port: number
-  /** Replicas that must have a put before it is answered. */
+  /** The number of replicas that must have a put before it is acknowledged. */
   readonly copies: number
 }
 
@@ -25,7 +25,7 @@ class ReplicatedRedis implements Store {
   readonly #copies: number
   readonly #dataset: Dataset
   readonly #value: () => string
-  /** Takes the puts of this turn. */
+  /** Collects the puts of the current turn. */
   #batch: Batch | undefined
 
   constructor(port: number, copies: number, dataset: Dataset) {
@@ -62,7 +62,7 @@ class ReplicatedRedis implements Store {
   }
 
   async #send(pipeline: Pipeline): Promise<void> {
-    // 0: for as long as it takes.
+    // A timeout of 0 waits indefinitely.
     const answers = await pipeline.wait(this.#copies, 0).exec()
     for (const [error] of answers) if (error !== null) throw error
     const [, received] = answers.at(-1)!

@@ -1,5 +1,4 @@
-// What a comparison says: a table and a line on what the machine could do at best, a chart, and all
-// of it as JSON.
+// The report of a comparison: a table, a line with the host's lower bounds, a chart, and all results as JSON.
 import { machine } from '../base/machine.js'
 import { barChart } from '../charts/bar-chart.js'
 import { markdownTable, short, whole } from '../base/markdown.js'
@@ -12,7 +11,7 @@ export interface Report {
   readonly options: Rounds
   readonly cells: readonly Cell[]
   readonly ratios: readonly Ratio[]
-  /** Undefined when there was no Coppice of three replicas. */
+  /** Undefined if no Coppice cluster with three replicas was measured. */
   readonly oneCaller: Floor | undefined
   readonly runs: readonly Run[]
 }

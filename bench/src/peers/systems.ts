@@ -1,5 +1,4 @@
-// Starts what is compared. A system whose program is not installed is left out, with a word about
-// how to install it.
+// Starts the systems to compare. A system whose program is not installed is skipped, with a hint on how to install it.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { CLERK_WINDOW } from '@coppice/protocol'
@@ -21,7 +20,7 @@ const PROGRAMS = {
   etcd: { program: 'etcd', inDebian: 'etcd-server', inConda: 'etcd' },
 }
 
-/** Coppice once for each number of replicas. `dir` is where all keep their data. */
+/** Starts one Coppice cluster for each number of replicas. All systems keep their data in `dir`. */
 export async function startSystems(
   atEnd: AtEnd,
   dir: string,

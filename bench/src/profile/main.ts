@@ -1,5 +1,5 @@
-// npm run bench:profile: where the processor time of an operation goes, by process and by part, beside the least
-// that passing the same batches on would cost.
+// npm run bench:profile: the CPU time of an operation by process and by part, beside the minimum cost of relaying the
+// same batches.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
@@ -29,15 +29,15 @@ Usage: npm run bench:profile -- [options]
 Example:
   npm run bench:profile -- --mix put --callers 256`
 
-/** The compilers are done by then. */
+/** V8 has finished compiling by then. */
 const WARMUP_MS = 6_000
 const WRITTEN_MS = 20_000
-/** Of a record, beside the values. */
+/** The bytes that a put adds to a record, besides its value. */
 const BYTES_OF_A_PUT = 50
 
 interface Found {
   readonly name: string
-  /** µs of an operation. */
+  /** CPU time per operation, in µs. */
   readonly micros: number
   readonly shares: Shares
 }
@@ -106,12 +106,12 @@ function tellProcess(pid: number): void {
   try {
     process.kill(pid, 'SIGUSR2')
   } catch (error) {
-    // Clients of an earlier run.
+    // The clients of an earlier run have already exited.
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
   }
 }
 
-/** Of the client and of all replicas. */
+/** The profiles of the client and of all replicas. */
 async function foundOf(dir: string, side: CoppiceSide, result: BenchResult): Promise<Found[]> {
   const sharesIn = async (name: string | number): Promise<Shares> => {
     const file = join(dir, `${name}.json`)

@@ -1,4 +1,4 @@
-// Which part of an operation a function belongs to, by the file that it is in.
+// Assigns a function to a part of an operation, by the file that contains it.
 import type { Profiler } from 'node:inspector'
 
 export const PARTS = [
@@ -16,7 +16,7 @@ export const PARTS = [
 ] as const
 export type Part = (typeof PARTS)[number]
 
-/** The first that fits. */
+/** The first matching pattern applies. */
 export const BY_PLACE: readonly (readonly [RegExp, Part])[] = [
   [/\/vkv\/dist\/core\/table\//, 'tables'],
   [/\/vkv\/dist\/core\/past\/|\/state\/change-log/, 'changes and history'],
@@ -33,9 +33,9 @@ const IDLE = '(idle)'
 const COLLECTOR = '(garbage collector)'
 
 export interface Shares {
-  /** Of the time that the process was busy. */
+  /** Each part's share of the time in which the process was busy. */
   readonly parts: ReadonlyMap<Part, number>
-  /** Of all the time. */
+  /** The idle share of the total time. */
   readonly asleep: number
 }
 
@@ -46,7 +46,10 @@ export function sharesOf(profile: Profiler.Profile): Shares {
   return { parts, asleep: asleep / Math.max(busy + asleep, 1) }
 }
 
-/** µs by part, and those without work. `places`: the first that fits a file says its part. */
+/**
+ * Returns the µs spent in each part, and the idle µs. The first entry of `places` that matches a file determines its
+ * part.
+ */
 export function timesOf<P extends string>(
   { nodes, samples = [], timeDeltas = [] }: Profiler.Profile,
   places: readonly (readonly [RegExp, P])[],
@@ -63,14 +66,14 @@ export function timesOf<P extends string>(
   return { times, asleep }
 }
 
-/** Undefined: the process sleeps. */
+/** Returns undefined if the process is idle. */
 function partOfFunction<P extends string>(
   { functionName, url }: { functionName: string; url: string },
   places: readonly (readonly [RegExp, P])[],
 ): P | Part | undefined {
   if (functionName === IDLE) return undefined
   if (functionName === COLLECTOR) return 'collector'
-  // What Node and the engine do themselves has no place: system calls, for the most part.
+  // Work inside Node and V8 has no file. Most of it is system calls.
   if (url === '') return 'Node and kernel'
   return places.find(([place]) => place.test(url))?.[1] ?? 'other'
 }

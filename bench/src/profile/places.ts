@@ -1,2 +1,2 @@
-/** Where profiled processes put what they found. */
+/** The environment variable that names the directory to which profiled processes write. */
 export const PROFILES = 'COPPICE_BENCH_PROFILES'

@@ -1,5 +1,5 @@
-// Loaded into every process that is profiled, before its program: SIGUSR2 begins a CPU profile, and the next one
-// writes it to PROFILES/PID.json, or to client.json.
+// Preloaded into every profiled process. SIGUSR2 starts a CPU profile, and the next SIGUSR2 writes it to
+// PROFILES/PID.json, or to client.json.
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ const EVERY_US = 250
 const dir = process.env[PROFILES]
 
 if (dir !== undefined && existsSync(dir)) {
-  // Who wants a profile finds the process by that.
+  // The profiler finds the process by this directory.
   mkdirSync(join(dir, String(process.pid)))
   const isClient = process.argv[1]?.includes('client-process') === true
   const file = join(dir, isClient ? 'client' : String(process.pid))
@@ -22,7 +22,7 @@ if (dir !== undefined && existsSync(dir)) {
     runs = !runs
     if (runs) return void (await session.post('Profiler.start'))
     const { profile } = await session.post('Profiler.stop')
-    // Whole at once: somebody waits for it.
+    // Write the file atomically, because another process is waiting for it.
     writeFileSync(`${file}.part`, JSON.stringify(profile))
     renameSync(`${file}.part`, `${file}.json`)
   })

@@ -1,7 +1,7 @@
-// The least that a replicated write could cost on this machine: Node processes that pass a batch on, append it
-// durably, and acknowledge it. No protocol, no state. The process that has nobody behind it is a backup; the other
-// one waits for its own disk and for all backups.
-// Arguments: FILE BYTES [PORT …]; tells its port, and what a batch has cost it when it is asked.
+// A lower bound for a replicated write on this host: Node processes that relay a batch, append it durably and
+// acknowledge it, without any protocol or state. A process without successors is a backup. The other one waits for its
+// own disk and for all backups. Arguments: FILE BYTES [PORT …]. The process reports its port and, on request, its cost
+// per batch.
 import { constants, openSync, writeSync } from 'node:fs'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { whole } from './whole-batches.js'

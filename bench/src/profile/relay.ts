@@ -1,4 +1,4 @@
-// What a batch costs three processes that do nothing but pass it on, append it durably and acknowledge it.
+// Measures the cost of a batch for three processes that only relay it, append it durably and acknowledge it.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -11,7 +11,7 @@ const IN_FLIGHT = 2
 
 export interface Relayed {
   readonly batchesPerSecond: number
-  /** Processor time of a batch, µs. */
+  /** CPU time per batch, in µs. */
   readonly primary: number
   readonly backup: number
 }

@@ -1,4 +1,4 @@
-// What can be varied, one thing at a time, and how each is.
+// The parameters that can be varied, one at a time, and how each of them is measured.
 import type { BenchResult } from '@coppice/cli/bench'
 import { brief } from '../charts/axis.js'
 import { whole } from '../base/markdown.js'
@@ -8,10 +8,10 @@ import type { Context, Sample } from './context.js'
 
 export interface Axis {
   readonly title: string
-  /** What is written at the horizontal axis. */
+  /** The label of the horizontal axis. */
   readonly x: string
   readonly points: readonly number[]
-  /** Throughput by powers of ten. */
+  /** If true, throughput is drawn on a logarithmic axis. */
   readonly log?: boolean
   run(context: Context, points: readonly number[]): Promise<Sample[]>
 }
@@ -20,15 +20,15 @@ export const AXIS_NAMES = ['callers', 'values', 'keys', 'replicas', 'clients', '
 export type AxisName = (typeof AXIS_NAMES)[number]
 
 const REPLICAS = 3
-/** The most that one clerk allows. */
+/** The maximum that one clerk allows. */
 const MAX_IN_FLIGHT = 4_096
-/** Values under way at once, and in the store, as far as their size is varied. */
+/** When the value size is varied, these limit the bytes in flight and the bytes in the store. */
 const BYTES_UNDER_WAY = 16 * 1024 * 1024
 const BYTES_STORED = 64 * 1024 * 1024
 const MIN_CALLERS = 4
 /**
- * Of each replica, where it is measured how many serve the reads; and the clerks then, the same
- * number in every zone.
+ * The zones of the replicas when the number of serving replicas is varied. Every zone then has the same number of
+ * clerks.
  */
 const ZONES = ['z1', 'z2', 'z3']
 const SERVED_CLERKS = 6
@@ -78,7 +78,7 @@ const keys: Axis = {
   points: [1_000, 10_000, 100_000, 1_000_000],
   async run(context, points) {
     const side = await context.start(REPLICAS)
-    // The same cluster grows.
+    // The same cluster is used for all points, so it can only grow.
     const ascending = points.toSorted((x, y) => x - y)
     const samples = await each(ascending, async (n) => {
       await fill(side, { ...context.settings, keys: n })
@@ -139,7 +139,7 @@ const serving: Axis = {
     const side = await context.start(REPLICAS, undefined, ZONES)
     await fill(side, context.settings)
     const samples = await each(points, (n) => {
-      // A clerk of a zone with a member reads there only.
+      // A clerk reads only in its own zone if that zone has a member.
       const options = { ...side.options, zones: ZONES.slice(0, n) }
       const zoned = { ...side, store: { ...side.store, options } }
       return context.take(String(n), zoned, { clerks: SERVED_CLERKS }, servingReplicas)
@@ -151,7 +151,7 @@ const serving: Axis = {
 
 export const AXES: Readonly<Record<AxisName, Axis>> = { callers, values, keys, replicas, clients, clerks, serving }
 
-// Which replica a clerk reads at is its own affair; who worked shows it.
+// Each clerk chooses its replica itself, so the CPU usage has to show which replicas served.
 function servingReplicas(results: readonly BenchResult[]): string | undefined {
   if (results.some(({ kinds }) => kinds.has('put'))) return undefined
   const counts = results.map(({ cpu }) => {

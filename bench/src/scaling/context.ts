@@ -1,5 +1,4 @@
-// What all axes share: clusters that are started when one is needed, and a measurement at each
-// point, with its repetitions.
+// The code that all axes share: it starts clusters on demand, and takes repeated measurements at each point.
 import { join } from 'node:path'
 import type { BenchResult, MixName } from '@coppice/cli/bench'
 import { cpuMicrosPerOp } from '@coppice/cli/bench'
@@ -18,21 +17,21 @@ export const MIXES: readonly MixName[] = ['put', 'get']
 export interface Settings {
   readonly seconds: number
   readonly runs: number
-  /** Keys where they are not what is varied. */
+  /** The number of keys, unless that is the varied parameter. */
   readonly keys: number
   readonly valueBytes: number
   readonly callers: number
 }
 
 export interface Sample {
-  /** As it is written at the axis. */
+  /** The label of the point on the axis. */
   readonly x: string
   readonly mix: MixName
   readonly opsPerSecond: Spread
   readonly p50Ms: number
   readonly p99Ms: number
   readonly cpuMicrosPerOp: number
-  /** What else is to be known of the point. */
+  /** Additional information about the point. */
   readonly remark?: string
 }
 
@@ -49,15 +48,14 @@ export class Context {
   }
 
   /**
-   * A fresh cluster. `maxInFlight` of its clients, where more callers than usual shall be under
-   * way; `zones` of its replicas.
+   * Starts a new cluster. `maxInFlight` raises its clients' limit on concurrent calls, and `zones` places its replicas.
    */
   start(replicas: number, maxInFlight?: number, zones?: readonly string[]): Promise<CoppiceSide> {
     const dataDir = join(this.#dir, `cluster-${++this.#started}`)
     return startCoppice(this.#atEnd, { dataDir, replicas, maxInFlight, zones })
   }
 
-  /** All workloads at one point. */
+  /** Measures all workloads at one point. */
   async take(
     x: string,
     side: Side,

@@ -1,4 +1,4 @@
-// npm run bench:scaling: throughput and latency while one thing is varied.
+// npm run bench:scaling: throughput and latency while one parameter is varied.
 import { join } from 'node:path'
 import { ROOT } from '../base/coppice.js'
 import { machine } from '../base/machine.js'

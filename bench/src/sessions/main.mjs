@@ -1,9 +1,8 @@
 #!/usr/bin/env node
-// What idle sessions cost: one process opens many, each with a key bound to it, and then does
-// nothing. Prints what it sends while it waits, how many packets cross the loopback meanwhile (of
-// all processes there: the cluster's own, and others' if there are), and what is left when it has
-// closed them. `unshare -n` gives a loopback of its own; --idle counts before any session is
-// opened, too.
+// Measures the cost of idle sessions. One process opens many sessions, binds a key to each, and then waits. The program
+// prints what it sends while it waits, how many packets cross the loopback interface meanwhile (those of all processes,
+// including the cluster's), and what remains after it has closed the sessions. `unshare -n` provides a private loopback
+// interface. With --idle it also counts before any session is opened.
 //
 //   npm run bench:sessions -- --config 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103 [--sessions 1000] [--ttl 10s] [--seconds 20] [--idle]
 import { existsSync, readFileSync } from 'node:fs'
@@ -22,7 +21,7 @@ const { values: flags } = parseArgs({
 })
 const seconds = Number(flags.seconds)
 
-// A frame is one write to its socket, or two: no fewer frames are counted than there are.
+// A frame takes one or two socket writes, so this count is an upper bound on the frames.
 const sent = { writes: 0, bytes: 0 }
 const write = Socket.prototype.write
 Socket.prototype.write = function (chunk, ...rest) {
@@ -31,7 +30,7 @@ Socket.prototype.write = function (chunk, ...rest) {
   return write.call(this, chunk, ...rest)
 }
 
-/** Packets that crossed the loopback so far; Linux counts them. */
+/** The number of packets that have crossed the loopback interface, as Linux counts them. */
 function packets() {
   const path = '/proc/net/dev'
   if (!existsSync(path)) return undefined

@@ -1,15 +1,15 @@
-// How steady a throughput was: by how much its worst second falls below the median, and for how
-// long it stayed below half of it.
+// Measures how steady a throughput was: how far its worst second is below the median, and how long it stayed below half
+// the median.
 import { median } from '../base/stats.js'
 
 export interface Steadiness {
   readonly medianPerSecond: number
   readonly minPerSecond: number
   readonly maxPerSecond: number
-  /** Which second was the worst, and its share of the median that was missing. */
+  /** The index of the worst second, and its shortfall as a share of the median. */
   readonly worstSecond: number
   readonly largestDip: number
-  /** Seconds in a row below half of the median, at the most. */
+  /** The longest run of consecutive seconds below half the median. */
   readonly longestBelowHalf: number
 }
 

@@ -1,4 +1,4 @@
-// npm run bench:steady: a long run over many keys, looked at second by second.
+// npm run bench:steady: a long run over many keys, measured second by second.
 import { join } from 'node:path'
 import { latencyMs, MIX_NAMES } from '@coppice/cli/bench'
 import { ROOT, startCoppice } from '../base/coppice.js'

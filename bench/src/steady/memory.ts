@@ -1,18 +1,18 @@
-// Resident memory of the servers, once a second. What belongs to a process alone is told apart from
+// Samples the resident memory of the servers once a second. A process's private memory is counted separately from the
 // pages of mapped files, which the kernel can drop at any time.
 import { readFileSync } from 'node:fs'
 import type { Watched } from '@coppice/cli/bench'
 
 export interface MemorySample {
-  /** On the wall clock, ms. */
+  /** The wall-clock time in ms. */
   readonly at: number
-  /** By server: MiB of its own, and with mapped files. */
+  /** For each server, its private MiB and its MiB including mapped files. */
   readonly servers: readonly { readonly id: string; readonly ownMiB: number; readonly residentMiB: number }[]
 }
 
 const EVERY_MS = 1_000
 
-/** The samples grow until the returned function is called. */
+/** Appends to `samples` until the returned function is called. */
 export function watchMemory(watched: readonly Watched[], samples: MemorySample[]): () => void {
   const take = (): void => {
     const servers = watched.map(({ id, pid }) => ({ id, ...memoryOf(pid) }))

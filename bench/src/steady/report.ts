@@ -1,5 +1,5 @@
-// What a long run says: how even the throughput was, how long the servers stood still, and how
-// their memory went.
+// The report of a long run: how steady the throughput was, how long the servers stalled, and how their memory
+// developed.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { LatencyMs } from '@coppice/cli/bench'
@@ -15,7 +15,7 @@ const MAX_TICKS = 12
 
 export interface SteadyReport {
   readonly machine: Readonly<Record<string, string | number>>
-  /** When the measured time begins, on the wall clock, ms. */
+  /** The wall-clock time in ms at which the measurement starts. */
   readonly begunAt: number
   readonly options: Readonly<Record<string, string | number>>
   readonly steadiness: Steadiness
@@ -75,7 +75,7 @@ function memoryTable(memory: readonly MemorySample[]): string {
   return markdownTable(['server', 'own MiB at first', 'at most', 'at last', 'with mapped files at most'], rows)
 }
 
-/** steady.json, steady.svg and steady-memory.svg. */
+/** Writes steady.json, steady.svg and steady-memory.svg. */
 export function writeReport(dir: string, report: SteadyReport): void {
   mkdirSync(dir, { recursive: true })
   writeFileSync(join(dir, 'steady.json'), `${JSON.stringify(report)}\n`)

@@ -1,23 +1,18 @@
-// What the servers' logs tell about a span of time: how often their event loops stood still, and
-// the longest time they did so while a snapshot was taken.
+// Reads from the servers' logs how often their event loops stalled in a period, and the longest stall during a
+// snapshot.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 export interface Stalls {
   readonly id: string
-  /** When each was begun and when it was complete, on the wall clock, ms. */
+  /** The wall-clock times in ms at which each snapshot started and completed. */
   readonly snapshots: readonly { readonly from: number; readonly to: number }[]
-  /** Of the largest snapshot. */
+  /** The size of the largest snapshot. */
   readonly snapshotBytes: number
-  /**
-   * The longest stall while a snapshot was captured, ms, and how much of it the process was
-   * computing at all.
-   */
+  /** The longest stall while a snapshot was captured, in ms, and how much of that time the process spent on the CPU. */
   readonly duringSnapshotMs: number
   readonly duringSnapshotCpuMs: number
-  /**
-   * Times when the event loop was late by more than the server reports, and the longest of them.
-   */
+  /** The number of event loop delays above the server's reporting threshold, and the longest of them. */
   readonly stalls: number
   readonly longestStallMs: number
 }
@@ -31,7 +26,7 @@ interface Line {
   readonly longestStallCpuMs?: number
 }
 
-/** Of the lines that were written from `since` on, in ms of the wall clock. */
+/** Evaluates the log lines written since `since`, a wall-clock time in ms. */
 export function stallsOf(dataDir: string, id: string, since: number): Stalls {
   const path = join(dataDir, 'logs', `${id}.log`)
   return stallsIn(id, existsSync(path) ? readFileSync(path, 'utf8') : '', since)
@@ -45,7 +40,7 @@ export function stallsIn(id: string, log: string, since: number): Stalls {
     field: 'bytes' | 'sleptMs' | 'longestStallMs' | 'longestStallCpuMs',
   ): number => Math.max(0, ...all.map((line) => line[field] ?? 0))
   const begun = of('snapshotBegun').map(at)
-  // One that was begun before counts from the start.
+  // A snapshot that started earlier counts from the start of the period.
   const begunBefore = (line: Line): number => Math.max(since, ...begun.filter((time) => time <= at(line)))
   const snapshots = of('snapshotCommitted')
   const stalls = of('loopStalled')
@@ -64,7 +59,7 @@ function at(line: Line): number {
   return Date.parse(line.time ?? '')
 }
 
-// Lines for people stand among those in JSON.
+// The log mixes plain text lines with JSON lines.
 function parsed(line: string): Line[] {
   if (!line.startsWith('{')) return []
   try {

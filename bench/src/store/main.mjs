@@ -1,5 +1,5 @@
-// What the replica's store does on this disk: records and bytes per second with group commit,
-// against bare lmdb puts, and the stall of the event loop and the sweep after a big cut.
+// Measures the replica's storage on this disk: records and bytes per second with group commit, compared with bare lmdb
+// puts, and the event loop stall and the sweep after a large truncation.
 //   npm run bench:store -- [--seconds N]
 import { createRequire } from 'node:module'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { nodeBytes } from '@coppice/runtime'
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '1' } } })
 const FOR_MS = Number(values.seconds) * 1_000
-/** lmdb belongs to the runtime package; bare puts are measured with the very same one. */
+/** lmdb is a dependency of the runtime package. Bare puts are measured with that same copy. */
 const { open } = createRequire(new URL('../../../packages/runtime/package.json', import.meta.url))('lmdb')
 const dir = mkdtempSync(join(tmpdir(), 'coppice-measure-'))
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
-// npm run bench:tls [-- ROUNDS SECONDS]: what TLS and tokens cost. A plain and a closed cluster of
-// three replicas each take turns under 256 callers, each with a client process of its own, as apps
-// have one kind of cluster; it prints calls a second of each, and the processor time of the servers
-// and of the client for one call. Needs a build.
+// npm run bench:tls [-- ROUNDS SECONDS]: the cost of TLS and access tokens. A plain and a secured cluster, each with
+// three replicas, take turns under 256 callers. Each has its own client process, because an application uses only one
+// kind of cluster. The program prints the calls per second, and the CPU time per call of the servers and of the client.
+// Needs a build.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -19,14 +19,14 @@ import { connect } from '@coppice/vkv'
 const CALLERS = 256
 const VALUE = 'v'.repeat(100)
 
-/** Rounds that only compile the code of both ends. */
+/** The number of warm-up rounds, in which both ends compile their code. */
 const WARM_UP = 4
 
 if (process.argv[2] === '--serve') await serve(JSON.parse(process.argv[3]))
 else if (process.argv[2] === '--call') call(JSON.parse(process.argv[3]))
 else await main(Number(process.argv[2] ?? 5), Number(process.argv[3] ?? 3))
 
-/** One server. It says when it listens, and how much processor time it took whenever it is asked. */
+/** Runs one server. It reports when it is listening, and its CPU time on request. */
 async function serve({ id, dataDir, configServer }) {
   const credentials = Credentials.open(dataDir)
   const role = id === 'c1' ? 'config' : 'replica'
@@ -49,7 +49,7 @@ async function serve({ id, dataDir, configServer }) {
   process.send('ready')
 }
 
-/** A client: it makes calls whenever it is asked. */
+/** Runs a client that makes calls on request. */
 function call(access) {
   process.on('message', async ({ what, ms }) => process.send(await load(access, what, ms)))
   process.on('disconnect', () => process.exit())
@@ -88,7 +88,7 @@ async function started(role, task) {
   return child
 }
 
-/** The URL and the token of a program: made by the operator on the machine of a server. */
+/** Creates the URL and access token for a program, as an operator would on a server's host. */
 async function invited(url, dataDir) {
   const credentials = Credentials.open(dataDir)
   const admin = connectAdmin(url, { timeout: '30s' }, secureDial({ credentials }))
@@ -117,7 +117,7 @@ async function freePort() {
   return port
 }
 
-/** The clusters take turns, so that both have the same neighbours. */
+/** The clusters take turns, so that both see the same background load. */
 async function compare(clusters, call, rounds, seconds) {
   const found = { plain: [], tls: [] }
   for (let round = -WARM_UP; round < rounds; round++) {
@@ -134,14 +134,14 @@ async function compare(clusters, call, rounds, seconds) {
       `${call} ${kind}: ${perSecond.toFixed(0)} a second; a call takes ${clientMicros.toFixed(1)} µs of the client's processor, ` +
         `${serverMicros.toFixed(1)} µs of the servers'`,
     )
-  // Each round beside its own neighbour: the machine may be busier in another one.
+  // Compare each round with the adjacent one, because the host may be busier at other times.
   const ratios = found.tls.map(({ perSecond }, i) => ({ part: perSecond / found.plain[i].perSecond }))
   console.log(
     `${call}: by TLS ${(100 * medians(ratios).part).toFixed(0)} % of the plain throughput, at the median of ${rounds} rounds`,
   )
 }
 
-/** By a client of its own: each finds its own way to the replicas. */
+/** Each cluster is loaded by its own client, which finds the replicas itself. */
 async function load(access, call, ms) {
   const db = await connect(...access)
   await db.kv.put('k', VALUE)

@@ -1,5 +1,5 @@
-// Clients that write, or read, at a steady rate and note how long nobody was answered: each is a
-// clerk of its own, begins its calls at planned times, and waits for one before it begins the next.
+// Clients that write or read at a steady rate, and record the longest time without any reply. Each client has its own
+// clerk, starts its calls at planned times, and waits for one call before it starts the next.
 import { Histogram } from '@coppice/cli/bench'
 import { connect } from '@coppice/vkv'
 import type { Db } from '@coppice/vkv'
@@ -7,13 +7,13 @@ import type { Db } from '@coppice/vkv'
 const encoder = new TextEncoder()
 
 export interface Gaps {
-  /** Longest time between two answers to whomever, ms. */
+  /** The longest time between two replies to any of the clients, in ms. */
   readonly gapMs: number
-  /** When that gap ended, ms from the beginning. */
+  /** The time at which that gap ended, in ms from the start. */
   readonly gapEndedMs: number
-  /** Longest any call took from its planned time, ms: no client has waited longer. */
+  /** The longest duration of any call from its planned start, in ms. */
   readonly slowestMs: number
-  /** From the planned times, too. */
+  /** These latencies also count from the planned start. */
   readonly latencies: Histogram
   readonly calls: number
   readonly perSecond: number
@@ -58,7 +58,7 @@ export class Callers {
     return new Callers(dbs, options)
   }
 
-  /** Of the time since it was asked last. */
+  /** Returns the results since the previous call. */
   take(): Gaps {
     const now = performance.now()
     const perSecond = (this.#calls * 1_000) / (now - this.#begunAt)
@@ -108,7 +108,7 @@ export class Callers {
     }
   }
 
-  /** Of a key that the load generator has written. */
+  /** The name of a key that the load generator has written. */
   #nameOf(key: number): string {
     return `bench/${this.#value.length}/${String(key).padStart(9, '0')}`
   }

@@ -1,4 +1,5 @@
-// npm run bench:transfer: a large state goes to a spare that replaces a member, or to three that replace all, while clients write and read.
+// npm run bench:transfer: a large state is transferred to a spare that replaces a member, or to three spares that
+// replace all members, while clients write and read.
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
@@ -33,10 +34,7 @@ Example:
   npm run bench:transfer -- --keys 100000`
 
 const REPLICAS = 3
-/**
- * Clients run for so long before the change: until they have dialled and code is compiled, and then
- * to be compared with.
- */
+/** Clients run for this long before the change: first to connect and warm up, and then to provide a baseline. */
 const WARMUP_MS = 2_000
 const BEFORE_MS = 5_000
 const MEASURED_WITHIN_MS = 5_000
@@ -97,7 +95,7 @@ await runTool(async (atEnd) => {
   if (!answer.ok) throw new Error(`the change failed: ${answer.message}`)
   const within = performance.now() + MEASURED_WITHIN_MS
   let line = (await admin.getGroup()).state.history.find((e) => e.epoch === answer.epoch)
-  // A follower may not have learned it yet; what it cost is known a moment later.
+  // A follower may not have learned of the change yet, and its cost becomes known a moment later.
   while (typeof line?.writePauseMs !== 'number' && performance.now() < within) {
     await new Promise((resolve) => setTimeout(resolve, 50))
     line = (await admin.getGroup()).state.history.find((e) => e.epoch === answer.epoch)

@@ -1,11 +1,11 @@
-// Processor time of the servers so far, all their threads together.
+// Reads the CPU time of the servers, summed over all their threads.
 import { readFileSync } from 'node:fs'
 import type { Watched } from '@coppice/cli/bench'
 
-/** Of the clock in which Linux counts it, per second. */
+/** Linux counts CPU time in this many ticks per second. */
 const TICKS = 100
 
-/** By server, ms; NaN where the system does not tell. */
+/** The CPU time of each server in ms, or NaN if the system does not provide it. */
 export function processorMs(watched: readonly Watched[]): ReadonlyMap<string, number> {
   return new Map(watched.map(({ id, pid }) => [id, ofProcess(pid)]))
 }
@@ -13,8 +13,8 @@ export function processorMs(watched: readonly Watched[]): ReadonlyMap<string, nu
 function ofProcess(pid: number): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // Behind the name, which may hold anything: state first, user and system time as the twelfth
-    // and thirteenth.
+    // The process name may contain any character. After it, the state is the first field, and user and system time are
+    // the twelfth and thirteenth.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     return ((Number(fields[11]) + Number(fields[12])) * 1_000) / TICKS
   } catch {

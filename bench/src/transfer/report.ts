@@ -1,4 +1,4 @@
-// What a transfer cost, as text.
+// Formats the cost of a transfer as text.
 import type { EpochSummary } from '@coppice/protocol'
 import type { MemorySample } from '../steady/memory.js'
 import type { Gaps } from './callers.js'
@@ -8,25 +8,22 @@ const MiB = 1024 * 1024
 export interface Calls {
   readonly writes: Gaps | undefined
   readonly reads: Gaps | undefined
-  /**
-   * Longest that the process of the clients itself stood still: what it measured meanwhile may be
-   * late by that.
-   */
+  /** The longest stall of the clients' own process. Its measurements may be too high by this much. */
   readonly stalledMs: number
 }
 
 export interface TransferReport {
   readonly machine: Readonly<Record<string, string | number>>
   readonly loadMs: number
-  /** From the request to its answer. */
+  /** The time from the request to its reply. */
   readonly tookMs: number
   readonly targets: readonly string[]
   readonly leaving: readonly string[]
   readonly epoch: EpochSummary
-  /** Before the change, and from its request until it was over. */
+  /** The calls before the change, and those from its request until its completion. */
   readonly calm: Calls
   readonly during: Calls
-  /** Processor time of each server during the change, ms. */
+  /** The CPU time of each server during the change, in ms. */
   readonly processorMs: ReadonlyMap<string, number>
   readonly failures: readonly string[]
   readonly memory: readonly MemorySample[]

@@ -1,4 +1,4 @@
-// How long this process stood still: busy, collecting garbage, or without a processor.
+// Measures how long this process stalled because it was busy, collecting garbage, or not scheduled.
 const EVERY_MS = 5
 
 export class Stalls {
@@ -6,7 +6,7 @@ export class Stalls {
   #longestMs = 0
   readonly #timer = setInterval(() => this.#note(), EVERY_MS)
 
-  /** The longest since it was asked last, ms. */
+  /** Returns the longest stall since the previous call, in ms. */
   take(): number {
     const longestMs = this.#longestMs
     this.#longestMs = 0

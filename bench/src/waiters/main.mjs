@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// What it costs that many wait for one lock: memory and processor time of every process while
-// nothing happens, messages on the waiters' connections meanwhile, and how long the lock takes to
-// go through all of them. Starts a cluster of its own. Needs a build, and Linux.
+// Measures the cost of many waiters for one lock: the memory and CPU time of every process while nothing happens, the
+// messages on the waiters' connections meanwhile, and how long the lock takes to pass through all waiters. Starts its
+// own cluster. Needs a build, and Linux.
 //
 //   npm run bench:waiters -- [--waiters 1000] [--processes 1] [--idle 20]
 import { fork, spawn } from 'node:child_process'
@@ -20,7 +20,7 @@ const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 if (process.argv[2] === '--wait') await waitersProcess(process.argv[3], Number(process.argv[4]))
 else await main()
 
-// ---- a process full of waiters: each takes the lock once and gives it back
+// ---- a process of waiters: each one acquires the lock once and releases it
 async function waitersProcess(url, count) {
   const sockets = { sent: 0, received: 0 }
   const { write } = net.Socket.prototype
@@ -117,7 +117,7 @@ async function main() {
   }
 }
 
-/** Where a cluster of "coppice dev" can be reached, once it runs. */
+/** Resolves with the address of a "coppice dev" cluster once it is ready. */
 function readyAddress(dev) {
   let text = ''
   return new Promise((resolve, reject) => {
@@ -144,7 +144,7 @@ async function clusterProcesses(dir) {
   return JSON.parse(text).processes.map(({ id, pid }) => ({ id, pid }))
 }
 
-/** Memory and processor time of a process, as Linux counts them. */
+/** The memory and CPU time of a process, as Linux counts them. */
 function usageOf(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ')
   const resident = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))

@@ -1,6 +1,6 @@
-// What many watchers cost: memory and CPU of each replica without watchers, with idle ones, and
-// while keys below their prefix are written; and what travels to idle ones. Starts a dev cluster of
-// its own. Needs a build.
+// Measures the cost of many watchers: the memory and CPU time of each replica without watchers, with idle ones, and
+// while keys with their prefix are written, and the traffic to idle watchers. Starts its own dev cluster. Needs a
+// build.
 //   npm run bench:watchers -- [--watchers N] [--clients N] [--rate WRITES_A_SECOND] [--value BYTES] [--seconds N]
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -117,7 +117,7 @@ async function measure({ configServers, replicas }) {
   await Promise.all([db.close(), ...clerks.map((clerk) => clerk.close())])
 }
 
-/** A clerk whose replica links are counted. */
+/** Creates a clerk whose traffic with replicas is counted. */
 function newClerk(configServers, traffic) {
   const { configDialer, replicaDialer } = clientDialers('main', undefined)
   const counted = {
@@ -147,7 +147,7 @@ function received({ links }) {
   return links.reduce((sum, { receivedBytes }) => sum + (receivedBytes ?? 0), 0)
 }
 
-/** CPU over some seconds and memory at their end, of each replica. */
+/** Each replica's CPU usage over some seconds, and its memory at their end. */
 async function usage(replicas, overSeconds) {
   const before = replicas.map(({ pid }) => cpuTicks(pid))
   await sleep(overSeconds * 1_000)

@@ -1,18 +1,17 @@
-// The polynomial check for histories in which it is known who made what each operation found
-// (Gibbons and Korach, "Testing shared memories", 1997). A mutation, what found its value and the
-// mutation that built upon it hang together without a gap: a block. Block A must come before block
-// B when something of A was answered before something of B was invoked. Such a relation has a cycle
-// only if two blocks precede each other, which two sorted lists show.
+// The polynomial check for histories in which the source of every observed value is known (Gibbons and Korach, "Testing
+// shared memories", 1997). A mutation, the operations that observed its value and the mutation that built on it must be
+// contiguous, and form a block. Block A must precede block B if an operation of A returned before an operation of B was
+// invoked. This relation has a cycle only if two blocks precede each other, which two sorted lists reveal.
 import { APPEND, INITIAL, NONE, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Sources } from './sources.js'
 
 /**
- * What in a block was answered first and what was invoked last; INITIAL for the state before the
- * first write.
+ * A block, with its operation that returned first and the one that was invoked last. INITIAL stands for the state
+ * before the first write.
  */
 export interface Block {
-  /** The mutation it begins with, or INITIAL. */
+  /** The block's first mutation, or INITIAL. */
   readonly root: number
   firstReturn: number
   firstReturned: number
@@ -20,10 +19,7 @@ export interface Block {
   lastCalled: number
 }
 
-/**
- * The operations that follow each one: those that found what it made, and the mutation that built
- * upon it.
- */
+/** The successors of each operation: those that observed its value, and the mutation that built on it. */
 export interface Following {
   readonly readers: ReadonlyMap<number, readonly number[]>
   readonly builder: ReadonlyMap<number, number>
@@ -32,7 +28,7 @@ export interface Following {
 export type BlockResult =
   { readonly blocks: readonly Block[]; readonly following: Following } | { readonly offending: readonly number[] }
 
-/** Failed comparisons are not looked at: with them, blocks in order only mean "not refuted". */
+/** Ignores failed comparisons. If the history has any, ordered blocks only mean that it is not refuted. */
 export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
   const readers = new Map<number, number[]>()
   const builder = new Map<number, number>()
@@ -55,7 +51,7 @@ export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
     const offending = fill(h, following, block, placed)
     if (offending !== undefined) return { offending: withSources(sources, offending) }
   }
-  // Mutations that only build upon each other: no first one can have found its value.
+  // These mutations build only on each other, so none of them can be the first.
   for (const op of builder.values()) if (placed[op] === 0) return { offending: withSources(sources, [op]) }
   const pair = conflict(blocks)
   if (pair === undefined) return { blocks, following }
@@ -71,7 +67,7 @@ function isRoot(h: Encoded, sources: Sources, op: number): boolean {
   return h.kind[op] === WRITE || (h.kind[op] === APPEND && sources.of[op] === NONE)
 }
 
-/** The operations of a block in order: each mutation, and behind it what found its value. */
+/** The operations of a block in order: each mutation, followed by the operations that observed its value. */
 export function* membersOf({ root }: Block, { readers, builder }: Following): Generator<readonly number[]> {
   for (let op: number | undefined = root; op !== undefined; op = builder.get(op)) {
     if (op !== INITIAL) yield [op]
@@ -79,8 +75,8 @@ export function* membersOf({ root }: Block, { readers, builder }: Following): Ge
   }
 }
 
-// Puts all operations into a block; offending is what was answered before something that comes
-// earlier in it was invoked.
+// Adds all operations to a block. Returns the offending ones if an operation returned before one of its predecessors in
+// the block was invoked.
 function fill(h: Encoded, following: Following, block: Block, placed: Uint8Array): readonly number[] | undefined {
   for (const group of membersOf(block, following)) {
     for (const op of group) if (h.returns[op]! < block.lastCall) return [op, block.lastCalled]
@@ -100,8 +96,8 @@ function fill(h: Encoded, following: Following, block: Block, placed: Uint8Array
 }
 
 /**
- * Blocks that something answered before something else in them was invoked: they fill that time,
- * their zone.
+ * The blocks in which one operation returned before another was invoked. Such a block occupies the time in between,
+ * which is called its zone.
  */
 export function forwardBlocks(blocks: readonly Block[]): Block[] {
   return blocks.filter((x) => x.firstReturn < x.lastCall).sort((x, y) => x.firstReturn - y.firstReturn)
@@ -119,8 +115,8 @@ export function zoneBefore(forward: readonly Block[], line: number): Block | und
   return forward[low - 1]
 }
 
-// Two blocks each of which must precede the other: two zones that overlap, or a block all of which
-// must lie inside another's zone.
+// Finds two blocks that must each precede the other: either their zones overlap, or one block must lie entirely inside
+// the other's zone.
 function conflict(blocks: readonly Block[]): readonly [Block, Block] | undefined {
   const forward = forwardBlocks(blocks)
   for (let i = 1; i < forward.length; i++)
@@ -133,7 +129,7 @@ function conflict(blocks: readonly Block[]): readonly [Block, Block] | undefined
   return undefined
 }
 
-// The operations, their sources, the sources of those and so on.
+// The operations and, transitively, their sources.
 function withSources(sources: Sources, ops: readonly number[]): number[] {
   const all = new Set<number>(ops.filter((op) => op >= 0))
   for (const op of all) if (sources.of[op]! >= 0) all.add(sources.of[op]!)

@@ -1,5 +1,5 @@
-// One key's history: the polynomial check where it is known who made what each operation found, the
-// search otherwise.
+// Checks the history of one key, with the polynomial check if the source of every observed value is known, and
+// otherwise by search.
 import { checkBlocks } from './blocks.js'
 import { encode } from './encode.js'
 import type { Encoded } from './encode.js'
@@ -16,7 +16,7 @@ export type KeyResult =
       readonly verdict: 'illegal'
       /** Operations that contradict each other; empty when the search gives no such hint. */
       readonly among: readonly Operation[]
-      /** No contradiction lies wholly before this line. */
+      /** No contradiction lies entirely before this line. */
       readonly notBefore: number
     }
 
@@ -36,7 +36,7 @@ export function checkKey(own: readonly Operation[], budget: Budget): KeyResult {
   return { verdict: 'illegal', among: [], notBefore: h.returns[result.stuckAt]! }
 }
 
-// The operations that contradict each other, or undefined when this way of looking does not decide.
+// Returns the operations that contradict each other, 'ok', or undefined if this method cannot decide.
 function bySources(h: Encoded): 'ok' | readonly number[] | undefined {
   const sources = uniqueSources(h)
   if (sources === undefined) return undefined

@@ -1,34 +1,35 @@
-// Whether a recorded history is linearizable: each key by itself (linearizability is local), by the
-// polynomial check where values are unique, by search otherwise.
+// Decides whether a recorded history is linearizable. Linearizability is a local property, so each key is checked
+// separately: by the polynomial check if its values are unique, and otherwise by search.
 import { checkKey } from './check-key.js'
 import { explain } from './explain.js'
 import type { Budget } from './search.js'
 import type { Operation } from './history.js'
 
-/** Of one check. */
+/** The options of `checkHistory`. */
 export interface CheckOptions {
   /**
-   * Says whether to go on; asked every thousand steps. Without one the search ends when it knows.
+   * Called every thousand steps, and returns whether to continue. Without a budget the search runs until it has a
+   * verdict.
    */
   readonly budget?: Budget
 }
 
-/** What a check came to. */
+/** The verdict of a check. */
 export type CheckResult =
   | { readonly verdict: 'ok'; readonly operations: number; readonly keys: number }
-  /** Out of time; `keys` could not be decided. */
+  /** The budget ran out before `keys` could be decided. */
   | { readonly verdict: 'unknown'; readonly keys: readonly string[] }
   | {
       readonly verdict: 'illegal'
       /** Canonical text of the key. */
       readonly key: string
-      /** The smallest part that was found which no order explains. */
+      /** The smallest part found that has no linearization. */
       readonly part: readonly Operation[]
-      /** The same in plain words, several lines. */
+      /** A description of that part for people, in several lines. */
       readonly message: string
     }
 
-/** Checks a history of registers that are absent at first. */
+/** Checks a history of registers that are initially absent. */
 export function checkHistory(operations: readonly Operation[], options: CheckOptions = {}): CheckResult {
   const budget = options.budget ?? ((): boolean => true)
   const byKey = new Map<string, Operation[]>()
@@ -38,7 +39,7 @@ export function checkHistory(operations: readonly Operation[], options: CheckOpt
     else list.push(operation)
   }
   const undecided: string[] = []
-  // Short keys first: one of them may already refute the whole.
+  // Check short histories first, because one of them may already refute the whole.
   for (const [key, own] of [...byKey].sort((x, y) => x[1].length - y[1].length)) {
     const result = checkKey(own, budget)
     if (result.verdict === 'illegal') return { verdict: 'illegal', key, ...explain(own, result, budget) }

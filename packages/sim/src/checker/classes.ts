@@ -1,6 +1,5 @@
-// Mutations that do the same are interchangeable and form a class. Open ones (that may take effect
-// at any later time, or never) are only counted by class, so that a thousand of them cost nothing
-// until one is needed.
+// Mutations with the same effect are interchangeable and form a class. Open mutations, which may take effect at any
+// later time or never, are only counted per class, so a thousand of them cost nothing until one is needed.
 import { APPEND, CAS, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
@@ -10,12 +9,12 @@ export class Classes {
   readonly count: number
   /** Whether some mutation depends on the state it finds. */
   readonly stateful: boolean
-  /** Two random words for each class. */
+  /** Two random 32-bit words for each class. */
   readonly high: Int32Array
   readonly low: Int32Array
   /** One operation of each class that has open ones; -1 for the others. */
   readonly openSample: Int32Array
-  /** Classes with open operations, by what they do. */
+  /** The classes that have open operations, indexed by their effect. */
   readonly openWriteTo = new Map<number, number>()
   readonly openCasFrom = new Map<number, number[]>()
   readonly openCasTo = new Map<number, number[]>()
@@ -57,7 +56,7 @@ export class Classes {
     return (this.openCasFrom.get(to)?.some(usable) ?? false) || this.openAppends.some(usable)
   }
 
-  /** How often open mutations could make the state. */
+  /** The number of times that open mutations could produce the state. */
   openMakes(left: Int32Array, state: number): number {
     let count = 0
     const write = this.openWriteTo.get(state)

@@ -1,11 +1,10 @@
-// One configuration of the search: how far the events were walked, the state, and what was invoked
-// and has not taken effect. Every change is kept on a trail, so that going back costs what going
-// forward did.
+// One configuration of the search: the position in the events, the state, and the operations that were invoked but have
+// not taken effect. Every change is recorded on a trail, so backtracking costs as much as the forward steps did.
 import { ABSENT, APPEND, CAS, DIFFERS, READ, WRITE, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Classes } from './classes.js'
 
-// What a trail entry puts back.
+// The kinds of field that a trail entry restores.
 const POSITION = 0
 const STATE = 1
 const PHASE = 2
@@ -16,32 +15,32 @@ const OPENED = 6
 const OPEN_USED = 7
 
 /**
- * Nothing took effect yet for the answer at hand; the last mutation was seen by something; it was
- * not.
+ * The phases: nothing has taken effect yet for the current response; the last mutation was observed; or it was not
+ * observed.
  */
 export const FRESH = 0
 export const SEEN = 1
 export const UNSEEN = 2
 
 export class Configuration {
-  /** Next event. */
+  /** The index of the next event. */
   position = 0
   state = ABSENT
   phase = FRESH
   /**
-   * Pending operations that may be dropped at their answer: there was a moment when they would have
-   * changed nothing for anybody.
+   * Pending operations that may be dropped at their response, because at some moment their effect would have been
+   * invisible.
    */
   readonly discharged: Uint8Array
-  /** Open mutations, by class, that were invoked and are not used. */
+  /** The number of open mutations in each class that were invoked and are still unused. */
   readonly openLeft: Int32Array
   readonly #done: Uint8Array
-  // Answered operations that are pending and have not taken effect, in order of invocation; `n` is
-  // the head.
+  // A linked list of the pending operations that have a response but have not taken effect, in order of invocation. `n`
+  // is the head.
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #trail: number[] = []
-  // Sum over used open mutations of two random words: stands for that multiset in the key.
+  // The sum of two random words over the used open mutations. It represents that multiset in the key.
   #usedHigh = 0
   #usedLow = 0
   readonly #h: Encoded
@@ -57,9 +56,7 @@ export class Configuration {
     this.openLeft = new Int32Array(classes.count)
   }
 
-  /**
-   * Walks to the first answer that is not explained yet and returns its operation; -1 at the end.
-   */
+  /** Advances to the first response that is not explained yet, and returns its operation, or -1 at the end. */
   advance(): number {
     const h = this.#h
     const { events } = h
@@ -82,7 +79,7 @@ export class Configuration {
     return waiting
   }
 
-  /** The mutation takes effect now; then every read that it satisfies. */
+  /** Applies the mutation now, followed by every read that it satisfies. */
   apply(op: number): void {
     const h = this.#h
     const trail = this.#trail
@@ -95,14 +92,14 @@ export class Configuration {
     this.phase = seen || (!open && h.kind[op] !== WRITE) ? SEEN : UNSEEN
   }
 
-  /** The waiting mutation took effect at an earlier moment, unseen. */
+  /** Treats the waiting mutation as having taken effect earlier, unobserved. */
   drop(op: number): void {
     this.#take(op)
   }
 
   /**
-   * The pending operation behind `op`, in order of invocation: `after(end)` is the first, `end`
-   * follows the last.
+   * The pending operation after `op`, in order of invocation. `after(end)` is the first one, and `end` follows the last
+   * one.
    */
   after(op: number): number {
     return this.#next[op]!
@@ -124,7 +121,7 @@ export class Configuration {
     }
   }
 
-  /** Equal for configurations from which the same is possible. */
+  /** The key is equal for configurations that have the same continuations. */
   key(): string {
     let key = `${this.position} ${this.state} ${this.phase} ${this.#usedHigh} ${this.#usedLow}`
     for (let op = this.#next[this.#h.n]!; op !== this.#h.n; op = this.#next[op]!)
@@ -145,7 +142,7 @@ export class Configuration {
     this.#settleOne(op, false)
   }
 
-  // Lets everything take effect that the new state satisfies; true when something did.
+  // Applies every operation that the new state satisfies, and returns whether there was one.
   #settle(overwritten: boolean): boolean {
     let seen = false
     for (let op = this.#next[this.#h.n]!; op !== this.#h.n;) {
@@ -228,7 +225,7 @@ export class Configuration {
         return
       case TAKEN:
         this.#done[value] = 0
-        // Its neighbours are as they were when it left.
+        // The entry's neighbours are the same as when it was removed.
         this.#next[this.#previous[value]!] = value
         this.#previous[this.#next[value]!] = value
         return
@@ -243,9 +240,7 @@ export class Configuration {
     }
   }
 
-  /**
-   * Whether something pending, or an open mutation, would look at the state `to` if `op` made it.
-   */
+  /** Whether a pending operation or an open mutation would observe the state `to` if `op` produced it. */
   wouldBeSeen(op: number, to: number): boolean {
     const h = this.#h
     for (let other = this.#next[h.n]!; other !== h.n; other = this.#next[other]!) {
@@ -259,8 +254,8 @@ export class Configuration {
   }
 
   /**
-   * Whether a write of the present state, which changes nothing, would still serve to hide another
-   * pending write before it. Without a cas or append to follow, only the waiting one does.
+   * Whether a write of the current state, which changes nothing, could still hide another pending write before it. If
+   * no cas or append follows, only the waiting write can.
    */
   wouldHide(op: number, waiting: boolean): boolean {
     const h = this.#h
@@ -278,7 +273,7 @@ export class Configuration {
     return false
   }
 
-  /** The pending operation that does the same as `op` and is answered first. */
+  /** Among the pending operations with the same effect as `op`, the one that returns first. */
   firstOfClass(op: number): number {
     let first = op
     for (let other = this.#next[this.#h.n]!; other !== this.#h.n; other = this.#next[other]!)
@@ -288,8 +283,8 @@ export class Configuration {
   }
 
   /**
-   * The earliest answer among pending reads and cas that ask for this state; Infinity when none
-   * does.
+   * The earliest response among the pending reads and cas operations that require this state, or Infinity if there is
+   * none.
    */
   askedBefore(state: number): number {
     const h = this.#h

@@ -1,6 +1,6 @@
-// Who will ask for a state, and who can still make it: a state must not be left, nor a write
-// dropped, while somebody asks for its value and nothing can make it in time. A necessary
-// condition, so no answer is lost by obeying it.
+// Tracks which operations will require a state, and which can still produce it. The search must not leave a state, or
+// drop a write, while an operation requires its value and nothing can produce it in time. This condition is necessary,
+// so it prunes no solution.
 import { CAS, DEAD, DIFFERS, READ, WRITE, makes } from './encode.js'
 import { Windows, firstAbove } from './windows.js'
 import type { Encoded } from './encode.js'
@@ -8,7 +8,7 @@ import type { Classes } from './classes.js'
 import type { Configuration } from './configuration.js'
 
 interface Askers {
-  /** Lines of invocation, rising, and the earliest answer from there on. */
+  /** The invocation lines in ascending order, and the earliest response from each of them on. */
   readonly calls: number[]
   readonly returns: number[]
   readonly earliestFrom: number[]
@@ -17,11 +17,12 @@ interface Askers {
 export class Demand {
   readonly #askers = new Map<number, Askers>()
   /**
-   * Lines on which open cas that compare with a state are invoked: they need not, but may, find it.
+   * For each state, the invocation lines of the open cas operations that compare with it. They may observe it, but need
+   * not.
    */
   readonly #openComparerCalls = new Map<number, number[]>()
   readonly #makerCalls = new Map<number, number[]>()
-  // Only appends and reads: states grow, so a state that was left never comes back.
+  // True if there are only appends and reads. States then only grow, so a state that was left never returns.
   readonly #growsOnly: boolean
   readonly #lastRead: number
   readonly #windows: Windows
@@ -29,7 +30,7 @@ export class Demand {
   readonly #h: Encoded
   readonly #classes: Classes
 
-  /** `strict`: open operations are not counted on; then it is more than a necessary condition. */
+  /** With `strict`, open operations are not relied on, and the condition is stronger than necessary. */
   constructor(h: Encoded, classes: Classes, strict = false) {
     this.#h = h
     this.#classes = classes
@@ -63,10 +64,7 @@ export class Demand {
     }
   }
 
-  /**
-   * A test for one mutation `op` that would change the present state to `to`, at the answer on line
-   * `now`.
-   */
+  /** Returns a test for a mutation `op` that would change the current state to `to`, at the response on line `now`. */
   leaving(c: Configuration, now: number): (op: number, to: number) => boolean {
     const h = this.#h
     const { state } = c
@@ -78,11 +76,11 @@ export class Demand {
     }
     const { needed, made } = this.#tokens(c, state, now, -1)
     if (made >= needed) return () => true
-    // Whoever moves on by a cas from this state needs it no more.
+    // A cas that moves on from this state no longer needs it.
     return (op) => h.kind[op] === CAS && made >= this.#tokens(c, state, now, op).needed
   }
 
-  /** Whether the waiting write (or append) can do without being seen. */
+  /** Whether the waiting write or append may stay unobserved. */
   canDrop(c: Configuration, waiting: number): boolean {
     const made = makes(this.#h, waiting)
     if (this.#h.states.appends || made === c.state) return true
@@ -91,9 +89,9 @@ export class Demand {
   }
 
   /**
-   * How often the state must be made again for those that ask for it and are answered before a
-   * later operation can make it, and how often what is pending or open can do so, `without` not
-   * counted. Every cas needs the state for itself; reads can share.
+   * Counts how often the state must be produced again for the operations that require it and return before a later
+   * operation can produce it, and how often the pending and open operations other than `without` can produce it. Each
+   * cas needs its own occurrence of the state, while reads can share one.
    */
   #tokens(c: Configuration, state: number, now: number, without: number): { needed: number; made: number } {
     const h = this.#h
@@ -112,9 +110,8 @@ export class Demand {
   }
 
   /**
-   * Whether the pending write `op` could still be of use to somebody who is not served by it when
-   * it takes effect now: a cas, or an operation that is invoked after `now` while the value can
-   * still stand.
+   * Whether the pending write `op` could be useful later to an operation that it would not serve now: a cas, or an
+   * operation that is invoked after `now` while the value can still be current.
    */
   isWorthKeeping(c: Configuration, op: number, now: number): boolean {
     const h = this.#h
@@ -128,8 +125,8 @@ export class Demand {
   }
 
   /**
-   * Until when the state must stay once it is made at `now`, because of operations that are invoked
-   * later and answered before anything could make it again.
+   * The line until which the state must stay if it is produced at `now`, because later operations return before
+   * anything could produce it again.
    */
   holdUntil(c: Configuration, state: number, now: number, maker: number): number {
     const h = this.#h
@@ -152,7 +149,7 @@ export class Demand {
     return !this.#strict && this.#classes.openSees(c.openLeft, -1, state)
   }
 
-  // Earliest answer among those that ask for the state and are invoked after `now`.
+  // The earliest response among the operations that require the state and are invoked after `now`.
   #earliestLater(state: number, now: number): number {
     const asking = this.#askers.get(state)
     if (asking === undefined) return Infinity
@@ -169,7 +166,7 @@ function hasPendingRead(h: Encoded, c: Configuration): boolean {
   return false
 }
 
-// The first line of a rising list behind `now`.
+// The first line after `now` in an ascending list.
 function nextOf(calls: readonly number[] | undefined, now: number): number {
   return calls === undefined ? Infinity : (calls[firstAbove(calls, now)] ?? Infinity)
 }

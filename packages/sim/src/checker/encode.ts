@@ -4,9 +4,11 @@ import { ABSENT, DEAD, DEAD_OTHER, States, wantedValues } from './states.js'
 import type { Operation } from './history.js'
 import type { Json } from './json.js'
 
-/** Source of what was found (sources.ts): the state before the first write. */
+/** A source (see sources.ts) that stands for the state before the first write. */
 export const INITIAL = -1
-/** It found nothing in particular: a write, a failed comparison, an append that nobody saw. */
+/**
+ * The source of an operation that observed no particular value: a write, a failed comparison, or an unobserved append.
+ */
 export const NONE = -2
 
 /** Requires state == a. */
@@ -21,8 +23,8 @@ export const CAS = 3
 export const APPEND = 4
 
 /**
- * One key's history. Operation i was invoked at event calls[i] and answered at event returns[i]
- * (Infinity: open, optional).
+ * The history of one key. Operation i was invoked at calls[i] and returned at returns[i]. A return of Infinity marks an
+ * open operation, which need not take effect.
  */
 export interface Encoded {
   readonly operations: readonly Operation[]
@@ -32,7 +34,7 @@ export interface Encoded {
   readonly a: Int32Array
   readonly b: Int32Array
   readonly texts: readonly string[]
-  /** Line of the invocation and of the answer. */
+  /** The lines of the invocation and of the response. */
   readonly calls: Float64Array
   readonly returns: Float64Array
   /** Calls and returns in order: operation i as 2i (call) and 2i + 1 (return). */
@@ -41,7 +43,7 @@ export interface Encoded {
   readonly hasDiffers: boolean
 }
 
-/** Drops what constrains nothing: failed writes and appends, reads without an answer. */
+/** Drops the operations that constrain nothing: failed writes and appends, and reads without a response. */
 export function encode(all: readonly Operation[]): Encoded {
   const operations = all.filter(
     ({ f, outcome, value }) =>
@@ -103,7 +105,7 @@ function encodeOne({ f, value, outcome }: Operation, states: States): [kind: num
       const from = states.of(old ?? null)
       const to = states.of(next ?? null)
       if (outcome === 'fail') return [DIFFERS, from, DEAD]
-      // A cas that puts back what it found only observes.
+      // A cas that writes the value that it found is only a read.
       return from === to ? [READ, from, DEAD] : [CAS, from, to]
     }
   }
@@ -134,10 +136,7 @@ export function after(h: Encoded, op: number, state: number): number {
   }
 }
 
-/**
- * State that a mutation makes when it takes effect; -1 for an append, whose result depends on what
- * it finds.
- */
+/** The state that a mutation produces, or -1 for an append, whose result depends on the previous state. */
 export function makes(h: Encoded, op: number): number {
   return h.kind[op] === WRITE ? h.a[op]! : h.kind[op] === CAS ? h.b[op]! : -1
 }

@@ -1,6 +1,6 @@
-// The smallest offending part of a history that is not linearizable, and words for it. Operations
-// are taken away as long as the rest still contradicts itself; only such are taken whose absence
-// cannot make a contradiction by itself.
+// Finds and describes the smallest offending part of a history that is not linearizable. Operations are removed as long
+// as the rest is still contradictory. An operation is removed only if its absence cannot cause a contradiction of its
+// own.
 import { canonical } from './json.js'
 import { checkKey } from './check-key.js'
 import type { KeyResult } from './check-key.js'
@@ -8,17 +8,17 @@ import type { Budget } from './search.js'
 import type { Operation } from './history.js'
 import type { Json } from './json.js'
 
-/** Operations that may be checked, again and again, in the search for a smaller part. */
+/** The total number of operations that may be checked, over all attempts to find a smaller part. */
 const MAX_WORK = 1_500_000
-/** Slices of the budget for one such check: to walk the part takes more, the longer it is. */
+/** The budget slices for one such check. A longer part gets more, because walking it takes longer. */
 const SLICES = 64
 const OPERATIONS_PER_SLICE = 128
-/** Operations listed one by one. */
+/** The maximum number of operations that are listed individually. */
 const MAX_LISTED = 24
 
 type Contradicts = (part: readonly Operation[]) => boolean
 
-/** `own`: all operations of the key; `refuted`: what the check found. */
+/** `own` holds all operations of the key, and `refuted` is the result of the check. */
 export function explain(
   own: readonly Operation[],
   refuted: Extract<KeyResult, { verdict: 'illegal' }>,
@@ -37,14 +37,13 @@ export function explain(
   return { part, message: words(own, part) }
 }
 
-// The shortest beginning that is already a contradiction; whether a beginning is one can only
-// change from no to yes.
+// Finds the shortest contradictory prefix. Once a prefix is contradictory, every longer one is too.
 function earliestPrefix(own: readonly Operation[], notBefore: number, contradicts: Contradicts): readonly Operation[] {
   const ends = own.map(({ completed }) => completed).filter((end) => end >= notBefore && end !== Infinity)
   ends.sort((x, y) => x - y)
   let low = 0
   let high = Math.min(15, ends.length - 1)
-  // The contradiction is seldom far from where the search stood.
+  // The contradiction is usually close to where the search got stuck.
   while (high < ends.length - 1 && !contradicts(prefix(own, ends[high]!))) {
     low = high + 1
     high = Math.min(high * 4, ends.length - 1)
@@ -59,8 +58,8 @@ function earliestPrefix(own: readonly Operation[], notBefore: number, contradict
 }
 
 /**
- * What was known on line `end`: what was answered later is still open, and then reads and failed
- * comparisons say nothing.
+ * The history as it was known at line `end`. Operations that returned later are still open, and open reads and failed
+ * comparisons constrain nothing.
  */
 function prefix(own: readonly Operation[], end: number): Operation[] {
   return own
@@ -76,8 +75,7 @@ function shrink(all: readonly Operation[], contradicts: Contradicts, mayGoOn: ()
   for (let size = Math.ceil(all.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let at = part.length; at > 0; at -= size) {
       if (!mayGoOn()) return part
-      // From the end, so that what a value's readers leave behind is free to go when its writer is
-      // reached.
+      // Work from the end, so that a value's readers are already removed when its writer is reached.
       const from = Math.max(0, at - size)
       const rest = part.filter((_, i) => i < from || i >= at)
       if (rest.length < part.length && removable(part.slice(from, at), rest) && contradicts(rest)) part = rest
@@ -86,8 +84,8 @@ function shrink(all: readonly Operation[], contradicts: Contradicts, mayGoOn: ()
   return part
 }
 
-// Reads and failed comparisons only constrain. A mutation may go when nothing left needs what it
-// makes: then whatever explains the whole would also explain the rest.
+// Reads and failed comparisons only constrain, so they can always be removed. A mutation can be removed if no remaining
+// operation needs its value; then any linearization of the whole also explains the rest.
 function removable(gone: readonly Operation[], rest: readonly Operation[]): boolean {
   const mutations = gone.filter(isMutation)
   if (mutations.length === 0) return true
@@ -108,7 +106,7 @@ function isMutation({ f, outcome }: Operation): boolean {
 
 function words(own: readonly Operation[], part: readonly Operation[]): string {
   const ordered = [...part].sort((x, y) => x.invoked - y.invoked)
-  // Where a part is long, it is one that was right up to its last answers.
+  // A long part was consistent until its last responses, so list those.
   const lines = ordered.slice(-MAX_LISTED).map((operation) => `  ${describe(operation)}`)
   if (ordered.length > MAX_LISTED) lines.unshift(`  … ${ordered.length - MAX_LISTED} earlier ones, and then`)
   const key = own[0]!.key
@@ -119,7 +117,7 @@ function words(own: readonly Operation[], part: readonly Operation[]): string {
   return [head, ...lines].join('\n')
 }
 
-/** One operation in plain words, with its lines. */
+/** Describes one operation for people, with its line numbers. */
 export function describe({ process, f, value, outcome, invoked, completed }: Operation): string {
   const span = completed === Infinity ? `line ${invoked}, no answer` : `lines ${invoked}–${completed}`
   return `process ${process} ${deed(f, value, outcome)} (${span})`

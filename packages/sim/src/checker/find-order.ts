@@ -1,7 +1,6 @@
-// Looks for an order by guessing: goes on until it is stuck, then back a while and on by other
-// random choices, further back each time it does not help. Can only find an order, never refute
-// one; where thousands of operations overlap it finds one long before an exhaustive search has left
-// the first dead end.
+// A randomized search for a linearization. It advances until it is stuck, backtracks some way, and continues with other
+// random choices, backtracking further after each failure. It can find an order but never refute a history. If
+// thousands of operations overlap, it finds one long before an exhaustive search has left its first dead end.
 import { CAS, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { Classes } from './classes.js'
@@ -12,26 +11,26 @@ import type { Noise } from './moves.js'
 import type { Budget } from './search.js'
 
 /**
- * Events to go back: at first, how much more each time it did not help, and at the most; then it
- * begins anew.
+ * The number of events to backtrack: initially, its growth after each failure, and its maximum, after which the search
+ * restarts.
  */
 const FIRST_BACK = 40
 const BACK_GROWTH = 1.04
 const MAX_BACK = 800
-/** Attempts at one place, and steps of each beyond the events it has to walk. */
+/** The attempts at one position, and the steps that each may take beyond the events that it has to walk. */
 const MAX_ATTEMPTS = 1_500
 const EXTRA_STEPS = 600
-/** How much chance weighs against the ranks of moves. */
+/** The weight of randomness relative to the ranks of moves. */
 const MIN_NOISE = 0.3
 const MAX_NOISE = 3
 
-/** How often only the move is tried that is nearly always best. */
+/** The probability of trying only the move that is almost always best. */
 const COMMIT = 0.8
-/** How often what is open goes before what is answered: more with every attempt. */
+/** The probability of trying open operations before completed ones. It grows with every attempt. */
 const MAX_OPEN = 0.3
 const MAX_OPEN_AFTER = 300
 
-/** What an operation that could not be explained gains in rank each time, and at the most. */
+/** The rank that an operation gains each time it cannot be explained, and the maximum gain. */
 const URGENCY = 0.1
 const MAX_URGENCY = 3
 const MAX_URGENT = 60_000
@@ -44,19 +43,16 @@ interface Choice {
   triedOpen: boolean
 }
 
-/**
- * True when an order was found. A later `round` takes other ways, tries longer and goes further
- * back.
- */
+/** Returns true if an order was found. A later `round` makes other choices, tries longer and backtracks further. */
 export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
   const classes = new Classes(h)
-  // What is open is used for what nothing else explains.
+  // Open operations are used only for responses that nothing else explains.
   const strict = new Demand(h, classes, true)
   const lenient = new Demand(h, classes)
   const c = new Configuration(h, classes)
   const random = newRandom(round)
   const choices: Choice[] = []
-  // How often each operation could not be explained: next time it is seen to earlier.
+  // Counts how often each operation could not be explained, so that the next attempt handles it earlier.
   const urgency = new Uint16Array(h.n)
   let furthest = -1
   let attempts = 0
@@ -77,8 +73,7 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
       weight === 0
         ? undefined
         : (op, to) => random() * weight - Math.min(urgencyOf(h, c, urgency, op, to) * URGENCY, MAX_URGENCY)
-    // What is nearly always best is not always: where comparisons failed, or where what is open
-    // must be counted on.
+    // The usual best move can be wrong if comparisons failed, or if open operations are needed.
     const commit = weight === 0 || random() < COMMIT
     const forced = commit ? forcedMove(h, c, strict, waiting) : -1
     const moves = forced >= 0 ? [forced] : movesOf(h, c, strict, classes, waiting, commit, noise)
@@ -114,7 +109,7 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
   }
 }
 
-// Of the operation itself and of those that would see what it makes.
+// The urgency of the operation itself and of the operations that would observe its value.
 function urgencyOf(h: Encoded, c: Configuration, urgency: Uint16Array, op: number, to: number): number {
   let most = op >= 0 ? urgency[op]! : 0
   for (let other = c.after(c.end); other !== c.end; other = c.after(other))
@@ -122,14 +117,13 @@ function urgencyOf(h: Encoded, c: Configuration, urgency: Uint16Array, op: numbe
   return most
 }
 
-// 0 for what explains the answer at hand directly.
+// Returns 0 for an operation that directly explains the current response.
 function serves(h: Encoded, c: Configuration, waiting: number, op: number): number {
   const wants = h.kind[waiting] === READ || h.kind[waiting] === CAS ? h.a[waiting] : -1
   return after(h, op, c.state) === wants ? 0 : 1
 }
 
-// The next move to try at the newest choice that has one, with the configuration brought back to
-// it.
+// Returns the next move of the newest choice that has one left, and restores the configuration of that choice.
 function nextMove(choices: Choice[], c: Configuration): number | undefined {
   for (let choice = choices[choices.length - 1]; choice !== undefined; choice = choices[choices.length - 1]) {
     c.undoTo(choice.mark)
@@ -148,7 +142,7 @@ function shuffled(moves: number[], random: () => number): number[] {
   return moves
 }
 
-// The same history always takes the same way.
+// Seeded, so that the same history always leads to the same search.
 function newRandom(round: number): () => number {
   let x = 0x2545_f491 ^ round
   return () => {

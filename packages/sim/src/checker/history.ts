@@ -1,9 +1,9 @@
-// Recorded histories of a key-value register, as JSON lines in real-time order, one event a line.
-// An invocation and its answer become one operation; positions are line numbers.
+// Parses recorded histories of key-value registers: JSON lines in real-time order, with one event per line. An
+// invocation and its response form one operation. Positions are line numbers.
 import { canonical, parseJson } from './json.js'
 import type { Json } from './json.js'
 
-/** What a history's operations do to a register. */
+/** The kinds of operation on a register. */
 export type HistoryFunction = 'read' | 'write' | 'cas' | 'append'
 
 /** One line of a history. */
@@ -15,7 +15,7 @@ export interface HistoryEvent {
   readonly value?: Json
 }
 
-/** One operation: what was asked, and what is known of its fate. */
+/** One operation: its request, and what is known about its outcome. */
 export interface Operation {
   readonly process: number | string
   readonly f: HistoryFunction
@@ -24,13 +24,13 @@ export interface Operation {
   /** write: the value; append: the text; cas: [old, new]; read: what it returned (when ok). */
   readonly value: Json
   /**
-   * ok: it took effect between its two lines. fail: a cas whose comparison failed there; anything
-   * else did not happen. open: it may take effect at any time after `invoked`, or never.
+   * `ok`: the operation took effect between its two lines. `fail`: a cas failed its comparison between those lines; any
+   * other failed operation did not happen. `open`: the operation may take effect at any time after `invoked`, or never.
    */
   readonly outcome: 'ok' | 'fail' | 'open'
   /** Line of the invocation. */
   readonly invoked: number
-  /** Line of the answer; Infinity when open. */
+  /** The line of the response, or Infinity if the operation is open. */
   readonly completed: number
 }
 
@@ -47,10 +47,7 @@ export class HistoryError extends Error {
 const FUNCTIONS: readonly string[] = ['read', 'write', 'cas', 'append']
 const TYPES: readonly string[] = ['invoke', 'ok', 'fail', 'info']
 
-/**
- * Reads JSON lines. Empty lines and the events of a process called "nemesis" are passed over.
- * Throws HistoryError.
- */
+/** Parses JSON lines. Skips empty lines and the events of a process called "nemesis". Throws HistoryError. */
 export function parseHistory(text: string): Operation[] {
   const pairing = new Pairing()
   let line = 0
@@ -95,7 +92,7 @@ function parseLine(raw: string, line: number): HistoryEvent | undefined {
   return { process, type: type as HistoryEvent['type'], f: f as HistoryFunction, key, value }
 }
 
-/** Joins each answer to the invocation of its process. */
+/** Pairs each response with the invocation of the same process. */
 class Pairing {
   readonly #operations: (Operation | undefined)[] = []
   readonly #openByProcess = new Map<number | string, { event: HistoryEvent; line: number; at: number; key: string }>()
@@ -103,15 +100,14 @@ class Pairing {
   add(event: HistoryEvent, line: number): void {
     if (event.type === 'invoke') {
       checkArgument(event, line)
-      // A process that invokes again without an answer has given up: what it invoked before stays
-      // open.
+      // A process that invokes again without a response has given up, so its earlier operation stays open.
       this.#close(event.process, 'open', Infinity, undefined)
       const at = this.#operations.push(undefined) - 1
       this.#openByProcess.set(event.process, { event, line, at, key: canonical(event.key) })
       return
     }
     const open = this.#openByProcess.get(event.process)
-    // Said again, or of something that was invoked before the recording began: it tells nothing.
+    // A repeated info event, or one for an operation invoked before the recording started, carries no information.
     if (open === undefined && event.type === 'info') return
     if (open === undefined)
       throw new HistoryError(line, `process ${event.process} answers "${event.type}" but has nothing invoked`)
@@ -160,7 +156,7 @@ function checkArgument({ f, value }: HistoryEvent, line: number): void {
   if (f === 'write' && value === undefined) throw new HistoryError(line, 'a write needs a "value"')
 }
 
-// The answer of a write, cas or append may repeat its argument, but not contradict it.
+// The response to a write, cas or append may repeat its argument, but must not contradict it.
 function checkAnswer(invoked: HistoryEvent, answer: HistoryEvent, line: number): void {
   if (answer.f === 'read' || answer.value === undefined || answer.value === null) return
   if (canonical(answer.value) !== canonical(invoked.value))

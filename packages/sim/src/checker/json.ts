@@ -44,8 +44,8 @@ const VANISHING = /\d[eE]-\d{3}/
 export function parseJson(text: string): Json {
   const value: Json = JSON.parse(text)
   if (!mayHaveLost(value) && !VANISHING.test(text)) return value
-  // The text is valid JSON, so numbers outside strings can be found by one regular expression and
-  // marked by a string that no input can hold.
+  // The text is valid JSON, so one regular expression can find the numbers outside of strings. They are marked with a
+  // string that does not occur in the input.
   const mark = freeMark(text)
   const marked = text.replace(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g, (token) =>
     token.startsWith('"') || !RISKY.test(token) ? token : JSON.stringify(mark + token),
@@ -53,7 +53,7 @@ export function parseJson(text: string): Json {
   return unmark(JSON.parse(marked), mark)
 }
 
-// A number that is no safe integer may have been rounded.
+// A number that is not a safe integer may have been rounded.
 function mayHaveLost(value: Json): boolean {
   if (typeof value === 'number') return !Number.isSafeInteger(value)
   if (value === null || typeof value !== 'object') return false
@@ -79,7 +79,7 @@ function exactNumber(text: string): Json {
   return Number.isFinite(double) && decimalForm(String(double)) === form ? double : new ExactNumber(form)
 }
 
-/** digits and a power of ten without trailing zeros: equal for 1e3, 1000 and 1000.0. */
+/** Returns the digits without trailing zeros and a power of ten, which is the same for 1e3, 1000 and 1000.0. */
 function decimalForm(text: string): string {
   const match = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/.exec(text)
   if (match === null) return text

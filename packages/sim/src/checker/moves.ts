@@ -1,9 +1,10 @@
-// What may take effect next in a configuration, so that the answer at hand is explained in the end.
-// What keeps the tree thin, each without losing an answer:
-//   - a write that nobody sees is put right before another write: once some write took effect while it was pending, it may be dropped;
-//   - of equal mutations the one that is answered first goes first, open ones last;
-//   - a write or an open mutation takes effect only for something that sees it;
-//   - a state is not left while something asks for it and nothing can make it again in time.
+// Chooses the operations that may take effect next in a configuration, so that the current response is eventually
+// explained. These rules prune the search tree without losing a solution:
+// - An unobserved write is placed directly before another write. It may therefore be dropped once some write has taken
+// effect while it was pending.
+// - Among equal mutations, the one that returns first goes first, and open ones go last.
+// - A write or an open mutation takes effect only if something observes it.
+// - A state is not left while an operation requires it and nothing can produce it again in time.
 import { CAS, DIFFERS, READ, WRITE, after, makes } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Classes } from './classes.js'
@@ -11,18 +12,18 @@ import { FRESH, UNSEEN } from './configuration.js'
 import type { Configuration } from './configuration.js'
 import type { Demand } from './demand.js'
 
-/** The move that drops the waiting mutation as unseen. */
+/** The move that drops the waiting mutation as unobserved. */
 export const DROP = -1
 
 /**
- * Changes the order of moves: added to the rank of each; `to` is the state that the operation
- * makes, -1 for a drop.
+ * Returns a number that is added to the rank of a move, to vary their order. `to` is the state that the operation
+ * produces, or -1 for a drop.
  */
 export type Noise = (op: number, to: number) => number
 
 /**
- * A write that may as well take effect now, whatever comes: its readers wait, nobody else can use
- * its value, and the next mutation is a write anyway. -1 when there is none.
+ * Returns a write that can safely take effect now, or -1 if there is none. Its readers are waiting, no other operation
+ * can use its value, and the next mutation is a write anyway.
  */
 export function forcedMove(h: Encoded, c: Configuration, demand: Demand, waiting: number): number {
   if (h.states.appends || c.phase === UNSEEN || c.discharged[waiting] === 1) return -1
@@ -39,8 +40,8 @@ export function forcedMove(h: Encoded, c: Configuration, demand: Demand, waiting
 }
 
 /**
- * Which answered operations may take effect next so that `waiting` is explained in the end, the
- * most promising first.
+ * The completed operations that may take effect next so that `waiting` is eventually explained, the most promising
+ * first.
  */
 export function movesOf(
   h: Encoded,
@@ -58,11 +59,11 @@ export function movesOf(
     if (other === undefined || h.returns[op]! < h.returns[other]!) firstOfClass.set(classes.of[op]!, op)
   }
   const ranked: [op: number, rank: number][] = []
-  // Between two moves for the same answer only what changes nothing is dropped: the rest could have
-  // been dropped before them.
+  // Between two moves for the same response, only a mutation that changes nothing is dropped. Any other could have been
+  // dropped before those moves.
   const droppable = c.discharged[waiting] === 1 && (c.phase === FRESH || after(h, waiting, c.state) === c.state)
   if (droppable && demand.canDrop(c, waiting)) {
-    // Nobody asks for its value, now or later: then it need not be seen.
+    // If no operation requires its value, now or later, the mutation need not be observed.
     if (commit && isUseless(h, c, demand, waiting)) return [DROP]
     ranked.push([DROP, c.isAskedNow(makes(h, waiting)) ? 2.5 : 0])
   }
@@ -70,7 +71,7 @@ export function movesOf(
   const until = holdOf(h, c, demand, waiting)
   for (const op of firstOfClass.values()) {
     const to = after(h, op, c.state)
-    // A write after an unseen one makes that one droppable; this order is tried without it.
+    // A write after an unobserved write makes the first one droppable, so this order is already covered.
     if (to < 0 || (c.phase === UNSEEN && h.kind[op] === WRITE)) continue
     if (to === c.state ? !c.wouldHide(op, op === waiting) : !mayLeave(op, to)) continue
     if (op !== waiting && h.kind[op] === WRITE && !c.wouldBeSeen(op, to)) continue
@@ -88,8 +89,8 @@ function isUseless(h: Encoded, c: Configuration, demand: Demand, waiting: number
   return !c.isRead(made) && !demand.isWorthKeeping(c, waiting, h.returns[waiting]!)
 }
 
-// What the answer at hand asks for goes first, but before that what must be done while the state
-// that it makes has to stay; whatever else can be done later may be of more use then.
+// Ranks first the operation that the current response requires, preceded by whatever must happen while its state has to
+// stay. Other operations may be more useful later.
 function rankOf(h: Encoded, c: Configuration, waiting: number, op: number, to: number, until: number): number {
   const kind = h.kind[waiting]
   if ((kind === READ || kind === CAS) && h.a[waiting] === to) return 1.5
@@ -98,7 +99,7 @@ function rankOf(h: Encoded, c: Configuration, waiting: number, op: number, to: n
   return asked <= until ? 1 : asked < Infinity ? 2.8 : 3
 }
 
-// Until when the state has to stay that explains the answer at hand.
+// The line until which the state that explains the current response has to stay.
 function holdOf(h: Encoded, c: Configuration, demand: Demand, waiting: number): number {
   const kind = h.kind[waiting]
   const now = h.returns[waiting]!
@@ -106,7 +107,7 @@ function holdOf(h: Encoded, c: Configuration, demand: Demand, waiting: number): 
   return demand.holdUntil(c, kind === READ ? h.a[waiting]! : makes(h, waiting), now, waiting)
 }
 
-/** Which open operations may take effect next: those that something pending would see. */
+/** The open operations that may take effect next, which are those that a pending operation would observe. */
 export function openMovesOf(h: Encoded, c: Configuration, demand: Demand, classes: Classes, waiting: number): number[] {
   const mayLeave = demand.leaving(c, h.returns[waiting]!)
   const candidates = new Set<number>(classes.openCasFrom.get(c.state) ?? [])

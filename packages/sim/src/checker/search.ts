@@ -1,7 +1,7 @@
-// The general check: Wing and Gong's search with Lowe's memory of configurations, just in time
-// (Lowe, "Testing for linearizability", 2017; Horn and Kroening's P-compositionality). Events are
-// walked in order; a read takes effect as soon as the state satisfies it, a mutation only when the
-// answer at hand demands it (moves.ts).
+// The general check: Wing and Gong's search with Lowe's memoization of configurations and just-in-time linearization
+// (Lowe, "Testing for linearizability", 2017; Horn and Kroening's P-compositionality). Events are processed in order. A
+// read takes effect as soon as the state satisfies it, and a mutation only when the current response demands it
+// (moves.ts).
 import type { Encoded } from './encode.js'
 import { Classes } from './classes.js'
 import { Configuration } from './configuration.js'
@@ -11,27 +11,21 @@ import { DROP, forcedMove, movesOf, openMovesOf } from './moves.js'
 
 export type SearchResult =
   | { readonly verdict: 'ok' | 'unknown' }
-  /** `stuckAt`: the operation whose answer could not be explained, however far the search came. */
+  /**
+   * `stuckAt` is the operation whose response could not be explained, at the furthest point that the search reached.
+   */
   | { readonly verdict: 'illegal'; readonly stuckAt: number }
 
-/** Says whether there is time left; asked every thousand steps. */
+/** Called every thousand steps, and returns whether there is time left. */
 export type Budget = () => boolean
 
-/**
- * Configurations remembered at the most; beyond that the search goes on without remembering more.
- */
+/** The maximum number of memoized configurations. Beyond it the search continues without memoizing more. */
 const MAX_REMEMBERED = 2_000_000
-/**
- * Steps of the exhaustive search before an order is looked for by guessing, and by how much they
- * grow each time.
- */
+/** The steps of the exhaustive search before the randomized one is tried, and their growth in each round. */
 const FIRST_STEPS = 100_000
 const STEPS_GROWTH = 4
 
-/**
- * A configuration to come back to. Moves of open operations are only looked for when the others
- * failed.
- */
+/** A configuration to backtrack to. Moves of open operations are generated only after the others have failed. */
 interface Choice {
   readonly mark: number
   readonly waiting: number
@@ -50,8 +44,7 @@ export function search(h: Encoded, budget: Budget): SearchResult {
 }
 
 /**
- * `commit`: what is nearly always best is not varied; where comparisons failed that would lose
- * answers.
+ * With `commit`, the move that is almost always best is never varied. If comparisons failed, that would lose solutions.
  */
 function exhaust(h: Encoded, budget: Budget, commit: boolean, maxSteps: number): SearchResult {
   const classes = new Classes(h)

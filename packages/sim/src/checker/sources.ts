@@ -1,19 +1,19 @@
-// Who made what each operation found. Where every value that is asked for can have come from one
-// operation only, this is known without any search: the source of a read or a comparison is the
-// writer of its value, that of an append the operation before it in the text that somebody read.
+// Determines which operation produced the value that each operation observed. If every required value can come from
+// only one operation, this needs no search. The source of a read or a comparison is the writer of its value, and the
+// source of an append is its predecessor in a string that was read.
 import { ABSENT, CAS, DEAD, DEAD_OTHER, INITIAL, NONE, READ, makes } from './encode.js'
 import type { Encoded } from './encode.js'
 import { TextChains } from './text-chains.js'
 
 export interface Sources {
-  /** For each operation the one that made what it found, INITIAL or NONE. */
+  /** The source of each operation: another operation, INITIAL or NONE. */
   readonly of: Int32Array
-  /** 1: it took effect, because it was answered or because something that was answered needs it. */
+  /** 1 if the operation must have taken effect, because it completed or because a completed operation depends on it. */
   readonly required: Uint8Array
 }
 
 /**
- * Sources of a history in which they are unique; what cannot be explained by any; or undefined when
+ * Returns the sources if they are unique, the offending operations if some have no possible source, or undefined if
  * there is a choice.
  */
 export function uniqueSources(h: Encoded): Sources | { readonly offending: readonly number[] } | undefined {
@@ -37,13 +37,14 @@ export function uniqueSources(h: Encoded): Sources | { readonly offending: reado
     const wants = h.a[op]!
     const source = wants === ABSENT ? INITIAL : writerOf.get(wants)
     if (source !== undefined) of[op] = source
-    // An open cas whose old value nobody wrote never took effect; anything answered contradicts.
+    // An open cas whose expected value was never written did not take effect. For a completed operation this is a
+    // contradiction.
     else if (h.returns[op] !== Infinity) return h.states.appends ? undefined : { offending: [op] }
   }
   return { of, required: requiredOps(h, of) }
 }
 
-// Everything answered, and the open sources of what is required.
+// Marks all completed operations, and the open sources of marked operations.
 function requiredOps(h: Encoded, of: Int32Array): Uint8Array {
   const required = new Uint8Array(h.n)
   const queue: number[] = []

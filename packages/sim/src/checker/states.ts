@@ -1,19 +1,18 @@
-// Small integers for the states a register can be in. Values that no read and no comparison ever
-// asks for behave alike and share one state (DEAD); with appends, a text is kept only while it is
-// the beginning of some text that is asked for.
+// Maps the states of a register to small integers. Values that no read or comparison ever requires behave alike and
+// share the state DEAD. With appends, a string is kept only while it is a prefix of some required string.
 import { canonical } from './json.js'
 import type { Json } from './json.js'
 import type { Operation } from './history.js'
 
-/** Any state that nothing asks for: text (and null never is). */
+/** Any string that no operation requires. Null never maps to this state. */
 export const DEAD = 0
-/** The same for values that are neither text nor null, to which nothing can be appended. */
+/** Like DEAD, for values that are neither strings nor null, to which nothing can be appended. */
 export const DEAD_OTHER = 1
 /** Absent: the state before the first write. */
 export const ABSENT = 2
 
-// What a text state stands for: the first `length` units of texts[low … high), which all begin so;
-// no other text does.
+// The meaning of a string state: the first `length` code units of texts[low … high). Exactly those texts have this
+// prefix.
 interface Prefix {
   readonly low: number
   readonly high: number
@@ -24,12 +23,11 @@ interface Prefix {
  * Interns the states of one key. `wanted` are the values that reads return and comparisons name.
  */
 export class States {
-  /** True when the key has appends, so that text states are beginnings of wanted texts. */
+  /** True if the key has appends, so that string states are prefixes of wanted strings. */
   readonly appends: boolean
   readonly #idByCanon = new Map<string, number>([['null', ABSENT]])
   readonly #idByPrefix = new Map<string, number>()
-  // Wanted texts of which none begins another, sorted: those beginning with a given text stand side
-  // by side.
+  // The wanted strings that are not a prefix of another. They are sorted, so strings with a common prefix are adjacent.
   readonly #texts: string[] = []
   readonly #prefixes = new Map<number, Prefix>()
   readonly #appendCache = new Map<number, Map<string, number>>()
@@ -96,7 +94,7 @@ export class States {
     return id
   }
 
-  // First index in [low, high) whose text does not satisfy `before`, which holds for a beginning of
+  // The first index in [low, high) whose text does not satisfy `before`. The predicate must hold for an initial part of
   // that range.
   #partition(low: number, high: number, before: (text: string) => boolean): number {
     while (low < high) {
@@ -113,10 +111,7 @@ function byUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/**
- * The values of one key that reads return and comparisons name; what is open asks for nothing by
- * itself except a cas.
- */
+/** The values of one key that reads return and comparisons name. Among open operations, only a cas requires a value. */
 export function* wantedValues(operations: readonly Operation[]): Generator<Json> {
   for (const { f, outcome, value } of operations) {
     if (f === 'read' && outcome === 'ok') yield value

@@ -1,18 +1,18 @@
-// Which appends made the texts that were read: a text is taken apart from its end. Where each step
-// fits one operation only, the order of all appends in it is known.
+// Determines which appends produced the strings that were read, by taking each string apart from its end. If only one
+// operation fits each step, the order of all appends in the string is known.
 import { ABSENT, APPEND, CAS, INITIAL, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
-/** A place in a text where one operation ended: the state there and who made it. */
+/** A position in a string at which an operation ended, with the state there and the operation that produced it. */
 interface Place {
   readonly state: number
   readonly maker: number
 }
 
 export class TextChains {
-  /** The operation before each append that was seen. */
+  /** The predecessor of each observed append. */
   readonly sources = new Map<number, number>()
-  /** Who made each text on the way. */
+  /** The operation that produced each intermediate string. */
   readonly makers = new Map<number, number>()
   /** Operations that contradict each other, if any were met. */
   offending: readonly number[] | undefined
@@ -38,7 +38,7 @@ export class TextChains {
     this.#lengths = [...new Set([...this.#appendsByText.keys()].map((text) => text.length))]
   }
 
-  /** False when some step fits several operations, or none that this way of looking sees. */
+  /** Returns false if some step fits several operations, or none that this method can find. */
   follow(): boolean {
     if (this.#lengths.includes(0)) return false
     let before = ''
@@ -60,8 +60,8 @@ export class TextChains {
     return true
   }
 
-  // Texts that answered operations found, of which none begins another, in order; each with one
-  // operation that found it.
+  // The sorted strings that completed operations observed and that are not a prefix of another, each with one operation
+  // that observed it.
   #longestRead(): [text: string, reader: number][] {
     const h = this.#h
     const readers = new Map<string, number>()
@@ -75,21 +75,20 @@ export class TextChains {
     return sorted.filter(([text], i) => !(sorted[i + 1]?.[0].startsWith(text) ?? false))
   }
 
-  // Places in `text` at which what came before can have been made by some operations; `known` of
-  // them are in a beginning already.
+  // The positions in `text` whose prefix some sequence of operations can have produced. `known` holds those already
+  // found in a shared prefix.
   #reachable(text: string, known: Set<number>): Set<number> {
     known.add(0)
     for (const length of this.#writtenLengths)
       if (length <= text.length && this.#rootsOf(text, length).length > 0) known.add(length)
-    // A set grows while it is walked: every place is looked at once.
+    // The set grows during the iteration, so every position is visited once.
     for (const at of known)
       for (const n of this.#lengths)
         if (this.#appendsByText.has(text.slice(at, at + n)) && at + n <= text.length) known.add(at + n)
     return known
   }
 
-  // Takes `text` apart down to a place that is known from the text before it, or to its first
-  // write.
+  // Takes `text` apart, down to a position that is known from the previous string, or to its first write.
   #followOne(
     text: string,
     shared: number,
@@ -131,7 +130,7 @@ export class TextChains {
     return places
   }
 
-  // Who can have made the first `length` characters other than by an append.
+  // The operations other than appends that can have produced the first `length` characters.
   #rootsOf(text: string, length: number): number[] {
     const initial = length === 0 ? [INITIAL] : []
     if (!this.#writtenLengths.has(length)) return initial
@@ -144,7 +143,7 @@ function sharedLength(a: string, b: string): number {
   const most = Math.min(a.length, b.length)
   let low = 0
   let high = most
-  // The beginning that both share is found by halves: comparing slices is native.
+  // Find the common prefix by binary search, because comparing slices is native code.
   while (low < high) {
     const middle = (low + high + 1) >>> 1
     if (a.slice(low, middle) === b.slice(low, middle)) low = middle

@@ -1,20 +1,19 @@
-// A refutation that needs no search: a value that was found must have been made by something that
-// was invoked before it was found, and must not have been replaced for certain before it was looked
-// for.
+// A refutation that needs no search. An observed value must have been written by an operation that was invoked before
+// the observation returned, and it must not have been definitely overwritten before the observation was invoked.
 import { ABSENT } from './states.js'
 import { CAS, READ, makes } from './encode.js'
 import { Windows, firstAbove } from './windows.js'
 import type { Encoded } from './encode.js'
 
 interface Makers {
-  /** Lines of invocation, rising, and the latest answer up to there. */
+  /** The invocation lines in ascending order, and the latest response up to each of them. */
   readonly calls: number[]
   readonly latestTo: number[]
 }
 
 /**
- * An operation that found what cannot have been there; `alone`: nothing ever makes it. Not for
- * texts that grow.
+ * Finds an operation that observed an impossible value. `alone` means that no operation ever produces it. Does not
+ * apply to histories with appends.
  */
 export function foundUnmade(h: Encoded): { readonly op: number; readonly alone: boolean } | undefined {
   if (h.states.appends) return undefined

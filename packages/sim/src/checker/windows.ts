@@ -1,12 +1,12 @@
-// How long a value can stand at the most: an operation that writes or finds another value, and lies
-// wholly behind the moment at which the value was there, ends it.
+// Computes how long a value can stay current at most. It is gone after any operation that writes or observes another
+// value and lies entirely after the moment at which the value was current.
 import { APPEND, DIFFERS, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
 export class Windows {
   readonly #calls: number[] = []
-  // From each operation on, in order of invocation: the earliest answer, its value, and the
-  // earliest answer with any other value.
+  // For the operations from each one on, in order of invocation: the earliest response, its value, and the earliest
+  // response with any other value.
   readonly #ends: Float64Array
   readonly #values: Int32Array
   readonly #otherEnds: Float64Array
@@ -42,14 +42,14 @@ export class Windows {
   }
 }
 
-// A cas or an append changes whatever it finds: it ends every value.
+// A cas or an append changes whatever it finds, so it replaces every value.
 function valueOf(h: Encoded, op: number): number {
   const kind = h.kind[op]
   if (kind === READ || kind === WRITE) return h.a[op]!
   return kind === APPEND ? -2 : -3
 }
 
-/** Index of the first element above `value` in a rising list. */
+/** The index of the first element above `value` in an ascending list. */
 export function firstAbove(list: readonly number[], value: number): number {
   let low = 0
   let high = list.length

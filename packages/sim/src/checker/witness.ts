@@ -1,11 +1,11 @@
-// Blocks in an order make a whole history; failed comparisons are put where they fit, and the
-// result is played through. An order that plays through is proof, whatever made it.
+// Builds a linearization from ordered blocks, inserts the failed comparisons where they fit, and replays the result. An
+// order that replays correctly is a proof, however it was found.
 import { ABSENT, DIFFERS, INITIAL, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { forwardBlocks, membersOf, zoneBefore } from './blocks.js'
 import type { Block, Following } from './blocks.js'
 
-/** Times that a failed comparison without a place makes other blocks move. */
+/** The number of times that blocks are moved to make a place for a failed comparison. */
 const ROUNDS = 16
 
 /**
@@ -22,14 +22,14 @@ export function findWitness(h: Encoded, blocks: readonly Block[], following: Fol
   return false
 }
 
-/** The moment at which each block is. */
+/** The moment at which each block is placed. */
 class Schedule {
   readonly #forward: readonly Block[]
   readonly #places: { readonly block: Block; moment: number }[]
 
   constructor(blocks: readonly Block[]) {
     this.#forward = forwardBlocks(blocks)
-    // A zone at its beginning, any other block as soon as it can be outside of zones.
+    // A block with a zone is placed at the zone's start, and any other block as early as possible outside of zones.
     this.#places = blocks.map((block) => ({
       block,
       moment: block.firstReturn < block.lastCall ? block.firstReturn : this.#outsideZones(block.lastCall),
@@ -37,7 +37,7 @@ class Schedule {
   }
 
   order(h: Encoded, following: Following): number[] {
-    // Two blocks at one moment: the one that must be done first goes first.
+    // If two blocks have the same moment, the one that must complete first goes first.
     const sorted = [...this.#places].sort((x, y) => x.moment - y.moment || x.block.firstReturn - y.block.firstReturn)
     const order: number[] = []
     for (const { block } of sorted)
@@ -67,12 +67,11 @@ class Schedule {
   }
 }
 
-// Puts each failed comparison into the last gap in which the state differs and that lies between
-// its lines: there it delays nothing else. Homeless are those for which there is none.
+// Puts each failed comparison into the last gap between its lines in which the state differs, where it delays nothing
+// else. `homeless` lists those for which there is no such gap.
 function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; homeless: number[] } {
   const n = order.length
-  // Gap i lies behind the first i operations, at the earliest from `from[i]` on and at the latest
-  // until `to[i]`.
+  // Gap i follows the first i operations. It starts no earlier than `from[i]` and ends no later than `to[i]`.
   const from = new Float64Array(n + 1).fill(-1)
   const to = new Float64Array(n + 1).fill(Infinity)
   const states = new Int32Array(n + 1).fill(ABSENT)
@@ -98,7 +97,7 @@ function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; h
   }
   const whole: number[] = []
   for (let i = 0; i <= n; i++) {
-    // Of those in one gap the one that was answered first goes first.
+    // Within a gap, the comparison that returned first goes first.
     whole.push(...(inGap.get(i) ?? []).sort((x, y) => h.returns[x]! - h.returns[y]!))
     if (i < n) whole.push(order[i]!)
   }
@@ -117,10 +116,7 @@ function lastGap(from: Float64Array, answer: number): number {
   return low
 }
 
-/**
- * Whether the operations in this order explain all answers and keep to real time; operations left
- * out must be open.
- */
+/** Whether this order explains all responses and respects real time. Operations that it omits must be open. */
 function playsThrough(h: Encoded, order: readonly number[]): boolean {
   const done = new Uint8Array(h.n)
   let state = ABSENT
