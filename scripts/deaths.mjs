@@ -109,17 +109,28 @@ function heading(seeds, falls, runs, failed) {
 
 Made by \`node scripts/deaths.mjs ${options}--out docs/deaths.md\`: ${runs} simulated runs, ${failed === 0 ? 'none of which broke' : `${failed} of which broke`} an invariant.
 
-In each kind of change each machine that has a part in it falls at each arrow of the protocol: while the message is about to be sent, in flight,
-arrived (what it asks for may be durable or not), and about to be answered. It stays away until the group is whole without it: three members serve,
-nothing is being changed. With one machine dead already (failover) a member that falls returns after 700 ms, and so does one whose disk was lost.
+In each kind of reconfiguration, each participating host fails at each message (arrow) of the protocol. It fails at four
+moments: when the message is about to be sent, is in flight, has arrived (its effect may or may not be durable), and is
+about to be answered. The host stays down until the group has recovered without it, which means that three members serve
+and no change is in progress. In a failover one host is already dead, so a member that fails returns after 700 ms. So
+does a member whose disk was lost.
 
-A cell is the longest time without an acknowledged write, in simulated milliseconds, the worst of ${4 * seeds} runs (${seeds} for each moment; of what is
-lost, late or asked by another operator: ${seeds}). Four clients pause 15 ms between two calls and also read, so some tens of milliseconds mean that
-nothing was felt. An empty cell: such a change has no such arrow. A member is missed after 1,000 ms, a config leader after 700 to 1,400 ms.
+Each cell is the longest time without an acknowledged write, in simulated milliseconds. It is the worst of ${4 * seeds} runs (${seeds} per
+moment), or of ${seeds} in the rows about lost messages, late messages and another operator. Four clients pause for 15 ms between
+calls and also read, so a few tens of milliseconds mean that there was no noticeable pause. An empty cell means that this
+kind of change has no such message. The failure of a member is detected after 1,000 ms, and that of a config leader after
+700 to 1,400 ms.
 
-Arrows: **reserve** an epoch number is proposed; **learn** a spare is told to learn; **fetch** it asks the source; **drain** the primary is told to
-admit no more; **seal**; **enter**; **relinquish**; **activate** the new configuration is proposed; **push** members hear that it was chosen; **append** the
-first record of the new epoch, whose primary made its claim durable with ENTER.
+The messages are:
+
+- **reserve**: an epoch number is proposed.
+- **learn**: a spare is asked to learn the state.
+- **fetch**: the spare requests the state from its source.
+- **drain**: the primary is asked to admit no more writes.
+- **seal**, **enter** and **relinquish**: the protocol's messages of these names.
+- **activate**: the new configuration is proposed.
+- **push**: the members are notified that the configuration was chosen.
+- **append**: the first record of the new epoch, whose primary made its claim durable with ENTER.
 `
 }
 

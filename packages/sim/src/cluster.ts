@@ -1,4 +1,4 @@
-// One simulated cluster: its machines, network, clients and oracle, made from a seed and a plan.
+// One simulated cluster: its hosts, network, clients and oracle, built from a seed and a plan.
 import type {
   AdminResult,
   BytesPort,
@@ -27,31 +27,31 @@ import type { Plan } from './plan.js'
 import { ANSWER_BOUND_MS } from './plan.js'
 import { ZONES } from './zones.js'
 
-/** Until it is noticed that a port refuses. */
+/** The time until a refused connection is noticed. */
 const NOTICE_MS = 2
-/** Clients pause for about so long: then a group rests that may. */
+/** Clients pause for about this long, which lets a group become quiescent if it may. */
 const REST_AFTER_MS = 60
 
-/** Native helpers that pure code cannot have by itself. */
+/** Native helpers that pure code cannot provide itself. */
 export interface SimPorts {
   readonly bytes: BytesPort
   readonly text: TextPort
 }
 
-/** What breaks things may do to the clients of a run. */
+/** The ways in which the nemesis can act on the clients of a run. */
 export interface ClientLoad {
-  /** The zone that most load comes from; undefined: all are alike. */
+  /** The zone that most load comes from, or undefined if all zones are alike. */
   busyZone: string | undefined
   crashSomeClient(): void
   pauseSomeClient(ms: number): void
-  /** The machine of one client sleeps; `told`: a clock of it says so afterwards. */
+  /** Suspends the host of one client. If `told` is true, one of its clocks reveals the sleep afterwards. */
   putSomeClientToSleep(ms: number, told: boolean): void
-  /** Told of every acknowledged write. */
+  /** Called for every acknowledged write. */
   onWritten: (() => void) | undefined
 }
 
 /**
- * The simulated cluster of a run, as stories see it.
+ * The simulated cluster of a run, as scenarios see it.
  * @internal
  */
 export class Cluster {
@@ -67,23 +67,23 @@ export class Cluster {
   readonly replicas: ReplicaHost[] = []
   readonly answerBoundMs = ANSWER_BOUND_MS
   readonly events = new Map<string, number>()
-  /** Set by stories that act on what cores report. */
+  /** Set by scenarios that react to the events of cores. */
   onEvent: ((node: NodeId, name: string, fields: Readonly<Record<string, unknown>>) => void) | undefined
   workload: ClientLoad | undefined
-  /** Everything healed: the plan says when, or a story that has nothing more to tell. */
+  /** True once all faults have ended, at the planned time or when a scenario has finished. */
   healed = false
   crashes = 0
   adminAnswers = 0
-  /** Disks that config servers lost. */
+  /** The number of disks that config servers have lost. */
   configWipes = 0
-  /** Of all machines, those of clients too. */
+  /** The clocks of all hosts, including those of clients. */
   readonly clocks: NodeClock[] = []
   #admins = 0
   #around: Surroundings | undefined
 
   readonly #makeMachine: ((oracle: Oracle, id: string) => StateMachine) | undefined
 
-  /** `makeMachine`: what it hosts in place of the key-value store. */
+  /** `makeMachine` creates the state machine that replicas host instead of the key-value store. */
   constructor(
     plan: Plan,
     random: Prng,
@@ -114,7 +114,7 @@ export class Cluster {
   get hosts(): Host[] {
     return [...this.configs, ...this.replicas]
   }
-  /** Names of all server machines. */
+  /** The names of all server hosts. */
   get names(): NodeId[] {
     return this.hosts.map((h) => h.id)
   }
@@ -122,7 +122,7 @@ export class Cluster {
   get primary(): ReplicaHost | undefined {
     return this.replicas.find((r) => r.view?.isPrimary === true)
   }
-  /** The config server that leads, the newest if two believe so. */
+  /** The config leader. If two servers believe that they lead, this is the newer one. */
   get leader(): ConfigHost | undefined {
     const leaders = this.configs.filter((c) => c.view?.isLeader === true)
     const round = (c: ConfigHost): number => c.view?.ballot?.round ?? 0
@@ -140,15 +140,15 @@ export class Cluster {
   }
 
   /**
-   * Whether this client may believe in something that is over, and nothing can tell it: no clock of
-   * its machine told of a sleep, or the log's time, by which its locks, sessions and cached values
-   * end, ran on a clock that stood still.
+   * Whether this client may rely on something that has expired, without any way to find out. Either no clock of its
+   * host revealed a sleep, or the log's time, by which its locks, sessions and cached values expire, ran on a clock
+   * that was stopped.
    */
   deceives(client: ClientHost): boolean {
     return client.deceived || this.oracle.times.stoodStill
   }
 
-  /** `caller`: as whom it connects, which only new programs can say; undefined: it is anybody. */
+  /** `caller` is the client's identity, which only newer programs can present. Without it the client is anonymous. */
   newClient(name: string, caller?: Caller): ClientHost {
     return new ClientHost(
       name,
@@ -188,17 +188,15 @@ export class Cluster {
     this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to, ...(handover && { handover }) }, 10)
   }
 
-  /**
-   * An operator asks for a change of the config servers; `then` hears the result, if there is one.
-   */
+  /** An operator asks for a change of the config servers. `then` receives the result, if there is one. */
   requestConfigServers(change: ConfigServerChange, then: (result: AdminResult) => void = () => undefined): void {
     const adminId = `admin-${++this.#admins}`
     this.#ask({ kind: 'changeConfigServers', requestId: 0, adminId, change }, 60, then)
   }
 
   /**
-   * Another config server, with an empty store, that waits to be added. It is told of the servers
-   * the cluster began with.
+   * Creates another config server with an empty store, which waits to be added. It is given the cluster's initial
+   * config servers.
    */
   newConfigServer(): ConfigHost {
     const host = this.#makeConfig(`c${this.configs.length + 1}`)
@@ -249,7 +247,7 @@ export class Cluster {
     return this.hosts.find((h) => h.address === address)
   }
 
-  /** How wrong some wall clock is. A fifth of a promised bound is left for the drift between two looks at it. */
+  /** Draws the error of a wall clock. A fifth of the promised bound is reserved for drift between two readings. */
   wallError(): number {
     const { clockErrorMs } = this.plan
     const most = clockErrorMs === undefined ? 1e4 : 0.8 * clockErrorMs

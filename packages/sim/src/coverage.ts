@@ -1,11 +1,9 @@
-// Counts the situations that a run came to. Over a few hundred seeds each of them must occur, so
-// that a blind simulator is noticed.
+// Counts the situations that a run reached. Each of them must occur within a few hundred seeds, which reveals a
+// simulator that no longer exercises something.
 import type { Cluster } from './cluster.js'
 import type { Workload } from './workload/workload.js'
 
-/**
- * Things that must happen in every larger set of seeds; the fuzz tests and the command check it.
- */
+/** The situations that every large set of seeds must reach. The fuzz tests and the command check this. */
 export const EXPECTED_COVERAGE = [
   'epochs',
   'failovers',
@@ -69,9 +67,9 @@ export const EXPECTED_COVERAGE = [
   'orderedWrites',
   'overtakenMessages',
 ] as const
-/** A situation that many seeds together must come to. */
+/** A situation that a large set of seeds must reach. */
 export type CoverageName = (typeof EXPECTED_COVERAGE)[number]
-/** How often a run came to each of these situations. */
+/** How often a run reached each of these situations. */
 export type Coverage = Readonly<Record<CoverageName, number>>
 
 export function coverageOf(cluster: Cluster, workload: Workload): Coverage {

@@ -1,4 +1,4 @@
-// The deterministic simulator and the linearizability checker. Pure: what is native comes through
+// The deterministic simulator and the linearizability checker. The package is pure, and gets native helpers through
 // SimPorts.
 export * from './checker/index.js'
 export { runSeed } from './run.js'

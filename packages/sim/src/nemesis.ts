@@ -1,6 +1,5 @@
-// The adversary: injects faults at random times, undoes each after a while, and heals everything at
-// the end. It leaves what the protocol needs: one intact store of the active epoch, and enough
-// machines.
+// The nemesis injects faults at random times, undoes each after a while, and heals everything at the end. It preserves
+// what the protocol needs: one intact store of the active epoch, and enough hosts.
 import type { Cluster } from './cluster.js'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import type { ConfigServerEntry } from '@coppice/protocol'
@@ -12,11 +11,11 @@ import { resetSomeLink } from './kernel/links.js'
 import type { Fault } from './plan.js'
 import { ZONES } from './zones.js'
 
-/** Config servers that one run has at the most, those that are gone included. */
+/** The maximum number of config servers in a run, including removed ones. */
 const MAX_CONFIGS = 9
 
 /**
- * What breaks things in a run, as stories see it.
+ * The fault injector of a run, as scenarios see it.
  * @internal
  */
 export class Nemesis {
@@ -45,7 +44,7 @@ export class Nemesis {
     if (workload !== undefined) workload.busyZone = zone
   }
 
-  /** Machines of servers and of clients sleep, now this one and now that one. */
+  /** Repeatedly suspends a random host of a server or a client. */
   #sleepAgainAndAgain(): void {
     if (this.#healed) return
     const { random, kernel, plan, hosts, workload } = this.#cluster
@@ -69,7 +68,7 @@ export class Nemesis {
     kernel.after(random.exponential(plan.faultEveryMs), () => this.#next())
   }
 
-  /** Ends every fault; machines that are gone for ever stay gone. */
+  /** Ends every fault. Hosts that were removed permanently stay down. */
   heal(): void {
     const { network, hosts, replicas, configs, trace, kernel } = this.#cluster
     this.#healed = true
@@ -201,7 +200,7 @@ export class Nemesis {
         return this.#wipeConfig()
       case 'fullDisk': {
         const one = random.chance(0.5) ? c.primary : random.pick(c.replicas)
-        // Where all are full, nobody can take over.
+        // If all disks are full, no replica can take over.
         const full = random.chance(0.3) ? c.replicas : c.replicas.filter((host) => host === one)
         for (const host of full) {
           host.freeDiskBytes = random.int(FREE_DISK_WATERMARK_BYTES)
@@ -214,8 +213,7 @@ export class Nemesis {
 
   /** Crashes a host and starts it again after a while. */
   crash(host: Host | undefined): void {
-    // What was planned before everything healed does not happen after it: nobody would start the
-    // machine again.
+    // A crash that was scheduled before the healing must not happen after it, because nothing would restart the host.
     if (host === undefined || !host.alive || this.#healed) return
     host.crash()
     this.#cluster.crashes++
@@ -232,12 +230,12 @@ export class Nemesis {
     if (others.length > 0) c.requestHandover(c.random.pick(others))
   }
 
-  /** A server ends in order and starts again after a while. */
+  /** Shuts a server down gracefully, and restarts it after a while. */
   leave(host: ReplicaHost | ConfigHost | undefined): void {
     if (host === undefined || !host.alive || this.#healed) return
     host.leave(this.#cluster.random.between(200, 1_500))
     this.#cluster.crashes++
-    // Also after everything healed: it may end only then, and nobody else would start it again.
+    // This also runs after the healing. The server may exit only then, and nothing else would restart it.
     this.#cluster.kernel.after(this.#duration(1_500, 3_500), () => {
       if (!host.retired) host.start()
     })
@@ -248,7 +246,7 @@ export class Nemesis {
     c.requestReconfiguration(c.random.shuffle(c.replicas.filter((r) => !r.retired)).slice(0, c.plan.wanted))
   }
 
-  /** Hands over, and acts in the middle of its drain. */
+  /** Starts a handover, and calls `act` during its drain. */
   #whenDraining(act: (primary: ReplicaHost | undefined, target: ReplicaHost | undefined) => void): void {
     const { kernel, random, replicas } = this.#cluster
     const giveUp = kernel.now + 1_500
@@ -321,8 +319,8 @@ export class Nemesis {
   }
 
   /**
-   * One disk is lost, if enough members of the active epoch keep theirs for the group to go on by
-   * itself; not during a change, whose outcome could make another set of disks the one that counts.
+   * Destroys one disk, if enough members of the active epoch keep theirs for the group to recover automatically. This
+   * never happens during a reconfiguration, whose outcome could make another set of disks essential.
    */
   #wipe(host: ReplicaHost): void {
     const c = this.#cluster
@@ -339,7 +337,7 @@ export class Nemesis {
     this.#afterwards(50, 2_000, () => host.start())
   }
 
-  /** One that votes now; a lost store rather than another. */
+  /** Picks a current voter, preferring one whose store was lost. */
   #someConfig(): ConfigHost | undefined {
     const { configs, random } = this.#cluster
     const voters = configs.filter((h) => this.#votersOf(h) !== undefined)
@@ -351,10 +349,7 @@ export class Nemesis {
     return this.#cluster.oracle.registers.newest?.configServers.find((s) => s.id === host.id)
   }
 
-  /**
-   * An operator starts another config server and has it take the place of `old`, which is switched
-   * off for ever at some time after that.
-   */
+  /** An operator starts another config server to replace `old`, which is switched off permanently some time later. */
   #replaceConfig(old: ConfigHost | undefined): void {
     const c = this.#cluster
     if (old === undefined || c.configs.length >= MAX_CONFIGS) return
@@ -366,10 +361,7 @@ export class Nemesis {
     })
   }
 
-  /**
-   * The disk of a config server is lost, if everybody else that votes keeps its own: a majority
-   * remembers.
-   */
+  /** Destroys the disk of a config server, if all other voters have theirs, so that a majority keeps its state. */
   #wipeConfig(): void {
     const c = this.#cluster
     const voters = c.configs.filter((h) => this.#votersOf(h) !== undefined)
@@ -381,7 +373,7 @@ export class Nemesis {
     this.#afterwards(20, 2_000, () => host.start())
   }
 
-  /** A server that is not a member dies for ever, as long as `wanted` others are left. */
+  /** Permanently stops a server that is not a member, as long as `wanted` others remain. */
   #retire(): void {
     const c = this.#cluster
     const members = c.oracle.registers.newest?.members ?? []
@@ -391,7 +383,7 @@ export class Nemesis {
   }
 }
 
-/** Switched off for ever. */
+/** Switches the host off permanently. */
 function retire(host: Host): void {
   host.retired = true
   host.crash('switched off')

@@ -1,12 +1,12 @@
-// Everything a run's seed decides before it begins: the machines, their speeds, how messages
-// travel, which faults may happen.
+// Everything that a run's seed decides in advance: the hosts, their speeds, how messages travel, and which faults may
+// happen.
 import { DEFAULT_ELECTION, FRAGMENT_BYTES, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { ElectionParams, Params } from '@coppice/protocol'
 import type { PassMode } from './kernel/by-value.js'
 import type { Prng } from './kernel/prng.js'
 import { QUICK_AFFINITY } from './zones.js'
 
-/** What the nemesis may do. */
+/** The faults that the nemesis can inject. */
 export const FAULTS = [
   'crashReplica',
   'crashPrimary',
@@ -50,7 +50,7 @@ export const FAULTS = [
   'wipeConfig',
   'fullDisk',
 ] as const
-/** One of them. */
+/** One of `FAULTS`. */
 export type Fault = (typeof FAULTS)[number]
 
 /** Everything a seed decides before a run begins. */
@@ -77,60 +77,63 @@ export interface Plan {
   readonly faultEveryMs: number
   readonly faults: readonly Fault[]
   /**
-   * The config service hears at once when a replica's process has ended; and now and then of one that only
-   * stands still, as a proxy in front of it would say.
+   * If true, the config service notices at once when a replica's process has exited. Sometimes it gets the same signal
+   * for a process that is only paused, as it would from a proxy in front of it.
    */
   readonly endsHeard: boolean
   /**
-   * The group is one of several of its servers, and rests as soon as nothing happens; another one is heard of
-   * each process.
+   * If true, the group is one of several on its servers, and becomes quiescent as soon as it is idle. Another group
+   * proves the liveness of each process.
    */
   readonly rests: boolean
   /** The group is the first one of its servers, and quiesces as soon as it has no work. */
   readonly idles: boolean
   /** Pause between the calls of one client, ms. */
   readonly thinkMs: number
-  /** How likely it is a long silence instead: sessions expire only when nobody uses them. */
+  /** The probability of a long silence instead of a pause. Client sessions expire only when they are unused. */
   readonly silences: number
   readonly keys: number
   readonly bank: boolean
   readonly locks: boolean
   readonly cache: boolean
   readonly txns: boolean
-  /** Copies of a value are edited apart and merged; the group changes to the version that can. */
+  /**
+   * If true, copies of a value are edited independently and merged, and the group switches to the version that supports
+   * that.
+   */
   readonly merges: boolean
-  /** Clients read the store as it was, and compare with what they have written. */
+  /** If true, clients read earlier states of the store and compare them with what they wrote. */
   readonly past: boolean
   /** Whether clients use the etcd operations. */
   readonly etcd: boolean
-  /** Clients add to numbers; the group changes to the version that can. */
+  /** If true, clients increment numbers, and the group switches to the version that supports that. */
   readonly counts: boolean
-  /** Clients watch keys; what each is told is compared with the committed log. */
+  /** If true, clients watch keys, and the changes that each one receives are compared with the committed log. */
   readonly watchers: boolean
-  /** Bytes of changes that replicas keep for them, and of what keys were before. */
+  /** The bytes that replicas keep of recent changes for watchers, and of earlier versions of keys. */
   readonly changeLogBytes: number
-  /** Keys with a ttl, sessions, idempotency keys. */
+  /** If true, clients use keys with a ttl, sessions and idempotency keys. */
   readonly endings: boolean
-  /** Somebody compares the states of all members at one index. */
+  /** If true, an operator compares the states of all members at one index. */
   readonly verifier: boolean
-  /** Clients have tokens, which are revoked while they are used. */
+  /** If true, clients have access tokens, which are revoked while they are in use. */
   readonly tokens: boolean
   /**
-   * Replicas and clients stand in zones, most load comes from one of them, now from this and now
-   * from that, and the primary follows.
+   * If true, replicas and clients are placed in zones. Most load comes from one zone at a time, and the primary follows
+   * it.
    */
   readonly zoned: boolean
   /**
-   * What runs: the newest programs; `mixed`: at each start one that speaks this or that version of
-   * the protocol, never older than before; `oldAtFirst`: each server's first process is old.
+   * The program versions that run. `newest`: only the newest. `mixed`: each start draws a protocol version, never older
+   * than before. `oldAtFirst`: each server's first process is old.
    */
   readonly programs: 'newest' | 'mixed' | 'oldAtFirst'
   /**
-   * Machines sleep, and their monotonic clocks stand still: those of `clients`, or of all, and wall
-   * clocks tell of it afterwards; `untold`: those of all, and nothing tells.
+   * The hosts that are suspended, which stops their monotonic clocks. With `clients` or `all`, wall clocks reveal the
+   * sleep afterwards. With `untold`, all hosts sleep and nothing reveals it.
    */
   readonly sleeps: 'none' | 'clients' | 'all' | 'untold'
-  /** Wall clocks are wrong by less than this, replicas know it, and clients ask them what time it is. */
+  /** The bound on the error of wall clocks. Replicas know it, and clients ask them for the time. */
   readonly clockErrorMs?: number | undefined
   /** Client connections use the production framing with this fragment size; undefined: they carry whole messages. */
   readonly fragmentBytes?: number | undefined
@@ -138,7 +141,7 @@ export interface Plan {
   readonly orderedWrites?: boolean | undefined
 }
 
-/** Bound of I10: what is pending when everything is healed is answered within this, ms. */
+/** The bound of I10: calls that are pending when all faults end must be answered within this many ms. */
 export const ANSWER_BOUND_MS = 15_000
 
 export function planOf(random: Prng): Plan {
@@ -175,7 +178,7 @@ export function planOf(random: Prng): Plan {
     locks: random.chance(0.08),
     cache: random.chance(0.1),
   }
-  // By what was drawn already, so that the runs of older seeds stay what they were.
+  // Derived from values that were already drawn, so that existing seeds keep their runs.
   const endsHeard = plan.healMs % 1 < 0.6
   const zoned = random.chance(0.2)
   const txns = random.chance(0.15)
@@ -186,20 +189,20 @@ export function planOf(random: Prng): Plan {
   const programs = random.chance(0.25) ? 'mixed' : 'newest'
   const sleeps = random.chance(0.3) ? random.pick(['clients', 'all', 'untold'] as const) : 'none'
   const tokens = random.chance(0.12)
-  // While somebody has an older program nothing is merged.
+  // Merges need the newest program on every server.
   const merges = random.chance(0.15) && programs === 'newest'
   const past = random.chance(0.2)
   const counts = random.chance(0.15) && programs === 'newest'
-  // Older programs tell no time, and a sleep that no clock tells of is beyond every bound.
+  // Older programs do not report the time, and an undetected sleep exceeds every error bound.
   const tellsTime = random.chance(0.15) && programs === 'newest' && sleeps !== 'untold'
   const clockErrorMs = tellsTime ? random.pick([100, 1_000]) : undefined
-  // Beside others a group runs on newer programs only.
+  // Only newer programs can host several groups.
   const rests = plan.faultsFromMs % 1 < 0.25 && programs === 'newest'
   const orderedWrites = random.chance(0.25)
   const fragmentBytes = random.chance(orderedWrites ? 0.7 : 0.15)
     ? random.pick([100, 300, 1_000, FRAGMENT_BYTES])
     : undefined
-  // What no clock can tell is told by no lease: who runs where that happens reads without them.
+  // A lease cannot protect against a sleep that no clock reveals, so such a deployment reads without leases.
   const leaseReads = params.leaseReads && sleeps !== 'untold'
   return {
     ...plan,

@@ -1,5 +1,5 @@
-// One run: a cluster from a seed, clients and faults on it, healing, and the final checks. The same
-// seed gives the same run, to the last message; a violation is run again with the transcript on.
+// One run: builds a cluster from a seed, runs clients and faults on it, heals it, and makes the final checks. The same
+// seed gives the same run, down to the last message. After a violation the seed is replayed with the transcript on.
 import { checkHistory } from './checker/index.js'
 import { Cluster } from './cluster.js'
 import type { SimPorts } from './cluster.js'
@@ -14,7 +14,7 @@ import { planOf } from './plan.js'
 import type { Plan } from './plan.js'
 import { Workload } from './workload/workload.js'
 
-/** Of one run. */
+/** The options of `runSeed`. */
 export interface RunOptions {
   readonly ports: SimPorts
   /**
@@ -22,7 +22,7 @@ export interface RunOptions {
    * thousand lines.
    */
   readonly trace?: boolean
-  /** A violation is not replayed for its transcript. */
+  /** If true, a violation is not replayed to get its transcript. */
   readonly quick?: boolean
   /** Overrides parts of what the seed planned. */
   readonly plan?: Partial<Plan>
@@ -30,24 +30,24 @@ export interface RunOptions {
   readonly story?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
 }
 
-/** What a run came to. */
+/** The result of a run. */
 export interface RunResult {
   readonly seed: number
   readonly ok: boolean
   readonly violation:
     { readonly invariant: string; readonly message: string; readonly step: number; readonly timeMs: number } | undefined
-  /** Lines of the transcript: of the whole run with `trace`, the last ones of a violation. */
+  /** The lines of the transcript: the whole run with `trace`, and otherwise the last lines before a violation. */
   readonly transcript: readonly string[]
   readonly steps: number
   readonly simulatedMs: number
   readonly epochs: number
-  /** Calls of clients. */
+  /** The number of client calls. */
   readonly operations: number
   readonly crashes: number
   readonly coverage: Coverage
 }
 
-/** Runs one seed. Never rejects for what the cluster does: a violation is a result. */
+/** Runs one seed. A violation is returned in the result, and never causes a rejection. */
 export async function runSeed(seed: number, options: RunOptions): Promise<RunResult> {
   const result = await runOnce(seed, options, new Trace(options.trace === true, true))
   if (result.ok || options.trace === true || options.quick === true) return result
@@ -56,7 +56,7 @@ export async function runSeed(seed: number, options: RunOptions): Promise<RunRes
 
 async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise<RunResult> {
   const random = new Prng(seed)
-  // A story is about the register calls alone, unless it says otherwise.
+  // A scenario uses only the register calls, unless its plan enables other workloads.
   const quiet =
     options.story === undefined
       ? {}
@@ -160,13 +160,13 @@ async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, opti
   check(checked.verdict !== 'illegal', 'history', () => (checked.verdict === 'illegal' ? checked.message : ''))
 }
 
-/** A search that does not end is given up; the versions were compared anyway. */
+/** Gives up on a search that takes too long. The versions have been compared in any case. */
 function budget(): () => boolean {
   let left = 400
   return () => left-- > 0
 }
 
-/** Every member of the active epoch has everything, and knows it committed. */
+/** Whether every member of the active epoch has all entries and knows that they are committed. */
 function drained(cluster: Cluster): boolean {
   const members = cluster.oracle.registers.newest?.members ?? []
   const views = members.map((id) => cluster.replicas.find((r) => r.id === id)?.view)

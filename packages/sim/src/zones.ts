@@ -1,8 +1,8 @@
-// Where replicas and clients of a run with zones stand, and how soon the primary follows its
-// writers in runs of some seconds.
+// The zones of replicas and clients in a run with zones, and how quickly the primary follows its writers in runs of a
+// few seconds.
 import type { Affinity } from '@coppice/protocol'
 
-/** Of replicas and clients, one after the other. */
+/** The zones that are assigned to replicas and clients in turn. */
 export const ZONES = ['east', 'west', 'north'] as const
 /** Affinity for runs of some seconds. */
 export const QUICK_AFFINITY: Affinity = { mode: 'auto', windowMs: 900, pauseMs: 1_500, operatorMs: 3_000 }

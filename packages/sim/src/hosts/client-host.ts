@@ -1,5 +1,5 @@
-// One simulated client process: the ports that portable client code gets, and its death, after
-// which nothing of it runs any more.
+// One simulated client process. It provides the ports for portable client code, and after a crash none of its code runs
+// any more.
 import type { ClerkPorts } from '@coppice/clerk/core'
 import type { Caller, ClientLink, Clock, Dialer } from '@coppice/protocol'
 import type { NodeClock } from '../kernel/clock.js'
@@ -10,10 +10,7 @@ import type { Network } from '../kernel/network.js'
 import type { Prng } from '../kernel/prng.js'
 import type { Trace } from '../kernel/trace.js'
 
-/**
- * A real timer takes at least so long; one that took no time at all would never let its clock go
- * on.
- */
+/** A real timer takes at least this long. A timer without any delay would never let the clock advance. */
 const SHORTEST_TIMER_MS = 0.001
 
 /** The longest ttl of a lock, a session or a cache in a workload. */
@@ -97,15 +94,14 @@ export class ClientHost implements LinkClient {
   }
 
   /**
-   * The machine sleeps, and its monotonic clock stands still; `told`: its wall clock says so
-   * afterwards.
+   * Suspends the host, which stops its monotonic clock. If `told` is true, its wall clock reveals the sleep afterwards.
    */
   sleeps(ms: number, told: boolean): void {
     if (!this.alive || this.#kernel.now < this.#pausedUntil) return
     this.pause(ms)
     this.#kernel.after(ms, () => {
       this.#nodeClock.wake(ms, told, MAX_BELIEF_MS)
-      // Whoever looks before that finds out by itself.
+      // Code that reads the clocks before this notification detects the jump itself.
       if (told) this.#kernel.after(this.random.between(0, 50), () => this.run(() => this.#jumped()))
     })
   }
@@ -114,7 +110,7 @@ export class ClientHost implements LinkClient {
     for (const run of [...this.#onJump]) run()
   }
 
-  /** It may believe in something that is over, and no clock can tell it. */
+  /** Whether the client may rely on something that has expired, while no clock can reveal that. */
   get deceived(): boolean {
     return this.#nodeClock.deceived
   }

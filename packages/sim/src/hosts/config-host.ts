@@ -1,4 +1,4 @@
-// Runs the production ConfigNode on a simulated machine.
+// Runs the production ConfigNode on a simulated host.
 import { ConfigNode } from '@coppice/configsvc'
 import type { ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
@@ -46,9 +46,7 @@ export class ConfigHost extends Host {
     return this.alive ? this.#node?.view : undefined
   }
 
-  /**
-   * SIGTERM: if it leads it lets another one lead, and ends when that is so, or after `withinMs`.
-   */
+  /** SIGTERM. A leader first hands leadership to another server, and exits when that is done or after `withinMs`. */
   leave(withinMs: number): void {
     if (!this.alive || this.paused) return
     const { incarnation } = this
@@ -63,7 +61,7 @@ export class ConfigHost extends Host {
     this.input({ kind: 'leave' })
   }
 
-  /** The machine's disk is lost for ever; it comes back under its old name with an empty store. */
+  /** The host's disk is lost permanently. The server returns under its old name with an empty store. */
   wipe(): void {
     this.crash('crash, disk lost')
     this.storeId = `${this.id}-store${++this.#stores}`
@@ -81,7 +79,7 @@ export class ConfigHost extends Host {
     for (const each of accepted) this.#makeDurable({ kind: 'accepted', group: each.value.group, accepted: each })
   }
 
-  /** Nobody listens any more where this server was. */
+  /** Notifies this config server that nothing listens at the address of `server` any more. */
   hearEnd(server: ServerStore): void {
     this.post(() => this.input({ kind: 'serverGone', server }))
   }

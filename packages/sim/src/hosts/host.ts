@@ -1,6 +1,5 @@
-// One simulated server machine: process life (start, crash, pause), timers of the core, the turn's
-// end, and the way in for messages. What the runtime's driver does with real clocks and sockets,
-// this does with simulated ones.
+// One simulated server host: the life cycle of its process (start, crash, pause), the core's timers, the end of a turn,
+// and message delivery. It does with simulated clocks and sockets what the runtime's driver does with real ones.
 import { InvariantError, PROTOCOL_VERSION } from '@coppice/protocol'
 import type { Caller, ConnectionId, Core, Message, NodeId, Sender } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
@@ -15,26 +14,23 @@ import type { Trace } from '../kernel/trace.js'
 import { check, Violation } from '../kernel/violation.js'
 import type { TokenWitness } from '../oracle/token-witness.js'
 
-/** What every host is given. */
+/** The environment that every host is given. */
 export interface Surroundings {
   readonly kernel: Kernel
   readonly network: Network
   readonly trace: Trace
   readonly random: Prng
-  /** Highest version of the protocol that a program speaks, drawn at each of its starts. */
+  /** Draws the highest protocol version of a program at each of its starts. */
   readonly versionOfStart: (isFirst: boolean) => number
-  /**
-   * The machine of a program that starts; `isNew`: a program that speaks the newest version.
-   * undefined: the key-value store, with witnesses.
-   */
+  /** Creates the state machine of a starting program. If undefined, hosts run the key-value store with witnesses. */
   readonly makeMachine: ((id: string) => StateMachine) | undefined
-  /** Programs that speak the newest version have a second one of the machine, too. */
+  /** If true, programs with the newest protocol version also have a second version of the state machine. */
   readonly hasTwoVersions: boolean
-  /** For how long a granted lease lasts. */
+  /** The duration of a granted lease. */
   readonly leaseMs: number
   /** Borrowed bytes of data messages are overwritten after the step they were lent for. */
   readonly poison: boolean
-  /** This process has ended, or seems to. */
+  /** Called when a process has exited, or appears to have. */
   readonly onEnd: (host: Host) => void
   readonly tokens: TokenWitness
   /** Events of cores, counted for coverage. */
@@ -55,9 +51,9 @@ interface DrivenCore extends Core<never, unknown> {
   readonly wantsApply?: boolean
 }
 
-/** Of the processes that stand still, this part seems to have ended: a proxy says so in their place. */
+/** This share of paused processes appears to have exited, because a proxy refuses connections in their place. */
 const PROXIES = 0.3
-/** In a row; they take 10 ms. */
+/** The limit on consecutive ticks without progress. Together they take 10 ms. */
 const MAX_TICKS_IN_VAIN = 200
 
 export abstract class Host implements LinkServer {
@@ -68,12 +64,12 @@ export abstract class Host implements LinkServer {
   readonly clock: NodeClock
   readonly connections = new Map<ConnectionId, Link>()
   alive = false
-  /** Highest version of the protocol that its program speaks. */
+  /** The highest protocol version that the host's program supports. */
   speaks = PROTOCOL_VERSION
   incarnation = 0
-  /** True time until which the process gets nothing (SIGSTOP). */
+  /** The true time until which the process is paused (SIGSTOP) and receives nothing. */
   pausedUntil = 0
-  /** Never started again by the nemesis' healing. */
+  /** If true, the nemesis does not restart this host when it heals the cluster. */
   retired = false
   protected readonly around: Surroundings
   protected core: DrivenCore | undefined
@@ -106,7 +102,7 @@ export abstract class Host implements LinkServer {
     this.alive = true
     this.incarnation++
     this.pausedUntil = 0
-    // Programs are upgraded one by one: a group that changed its version refuses older ones.
+    // Programs are only ever upgraded, because a group that has switched its version rejects older ones.
     this.speaks = Math.max(this.speaks, this.around.versionOfStart(this.incarnation === 1))
     this.#reachable.clear()
     for (const peer of this.#firstPeers) this.#reachable.add(peer)
@@ -116,7 +112,7 @@ export abstract class Host implements LinkServer {
     this.armHealth()
   }
 
-  /** kill -9, or the machine's power. */
+  /** Simulates kill -9 or a power failure. */
   crash(why = 'crash'): void {
     if (!this.alive) return
     this.note(why)
@@ -135,16 +131,15 @@ export abstract class Host implements LinkServer {
   }
 
   /**
-   * The process stands still, and its clock does not; so it is for a machine that sleeps and has a
-   * clock that counts that.
+   * Pauses the process while its clock keeps running. A suspended host whose clock counts the sleep behaves the same
+   * way.
    */
   pause(ms: number, seemsEnded?: boolean): void {
     this.#stand(ms, 'pause', () => this.tellSlept(this.clock.now(), ms), seemsEnded)
   }
 
   /**
-   * The machine sleeps, and its monotonic clock stands still; `told`: its wall clock says so
-   * afterwards.
+   * Suspends the host, which stops its monotonic clock. If `told` is true, its wall clock reveals the sleep afterwards.
    */
   sleeps(ms: number, told: boolean): void {
     const beliefMs = this.around.leaseMs
@@ -193,30 +188,27 @@ export abstract class Host implements LinkServer {
   clientGone(connection: ConnectionId): void {
     this.post(() => this.#fromClient(() => this.input({ kind: 'clientGone', connection })))
   }
-  /**
-   * Client connections outlive a reload of the core: what they say meanwhile is held for the new
-   * one.
-   */
+  /** Client connections outlive a reload of the core. Messages that arrive meanwhile are held for the new core. */
   #fromClient(give: () => void): void {
     if (this.core === undefined) this.#held.push(give)
     else give()
   }
 
-  /** Its monotonic clock has stood still. */
+  /** Called after the host's monotonic clock was stopped. */
   protected woke(): void {}
 
-  /** Makes the core from the disk. */
+  /** Builds the core from the disk's content. */
   protected abstract load(): void
-  /** What a crash does to the disk. */
+  /** Applies the effect of a crash to the disk. */
   protected abstract lose(): void
-  /** Tells the core about its process. */
+  /** Notifies the core about its process. */
   protected abstract tellSlept(now: number, sleptMs: number): void
   protected abstract tellHealth(): void
   protected abstract other(effect: { readonly kind: string }): void
-  /** After every step; where the oracle looks. */
+  /** Called after every step, so that the oracle can inspect the core. */
   protected abstract observed(): void
 
-  /** Runs now, or after the pause; not at all in another incarnation. */
+  /** Runs now or after the pause, but never in another incarnation. */
   protected post(run: () => void): void {
     if (!this.alive) return
     if (this.paused) this.#backlog.push(run)
@@ -238,7 +230,7 @@ export abstract class Host implements LinkServer {
   /** One step of the core and all its effects. */
   protected input(input: object): void {
     if (this.core === undefined || !this.alive) return
-    // The driver compares the clocks with each input, and tells of a jump first.
+    // The driver compares the clocks at each input, and reports a jump first.
     if (this.#doubtTold !== this.clock.doubtMs) {
       this.#doubtTold = this.clock.doubtMs
       this.tellHealth()
@@ -247,7 +239,7 @@ export abstract class Host implements LinkServer {
     if (this.alive) this.#afterStep()
   }
 
-  /** An InvariantError of a core is a violation with the core's own words. */
+  /** Turns an InvariantError of a core into a violation with the same message. */
   protected guarded(run: () => void): void {
     try {
       run()
@@ -317,7 +309,7 @@ export abstract class Host implements LinkServer {
     }
     if (!this.#applySet && core.wantsApply === true) {
       this.#applySet = true
-      // Soon as a rule, but a slow process may hear of many other things before.
+      // This usually happens soon, but a slow process may receive many other inputs first.
       const { random } = this.around
       this.later(random.chance(0.1) ? random.between(1, 20) : random.between(0.01, 0.3), () => this.#apply())
     }
@@ -339,7 +331,7 @@ export abstract class Host implements LinkServer {
     this.#tickAt = at
     const timer = ++this.#tickTimer
     const { kernel } = this.around
-    // A timer has a granularity: a core that asks for the past is woken a moment later.
+    // Timers have a granularity, so a core that asks for a time in the past is woken a moment later.
     const when = Math.max(this.clock.trueTimeOf(at), kernel.now + 0.05)
     const { incarnation } = this
     kernel.at(when, () => {
@@ -353,7 +345,7 @@ export abstract class Host implements LinkServer {
     })
   }
 
-  /** A tick does what was due: a core that asks for the past again and again keeps a processor busy. */
+  /** A tick must handle everything that is due. A core that keeps asking for a time in the past would spin on a CPU. */
   #tick(): void {
     this.input({ kind: 'tick' })
     const isStillDue = this.core !== undefined && this.core.wakeAt <= this.clock.now()
@@ -361,7 +353,7 @@ export abstract class Host implements LinkServer {
     check(this.#ticksInVain < MAX_TICKS_IN_VAIN, 'I10', () => `${this.id} wants to be woken without a pause`)
   }
 
-  /** A core was put in place: its timers and its turn are armed. */
+  /** Arms the timers and the turn of a newly installed core. */
   protected installed(): void {
     this.#doubtTold = 0
     this.#tickAt = Infinity

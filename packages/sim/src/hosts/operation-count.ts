@@ -1,5 +1,5 @@
-// What the simulated store's second version has beside merges: it counts operations. So a replica
-// that applies an entry by another version than was in force there has another state (I9).
+// Besides merges, the second version of the simulated store counts operations. A replica that applies an entry with the
+// wrong version therefore ends up in a different state (I9).
 import { readU53, writeU53 } from '@coppice/protocol'
 import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 
@@ -8,12 +8,12 @@ const COUNTING = 'vkv/7 counting'
 /** Digests of the two versions, oldest first. */
 export const TWO_VERSIONS: readonly string[] = [FIRST, COUNTING]
 
-/** The store's own version below one of these. */
+/** The version of the underlying store for one of these digests. */
 export function versionBelow(version: string): string {
   return version.split(' ')[0]!
 }
 
-/** What programs can write that speak the first version of the protocol. */
+/** The log format that programs with the first protocol version can write. */
 export const OLD_LOG_FORMAT = 2
 
 export class OperationCount {
@@ -29,7 +29,7 @@ export class OperationCount {
     if (this.digest === COUNTING) this.value++
   }
 
-  /** A capture that begins with the count, where there is one. */
+  /** Prepends the count to a capture, if there is a count. */
   before(capture: StateCapture): StateCapture {
     if (this.digest !== COUNTING) return capture
     let head: Uint8Array | undefined = new Uint8Array(8)

@@ -1,6 +1,6 @@
-// The simulated disk of a replica, with the two lanes of the real store (disk-lanes.ts of the
-// replica): records in segments, everything else in transactions. What changes the marks waits for
-// the records before it, and holds up those behind it. A crash keeps a prefix of each.
+// The simulated disk of a replica. Like the real store (disk-lanes.ts of the replica) it has two lanes: records go into
+// segments, and everything else into transactions. A change of the durable metadata waits for the records before it,
+// and holds up those after it. A crash keeps a prefix of each lane.
 import { isBulk } from '@coppice/replica'
 import type { DiskWrite } from '@coppice/replica'
 import { WriteQueue } from '../kernel/disk.js'

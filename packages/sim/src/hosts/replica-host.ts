@@ -23,26 +23,26 @@ import { ReplicaStore } from './replica-store.js'
 import { WitnessedMachine, type ApplyWitness } from './witnessed-machine.js'
 
 const GROUP = 'main'
-/** Between two reports of another group. */
+/** The interval between two reports of another group. */
 const VOICE_MS = 150
 
 export class ReplicaHost extends Host {
   readonly role = 'replica'
   store: ReplicaStore
   disk: ReplicaDisk
-  /** Room on its disk, as it is told. */
+  /** The free disk space that is reported to the core. */
   freeDiskBytes = FREE_BYTES
-  /** Counts cores: a reload makes a new one, as a restart does. */
+  /** Counts the cores of this host. A reload creates a new one, as a restart does. */
   generation = 0
   readonly #options: Omit<ReplicaOptions, 'seed'>
   readonly #oracle: Oracle
   readonly #bytes: BytesPort
   readonly #diskMs: number
-  /** Set while it is leaving. */
+  /** Set while the replica is shutting down gracefully. */
   onLeft: (() => void) | undefined
   #node: ReplicaNode | undefined
   #stores = 0
-  /** What outlives the process of the log's time, and which one noted it. */
+  /** The note of the log's time that outlives the process, and the incarnation that wrote it. */
   #noted: { readonly epoch: Epoch; readonly elapsedMs: number; readonly at: number; readonly by: number } | undefined
 
   constructor(
@@ -74,9 +74,7 @@ export class ReplicaHost extends Host {
     return this.alive ? this.#node?.view : undefined
   }
 
-  /**
-   * SIGTERM: it asks the group to go on without it and ends when that is so, or after `withinMs`.
-   */
+  /** SIGTERM. The replica asks the group to continue without it, and exits when that is done or after `withinMs`. */
   leave(withinMs: number): void {
     if (!this.alive || this.paused) return
     const { incarnation } = this
@@ -91,7 +89,7 @@ export class ReplicaHost extends Host {
     this.input({ kind: 'leave' })
   }
 
-  /** The machine's disk is lost for ever; it comes back under its old name with an empty store. */
+  /** The host's disk is lost permanently. The replica returns under its old name with an empty store. */
   wipe(): void {
     this.crash('crash, disk lost')
     this.store.destroyed = true
@@ -100,14 +98,14 @@ export class ReplicaHost extends Host {
     this.#noted = undefined
   }
 
-  /** What goes wrong with one of several groups ends it alone: its process goes on. */
+  /** Stops only this group, as a fault in one of several groups does. The process keeps running. */
   endAlone(): void {
     this.note('ends alone')
     this.core = undefined
     this.#node = undefined
   }
 
-  /** What it had noted of the log's time is lost. */
+  /** Discards the replica's note of the log's time. */
   forgetTime(): void {
     this.#noted = undefined
   }
@@ -129,7 +127,7 @@ export class ReplicaHost extends Host {
     if (this.#options.restAfterMs !== undefined) this.#speakForOthers()
   }
 
-  /** Another group of its process has something to say, as far as this one's config servers can tell. */
+  /** Simulates the reports of another group in the same process, as this group's config servers see them. */
   #speakForOthers(): void {
     const { network } = this.around
     for (const { id, role } of network.nodes.values())
@@ -153,7 +151,7 @@ export class ReplicaHost extends Host {
       const fromDisk = this.#recovered(options, machine)
       this.#node = rebuilt === undefined ? fromDisk : this.#recovered(options, rebuilt)
       if (rebuilt === undefined) return
-      // What it keeps in memory is what a restart would read.
+      // The state in memory must equal the state that a restart would read.
       const { stateHash } = this.#node.view
       check(
         stateHash() === fromDisk.view.stateHash(),
@@ -246,7 +244,7 @@ export class ReplicaHost extends Host {
         )
         return
       case 'readLog':
-        // Sees every write queued before it.
+        // The read sees every write that was queued before it.
         this.#whenDrained(() => {
           const { next, records } = this.store.read(own.from, own.to, own.maxBytes)
           this.input({ kind: 'logRead', token: own.token, from: own.from, next, records })
@@ -265,8 +263,8 @@ export class ReplicaHost extends Host {
         this.note('reload')
         this.core = undefined
         this.#node = undefined
-        // The new core starts on a disk that has done all the old one asked for; what arrives
-        // meanwhile is lost.
+        // The new core starts after the disk has completed all writes of the old one. Messages that arrive meanwhile
+        // are lost.
         this.#generationOnly(() => this.#load(own.rebuilt))
         return
       default:
@@ -282,7 +280,7 @@ export class ReplicaHost extends Host {
     this.input({ kind: 'snapshotRead', token, header, chunk, bytes: bytes?.slice() })
   }
 
-  /** Completions belong to the core that asked. */
+  /** A completion is delivered only to the core that requested the work. */
   #later(begin: (done: () => void) => void, done: () => void): void {
     const { incarnation, generation } = this
     begin(() => {
@@ -301,5 +299,5 @@ export class ReplicaHost extends Host {
   }
 }
 
-/** Room of a disk on which nothing is wrong. */
+/** The free space of a healthy disk. */
 export const FREE_BYTES = 100 * 1024 * 1024 * 1024

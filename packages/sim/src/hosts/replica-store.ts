@@ -17,9 +17,9 @@ export interface StoreImage {
 export type StoreObserver = (store: ReplicaStore, write: DiskWrite) => void
 
 export class ReplicaStore extends StoreContent {
-  /** The machine's disk is gone for ever; nothing it acked counts any more. */
+  /** True if the host's disk is lost permanently, so that its acknowledgements no longer count. */
   destroyed = false
-  /** Highest end its log ever had. */
+  /** The highest end index that the log has ever had. */
   highestEnd: Index = 1
   readonly #observe: StoreObserver
 
@@ -34,7 +34,7 @@ export class ReplicaStore extends StoreContent {
     return { meta: this.meta, records: this.records.slice(), snapshot: this.snapshot, chunks }
   }
 
-  /** The disk is as it was then: what it acknowledged since is forgotten, and counts no more. */
+  /** Resets the disk to the image. Its acknowledgements since then are forgotten and no longer count. */
   restore(image: StoreImage): void {
     this.meta = image.meta
     this.records = image.records.slice()

@@ -1,6 +1,5 @@
-// The key-value machine with a witness: the oracle hears of every operation that is really applied,
-// so that "exactly once" can be checked on the log that came to be committed, and of every change
-// that the machine tells.
+// The key-value state machine with a witness. The oracle is notified of every operation that is really applied, so that
+// it can check exactly-once execution on the committed log, and of every change that the state machine emits.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type {
   Allowed,
@@ -23,7 +22,7 @@ export interface ApplyWitness {
   applied(index: Index, operation: string): void
   /** A query was answered with these bytes, which depend on the entry `version`. */
   answered(answer: string, version: Index): void
-  /** The machine told a change. */
+  /** The state machine emitted a change. */
   changed(told: Told): void
 }
 
@@ -32,9 +31,9 @@ export class WitnessedMachine implements StateMachine {
   readonly #witness: ApplyWitness
   readonly #bytes: BytesPort
   readonly #count = new OperationCount()
-  /** Of a program that has two versions; undefined: of one that has the first only. */
+  /** The versions of a program that has two, or undefined for a program that has only the first. */
   readonly versions?: readonly string[]
-  /** Undefined: it did not see all entries. */
+  /** Undefined if this state machine has not seen all entries. */
   #endings: Endings | undefined
   readonly #told: Told[] = []
   #changes: ChangeSink | undefined

@@ -1,13 +1,10 @@
-// Messages pass by value. Data messages are copied at send, as encoding would; control messages are
-// shared, and in some seeds frozen, so that whoever changes one after sending it is caught. In
-// other seeds every message goes through the real codec.
+// Messages are passed by value. Data messages are copied when they are sent, as encoding would do. Control messages are
+// shared, and frozen in some seeds, which catches code that changes one after sending it. In other seeds every message
+// goes through the real codec.
 import { asKnownBy, decodeMessage, encodeMessage } from '@coppice/protocol'
 import type { LinkKind, Message, Ops, TextPort } from '@coppice/protocol'
 
-/**
- * How a message passes the simulated network: the same object, the same but frozen, or through its
- * bytes.
- */
+/** How a message crosses the simulated network: as the same object, as the same object frozen, or encoded as bytes. */
 export type PassMode = 'share' | 'freeze' | 'codec'
 
 /**
@@ -17,7 +14,10 @@ export interface Parcel {
   open(): Message
 }
 
-/** `version`: which both ends speak. undefined: the other end does not know such a message. */
+/**
+ * `version` is the protocol version that both ends support. Returns undefined if the receiver does not know this kind
+ * of message.
+ */
 export function pack(
   sent: Message,
   link: LinkKind,
@@ -72,8 +72,8 @@ function copyData(message: Message): Message | undefined {
 }
 
 /**
- * Overwrites the borrowed bytes of a message after the step it was lent for, so that a kept view
- * shows.
+ * Overwrites the borrowed bytes of a message after the step for which they were lent, which exposes code that keeps a
+ * view of them.
  */
 export function poison(message: Message): void {
   if (message.kind === 'requests' || message.kind === 'reads') message.ops.buffer.fill(0xaa)

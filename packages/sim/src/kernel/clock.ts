@@ -1,6 +1,6 @@
-// One machine's clocks (PROTOCOL 0, A1): a monotonic clock that runs up to ρ too fast or too slow,
-// and stands still while the machine sleeps unless a third clock counts that; and a wall clock that
-// may jump, which is how the machine tells that time may have passed.
+// The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs up to ρ too fast or too slow, and stops while the
+// host is suspended unless a third clock counts that time. The wall clock may jump, which is how the host detects that
+// time may have passed.
 import type { Kernel } from './kernel.js'
 
 /** True time when a run begins, ms since 1970. */
@@ -11,22 +11,18 @@ export class NodeClock {
   #rate: number
   #baseTrue: number
   #baseLocal: number
-  /**
-   * What this process's clock shows more than the machine's, which runs on while no process does.
-   */
+  /** The offset of this process's clock from the host's clock, which keeps running between processes. */
   #processMs = 0
-  /**
-   * How much more than `now` may have passed, as the machine's clocks tell when they are compared.
-   */
+  /** How much more time than `now` shows may have passed, according to a comparison of the host's clocks. */
   doubtMs: number
   /** Added to true time for the wall clock. */
   wallOffsetMs: number
   /**
-   * Until this true time something may be believed that is over: the machine slept, and no clock of
-   * it has told.
+   * Until this true time, the host may rely on something that has expired, because it slept and none of its clocks
+   * revealed that.
    */
   #deceivedUntil = -Infinity
-  /** Sleeps in which the monotonic clock stood still. */
+  /** The number of sleeps in which the monotonic clock was stopped. */
   sleeps = 0
 
   constructor(kernel: Kernel, rate: number, offsetMs: number, wallOffsetMs: number) {
@@ -35,7 +31,7 @@ export class NodeClock {
     this.#baseTrue = kernel.now
     this.#baseLocal = offsetMs
     this.wallOffsetMs = wallOffsetMs
-    // It was set to that once.
+    // The wall clock was once set to this offset.
     this.doubtMs = Math.abs(wallOffsetMs)
   }
 
@@ -44,12 +40,12 @@ export class NodeClock {
     return this.#baseLocal + (this.#kernel.now - this.#baseTrue) * this.#rate
   }
 
-  /** The monotonic clock that all processes of this machine share. */
+  /** The monotonic clock that all processes of this host share. */
   machine(): number {
     return this.now() - this.#processMs
   }
 
-  /** The machine's clocks run ahead of true time by so much, and its processes notice nothing. */
+  /** Advances the host's clocks by `ms` beyond true time, without its processes noticing. */
   skipMachine(ms: number): void {
     this.#processMs -= ms
   }
@@ -58,21 +54,21 @@ export class NodeClock {
     return WALL_AT_START_MS + this.#kernel.now + this.wallOffsetMs
   }
 
-  /** The latest that it can be, as far as the machine can tell. */
+  /** The latest possible current time, as far as the host can tell. */
   latest(): number {
     return this.now() + this.doubtMs
   }
 
-  /** Somebody sets the wall clock. Nobody can tell that from a sleep. */
+  /** Sets the wall clock. The host cannot distinguish this from a sleep. */
   setWall(byMs: number): void {
     this.wallOffsetMs += byMs
     this.doubtMs += Math.abs(byMs)
   }
 
   /**
-   * The machine wakes after a sleep of `ms`, in which its monotonic clock stood still. Its wall
-   * clock tells of it, or nothing does: then what lasts `beliefMs` from its confirmation may be
-   * believed for so long too much.
+   * Wakes the host after a sleep of `ms`, during which its monotonic clock was stopped. If `told` is true, the wall
+   * clock reveals the sleep. Otherwise, anything that lasts `beliefMs` from its confirmation may be relied on for that
+   * long after it has expired.
    */
   wake(ms: number, told: boolean, beliefMs: number): void {
     this.sleeps++
@@ -100,14 +96,14 @@ export class NodeClock {
     return localMs / this.#rate
   }
 
-  /** Runs on at another rate; the value is continuous. */
+  /** Changes the clock's rate without a jump in its value. */
   setRate(rate: number): void {
     this.#baseLocal = this.now()
     this.#baseTrue = this.#kernel.now
     this.#rate = rate
   }
 
-  /** A restarted process's clock begins anywhere. */
+  /** The clock of a restarted process starts at an arbitrary value. */
   restart(offsetMs: number): void {
     this.#processMs = offsetMs - this.machine()
     this.#baseTrue = this.#kernel.now

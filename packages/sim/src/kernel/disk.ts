@@ -1,6 +1,6 @@
-// The simulated disk of one store (PROTOCOL 0, 7): writes queue, are made durable in groups,
-// complete in order. A crash keeps an arbitrary prefix of what was pending, each effect whole or
-// not at all. What "durable" holds is the business of its `apply`.
+// The simulated disk of one store (PROTOCOL 0, 7). Writes are queued, become durable in groups, and complete in order.
+// A crash keeps an arbitrary prefix of the pending writes, and each effect is atomic. The `apply` function maintains
+// the durable content.
 import type { Kernel } from './kernel.js'
 import type { Prng } from './prng.js'
 
@@ -12,7 +12,7 @@ interface Pending<W> {
 export class WriteQueue<W> {
   /** Mean duration of one durable commit, ms. */
   latencyMs: number
-  /** Multiplies it; the nemesis slows disks down. */
+  /** A factor on the latency, with which the nemesis slows disks down. */
   slowness = 1
   /** While true nothing completes: an fdatasync that never returns. */
   hanging = false
@@ -22,9 +22,9 @@ export class WriteQueue<W> {
   readonly #apply: (write: W) => void
   #queue: Pending<W>[] = []
   #running: Pending<W>[] = []
-  /** Number of the running commit; a completion of another one is void. */
+  /** The number of the running commit. The completion of any other commit is ignored. */
   #commit = 0
-  /** A completion came while the disk was hanging. */
+  /** True if a completion became due while the disk was hanging. */
   #due = false
 
   constructor(kernel: Kernel, random: Prng, latencyMs: number, apply: (write: W) => void) {
@@ -38,15 +38,15 @@ export class WriteQueue<W> {
     return this.#running.length === 0 && this.#queue.length === 0
   }
 
-  /** Begins to make `writes` durable after everything written before; `done` is called then. */
+  /** Makes `writes` durable after all earlier writes, and then calls `done`. */
   write(writes: readonly W[], done: () => void): void {
     this.#queue.push({ writes, done })
     if (this.#running.length === 0) this.#begin()
   }
 
   /**
-   * The process dies: an arbitrary prefix of what is pending is durable, the rest never happened.
-   * `divisible`: effects of which a crash may keep a part.
+   * Simulates a crash: an arbitrary prefix of the pending writes is durable, and the rest is lost. `divisible` selects
+   * the effects of which a crash may keep a part.
    */
   crash(divisible: (writes: readonly W[]) => boolean = () => false): void {
     const pending = [...this.#running, ...this.#queue]

@@ -1,5 +1,5 @@
-// What happens next: a binary heap ordered by time, then by the order of scheduling, so that equal
-// times never depend on the heap.
+// The queue of future events: a binary heap ordered by time and then by scheduling order, so that the order of
+// simultaneous events never depends on the heap.
 
 /** One scheduled event. `cancelled` ones are dropped when they come up. */
 export interface Scheduled {

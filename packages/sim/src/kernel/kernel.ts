@@ -1,21 +1,19 @@
-// The heart of a run: simulated time, the queue of events, and the drain of client promises between
-// events.
+// The main loop of a run: simulated time, the event queue, and the draining of client promises between events.
 //
-// Clients are async code. All of a run happens inside one macrotask: after an event that touched a
-// client the loop awaits a fixed number of microtask hops. A continuation that needs more hops
-// simply runs at the next drain, which is as deterministic; nothing else of the process (timers,
-// test runner) can run in between, so Date.now and Math.random can be made to throw meanwhile.
+// Clients are async code. A whole run happens inside one macrotask. After an event that involved a client, the loop
+// awaits a fixed number of microtask hops. A continuation that needs more hops runs at the next drain, which is just as
+// deterministic. Nothing else in the process (timers, the test runner) can run in between, so Date.now and Math.random
+// can be made to throw during the run.
 import { EventQueue } from './event-queue.js'
 import type { Scheduled } from './event-queue.js'
 import { check } from './violation.js'
 
 /**
- * Enough for the longest await chain of the clients (measured: 22, the page of a range after a
- * pause). One that needs more hangs until something else happens to its client; more only costs
- * time.
+ * Enough for the longest await chain of the clients (measured: 22, for the page of a range after a pause). A longer
+ * chain would hang until its client's next event. A higher number only costs time.
  */
 const HOPS = 32
-/** Steps of a run, and drains after one event, above which something turns in a circle (I10). */
+/** Limits on the steps of a run and on the drains after one event. Exceeding them indicates a livelock (I10). */
 const MAX_STEPS = 500_000
 const MAX_DRAINS = 1_000
 
@@ -37,20 +35,20 @@ export class Kernel {
   }
 
   /**
-   * Says that the running event gave something to client code: its promises are drained before the
-   * next event.
+   * Records that the current event delivered something to client code, whose promises are then drained before the next
+   * event.
    */
   touchClients(): void {
     this.#clientsTouched = true
   }
 
-  /** Client code's end of turn: after the drain, before the next event. */
+  /** Schedules the end of a turn for client code, after the drain and before the next event. */
   endOfTurn(run: () => void): void {
     this.#clientsTouched = true
     this.#turn.push(run)
   }
 
-  /** Runs events until `done` says so or time passes `until`. */
+  /** Runs events until `done` returns true or the time passes `until`. */
   async run(until: number, done: () => boolean): Promise<void> {
     await this.#drain()
     for (;;) {

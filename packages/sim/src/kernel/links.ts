@@ -1,6 +1,6 @@
-// Client connections: ordered and reliable while they live, as TCP is. A partition stalls them and,
-// after a while, breaks them for both ends; a dead process refuses or resets them; the nemesis may
-// reset any of them with everything in flight.
+// Client connections, which are ordered and reliable while they last, like TCP. A partition stalls them and after a
+// while breaks them at both ends. A dead process refuses or resets them. The nemesis may reset any connection, which
+// loses everything in flight.
 import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
 import { pack, type Parcel } from './by-value.js'
@@ -10,11 +10,11 @@ import type { Prng } from './prng.js'
 
 /** A server process as client connections see it. */
 export interface LinkServer extends NetworkNode {
-  /** Who the client is, before its first message; not said of anybody. */
+  /** Delivers the client's identity before its first message. Not called for anonymous clients. */
   receiveCaller(connection: ConnectionId, caller: Caller): void
   receiveClient(connection: ConnectionId, version: number, message: Message): void
   clientGone(connection: ConnectionId): void
-  /** The way back for `reply` effects, set while the connection lives. */
+  /** The open connections, over which `reply` effects are sent. */
   readonly connections: Map<ConnectionId, Link>
 }
 
@@ -22,18 +22,18 @@ export interface LinkServer extends NetworkNode {
 export interface LinkClient {
   readonly id: string
   readonly alive: boolean
-  /** Highest version of the protocol that it speaks. */
+  /** The highest protocol version that the client supports. */
   readonly speaks: number
-  /** As whom it connects; undefined: it is anybody. */
+  /** The client's identity, or undefined if it is anonymous. */
   readonly caller?: Caller | undefined
   run(event: () => void): void
 }
 
-/** Without a way through for so long, heartbeats end a connection, ms. */
+/** Heartbeats close a connection that has been blocked for this many ms. */
 const HEARTBEAT_MS = 2_000
 const STALL_MS = 40
 
-/** One way of a connection: in order, whatever happens. */
+/** One direction of a connection. It always preserves order. */
 interface Way {
   readonly from: string
   readonly to: string
@@ -55,7 +55,7 @@ export class Link implements ClientLink<Message, Message> {
   readonly #connection: ConnectionId
   readonly #incarnation: number
   readonly #waiting: Message[] = []
-  /** One side has given up; nothing passes any more. */
+  /** True once one side has given up. Nothing is delivered after that. */
   #broken = false
   #clientTold = false
   readonly #up: Way
@@ -119,7 +119,7 @@ export class Link implements ClientLink<Message, Message> {
     if (parcel !== undefined) this.#enqueue(this.#down, () => this.#atClient(parcel.open()))
   }
 
-  /** Ends the connection; each end hears of it in its own time. */
+  /** Breaks the connection. Each end notices after its own delay. */
   break(reason: string): void {
     if (this.#broken) return
     this.#broken = true

@@ -10,14 +10,14 @@ import type { Kernel } from './kernel.js'
 import type { Prng } from './prng.js'
 import type { Trace } from './trace.js'
 
-/** What the network knows of a server process. */
+/** A server process as the network sees it. */
 export interface NetworkNode {
   readonly id: NodeId
   readonly address: string
   readonly role: 'config' | 'replica'
   readonly storeId: string
   readonly alive: boolean
-  /** Highest version of the protocol that it speaks. */
+  /** The highest protocol version that the process supports. */
   readonly speaks: number
   /** Grows with every start. */
   readonly incarnation: number
@@ -47,7 +47,7 @@ export class Network {
   duplication = 0
   /** Multiplies latencies. */
   slowness = 1
-  /** Messages sent, by kind; for coverage. */
+  /** The number of messages sent, by kind. Used for coverage. */
   readonly sent = new Map<string, number>()
   duplicated = 0
   /** Messages on client connections that arrived before one that was sent earlier. */
@@ -84,7 +84,7 @@ export class Network {
     return this.#blocked.size > 0 && this.#blocked.has(`${from}>${to}`)
   }
 
-  /** One-way latency, with a tail. */
+  /** Draws a one-way latency from a distribution with a long tail. */
   latency(): number {
     const base = this.options.latencyMs * this.slowness * (0.4 + this.#random.exponential(0.6))
     return this.#random.chance(0.003) ? base + this.#random.between(5, 60) : base

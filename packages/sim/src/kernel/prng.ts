@@ -1,5 +1,5 @@
-// The only source of randomness of a run. Concerns fork their own streams, so that a change in one
-// of them does not reshuffle all the others.
+// The only source of randomness in a run. Each component forks its own stream, so that a change in one does not alter
+// the random choices of the others.
 import { SeededRandom } from '@coppice/protocol'
 
 export class Prng extends SeededRandom {

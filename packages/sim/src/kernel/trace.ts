@@ -1,5 +1,5 @@
-// The transcript of a run: one line an event — time, node, input, effects. Kept only when asked
-// for: a violation is replayed from its seed with the trace on, so an untraced run pays nothing.
+// The transcript of a run, with one line per event: time, node, input and effects. It is recorded only on request. A
+// violation is replayed from its seed with tracing on, so an untraced run pays nothing.
 
 const RING = 4_000
 
@@ -27,7 +27,7 @@ export class Trace {
   }
 }
 
-/** One value in few characters: bytes as their number, long lists and strings cut. */
+/** Abbreviates a value. Bytes are shown as their length, and long lists and strings are truncated. */
 export function brief(value: unknown, depth = 0): string {
   if (value instanceof Uint8Array) return `<${value.length} B>`
   if (typeof value === 'string') return value.length > 48 ? `${value.slice(0, 45)}…` : value

@@ -1,4 +1,4 @@
-// In simulation Date.now, new Date() and Math.random throw: whoever asks the real world makes a run
+// During a simulation, Date.now, new Date() and Math.random throw, because real time or randomness would make a run
 // unrepeatable.
 
 interface Globals {
@@ -7,8 +7,8 @@ interface Globals {
 }
 
 /**
- * Sets the traps; the answer removes them. A run never leaves its macrotask, so nobody else meets
- * them.
+ * Installs the traps and returns a function that removes them. A run never leaves its macrotask, so no other code is
+ * affected.
  */
 export function setTraps(): () => void {
   const globals = globalThis as unknown as Globals

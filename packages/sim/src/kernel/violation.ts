@@ -1,4 +1,4 @@
-// What ends a run early: a broken invariant, by its name in PROTOCOL 8.
+// The error that ends a run early: a violated invariant, named as in PROTOCOL 8.
 
 export class Violation extends Error {
   override readonly name = 'Violation'

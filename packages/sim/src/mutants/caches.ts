@@ -34,7 +34,7 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // Locks and sessions count in the same way.
+    // Locks and sessions measure time in the same way.
     name: 'only the monotonic clock is asked',
     rule: 'PROTOCOL 9',
     edits: [

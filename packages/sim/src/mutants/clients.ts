@@ -1,10 +1,10 @@
-// Mutants of the store's clients: what a connection gives back when it is closed, and how updates
-// of one key follow each other.
+// Mutants of the KV store's clients: what a connection releases when it is closed, and how updates of one key are
+// ordered.
 import type { Mutant } from './mutant.js'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
-    // Others wait for the ttl of a lock whose holder has said farewell.
+    // Other clients have to wait for the ttl of a lock whose holder closed its connection gracefully.
     name: 'lock kept by a closed connection',
     rule: 'PROTOCOL 9 close',
     edits: [
@@ -31,8 +31,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // An update computes on what the one before it was to write, and writes whatever became of
-    // that.
+    // An update computes on the value that the previous one was going to write, and writes regardless of that update's
+    // outcome.
     name: 'update that compares nothing',
     rule: 'PROTOCOL 9 update',
     edits: [
@@ -72,7 +72,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // A place is left, and it ends with its session: either is enough.
+    // A waiter both leaves the queue and loses its place with its session. Either mechanism alone would be enough.
     name: 'place kept by a closed connection',
     rule: 'PROTOCOL 9 close',
     edits: [

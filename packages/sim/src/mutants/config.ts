@@ -45,7 +45,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // A port that refuses is taken for proof that nobody reads there any more.
+    // A refused connection is taken as proof that the replica no longer serves reads.
     name: 'no wait for the lease of one that seems to have ended',
     rule: 'L4',
     edits: [
@@ -64,8 +64,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // The attempt gives up waiting for its activation to be chosen, while the proposal is still on
-    // its way.
+    // The attempt stops waiting for its activation to be chosen while the proposal is still in flight.
     name: 'activation abandoned',
     rule: 'PROTOCOL 2.6',
     edits: [
@@ -89,7 +88,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // A retry takes the number again that an attempt before it had reserved.
+    // A retry reuses the epoch number that an earlier attempt reserved.
     name: 'two checkpoints per epoch',
     rule: 'PROTOCOL 2.1',
     edits: [
@@ -103,8 +102,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Neither the member nor the controller minds that it does not remember the epoch it was a
-    // member of.
+    // Neither the member nor the controller objects that the member has forgotten the epoch that it belonged to.
     name: 'amnesia as source',
     rule: 'PROTOCOL 2.3',
     edits: [
@@ -115,8 +113,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // What the promises told is taken for chosen, so that the config servers change before a
-    // majority of them accepted it in this ballot.
+    // The value reported in the promises is treated as chosen, so the config servers change before a majority has
+    // accepted it in this ballot.
     name: 'config servers change before the recommit',
     rule: 'P3, P6',
     edits: [
@@ -135,7 +133,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Another store under a known name counts, though it remembers no promise.
+    // A different store under a known name may vote, although it remembers no promise.
     name: 'empty store votes under its old id',
     rule: 'P6',
     edits: [
@@ -149,7 +147,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // The new server comes and the old one goes in one value: old and new majorities need not meet.
+    // One value both adds the new server and removes the old one, so the old and new majorities need not intersect.
     name: 'two config servers changed at once',
     rule: 'P6',
     edits: [
@@ -163,8 +161,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // It is added as soon as it answers, and its vote weighs as much as that of a server that
-    // remembers.
+    // A server is added as soon as it responds, and its vote counts as much as that of a server that holds the chosen
+    // value.
     name: 'added before it holds what is chosen',
     rule: 'P6',
     edits: [{ file: `${CORE}/config-server-changes.js`, find: '!holdsAll || ', replace: '' }],

@@ -1,4 +1,4 @@
-// Mutants of increments and of ttls that are kept.
+// Mutants of increments and of writes that keep a ttl.
 import type { Mutant } from './mutant.js'
 
 const STORY = 'numbers-are-added-to'

@@ -1,4 +1,4 @@
-// Mutants of how a group helps itself when a disk is ill.
+// Mutants of a group's automatic handling of full and slow disks.
 import type { Mutant } from './mutant.js'
 
 export const DISK_MUTANTS: readonly Mutant[] = [
@@ -16,7 +16,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Until its time is up a clerk tries again and again, and does not learn why.
+    // A clerk retries until its timeout and never learns the reason.
     name: 'group without room does not say so',
     rule: 'PROTOCOL 5 R4',
     edits: [
@@ -30,7 +30,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // Then there is no way out but a larger disk.
+    // The only way to recover is then a larger disk.
     name: 'deletes need room',
     rule: 'PROTOCOL 5 R4',
     edits: [

@@ -5,7 +5,7 @@ const CORE = 'replica/dist/core'
 
 export const DRAIN_MUTANTS: readonly Mutant[] = [
   {
-    // It says that its epoch ends here, and takes more.
+    // The primary reports the end of its epoch, but admits more writes.
     name: 'drained primary admits',
     rule: 'PROTOCOL 2',
     edits: [
@@ -40,7 +40,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Its drain ends and it leads on, whatever it promised meanwhile.
+    // The drain ends and the primary continues to lead, although it was sealed in the meantime.
     name: 'sealed primary admits again',
     rule: 'PROTOCOL 2.3',
     edits: [
@@ -65,8 +65,8 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // It answered before its seal was durable, and forgets it: only its claim is left. Nor does it
-    // tell that it cannot lead.
+    // The primary replied before its seal was durable, and forgets the seal, so only its claim remains. It also does
+    // not report that it cannot lead.
     name: 'drained primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [

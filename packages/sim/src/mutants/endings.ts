@@ -1,10 +1,9 @@
-// Mutants of what ends by the log's time (PROTOCOL 6, expiry by log position; the sessions and
-// idempotency keys of vKV).
+// Mutants of expiry by the log's time (PROTOCOL 6, expiry by log position; the sessions and idempotency keys of vKV).
 import type { Mutant } from './mutant.js'
 
 export const ENDING_MUTANTS: readonly Mutant[] = [
   {
-    // Nobody logs it: each replica looks at its clock.
+    // Expiry is not logged. Each replica uses its own clock instead.
     name: "ends by the replica's own clock",
     rule: 'PROTOCOL 6',
     edits: [
@@ -129,7 +128,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // The signal comes too late: the store has counted from the arrival.
+    // The client's signal fires too late, because the store counts the ttl from the arrival of the request.
     name: 'session believed from the answer on',
     rule: 'PROTOCOL 9 sessions',
     edits: [

@@ -24,7 +24,7 @@ import { VERIFY_MUTANTS } from './verify.js'
 import { VERSION_MUTANTS } from './versions.js'
 import { WATCH_MUTANTS } from './watch.js'
 
-/** One rule of the protocol switched off in each. */
+/** Each mutant disables one rule of the protocol. */
 export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...CONFIG_MUTANTS,

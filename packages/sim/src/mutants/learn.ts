@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.js'
 
 export const LEARN_MUTANTS: readonly Mutant[] = [
   {
-    // It asks whom it asked first, though that one is dead and LEARN names another.
+    // The learner keeps asking its first source, although that one is dead and LEARN names another.
     name: 'learner keeps its source',
     rule: 'PROTOCOL 2.2',
     edits: [
@@ -18,7 +18,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // What it gave up for a snapshot that does not come is built upon as if it were there.
+    // The learner builds on the state that it discarded for a snapshot that never arrives.
     name: 'learner goes on with half a state',
     rule: 'PROTOCOL 5',
     edits: [
@@ -32,7 +32,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // It goes on with the chunks it has, though the source has another snapshot by now.
+    // The learner keeps the chunks that it has, although the source has a different snapshot by now.
     name: 'chunks of two snapshots',
     rule: 'PROTOCOL 5',
     edits: [
@@ -46,7 +46,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // What it had asked for when it was killed is taken to be here.
+    // The learner assumes that it has the chunks that it had only requested when it was killed.
     name: 'resumed with what was only asked for',
     rule: 'PROTOCOL 5',
     edits: [
@@ -60,7 +60,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // The state that is rebuilt as a snapshot comes knows no clerk.
+    // The state that is rebuilt from an incoming snapshot has no client sessions.
     name: 'rebuilt without the table',
     rule: 'PROTOCOL 6',
     edits: [

@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.js'
 
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
-/** A hold whose clock leaves out every sleep from now on. */
+/** A held lock whose clock ignores every sleep from now on. */
 const SLEEPLESS = {
   find: 'new Hold(clerk,',
   replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
@@ -10,7 +10,7 @@ const SLEEPLESS = {
 
 export const LOCK_MUTANTS: readonly Mutant[] = [
   {
-    // Who is given the lock writes with the fence of the one before.
+    // The new holder writes with the previous holder's fencing token.
     name: 'grant without a new fence',
     rule: 'PROTOCOL 9',
     edits: [
@@ -41,7 +41,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // The lock is the waiter's, and nobody tells it.
+    // The lock is granted to the waiter, but the waiter is not notified.
     name: 'wake lost',
     rule: 'PROTOCOL 9',
     edits: [
@@ -55,7 +55,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // A holding ends when somebody asks for the lock, not by time.
+    // A held lock does not expire by time, but only when another client requests it.
     name: 'holding without an end',
     rule: 'PROTOCOL 9',
     edits: [
@@ -73,7 +73,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
         find: 'if (!decodeDone(await this.#clerk.submit(renewal, options)))',
         replace: 'if (renewal.length === 0)',
       },
-      // It would confirm itself by its first renewal.
+      // The holder would otherwise confirm the lock with its first renewal.
       {
         file: 'vkv/dist/client/locks/held-lock.js',
         find: 'this.#renewIn(firstMs);',

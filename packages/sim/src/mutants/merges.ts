@@ -31,7 +31,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
-    // By what a process has seen, as by its clock, and not by the log.
+    // Each process drops versions by what it has seen locally, instead of by the log.
     name: 'old versions are dropped by each member on its own',
     rule: 'PROTOCOL 9 merges',
     edits: [

@@ -1,26 +1,27 @@
-// A mutant: one rule of the protocol switched off by a textual patch of the built packages, and the
-// directed story in which that does damage. What catches it proves that the simulator sees the
-// rule. Production code has no switches for this.
+// A mutant disables one rule of the protocol by a textual patch of the built packages, and names a directed scenario in
+// which that does damage. Catching the mutant proves that the simulator checks the rule. Production code has no
+// switches for this.
 
-/** A rule that is switched off. */
+/** A patch that disables one rule of the protocol. */
 export interface Mutant {
   readonly name: string
-  /** The rule that is switched off, as PROTOCOL numbers it. */
+  /** The disabled rule, as PROTOCOL numbers it. */
   readonly rule: string
   readonly edits: readonly Edit[]
-  /** Name of a directed story (stories/mutant-*.ts); it passes on the real code. */
+  /** The name of a directed scenario (stories/mutant-*.ts), which passes on the unpatched code. */
   readonly story: string
   /**
-   * Seeds of the story, from 1 up to this many: they differ in delays. One is enough to catch it.
+   * The scenario runs with seeds from 1 to this number, which differ in their delays. One failing seed catches the
+   * mutant.
    */
   readonly seeds: number
 }
 
-/** One replacement in the built code; its text must be there. */
+/** One replacement in the built code. The text to replace must exist. */
 export interface Edit {
-  /** File below packages/, as built. */
+  /** The path of the built file, relative to packages/. */
   readonly file: string
-  /** Must occur exactly once in the file, else the mutant has rotted and the run fails. */
+  /** Must occur exactly once in the file. Otherwise the mutant is out of date and the run fails. */
   readonly find: string
   readonly replace: string
 }

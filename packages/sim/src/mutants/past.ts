@@ -1,4 +1,4 @@
-// Mutants of the store's memory of what was before.
+// Mutants of the KV store's history of earlier versions.
 import type { Mutant } from './mutant.js'
 
 const STORY = 'past-is-read'

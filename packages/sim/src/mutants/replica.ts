@@ -5,7 +5,7 @@ const CORE = 'replica/dist/core'
 
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
-    // It acknowledges what it appended in the same turn.
+    // The replica acknowledges a record in the turn in which it appends it.
     name: 'ack before durable',
     rule: 'R2',
     edits: [
@@ -52,7 +52,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // It waited for an epoch that never ran.
+    // The read was waiting for an epoch that never ran.
     name: 'read between epochs answered unasked',
     rule: 'PROTOCOL 4',
     edits: [
@@ -66,7 +66,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // The monotonic clock stood still, and says that the lease is young.
+    // The monotonic clock was stopped, so the lease appears to be still valid.
     name: 'lease outlives a sleep',
     rule: 'PROTOCOL 3 guards',
     edits: [
@@ -97,8 +97,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Remembers the last answer to each query that was committed, and gives that instead of
-    // waiting.
+    // The replica remembers the last committed answer to each query, and returns that instead of waiting.
     name: 'last-committed reads',
     rule: 'PROTOCOL 4 (c)',
     edits: [
@@ -186,7 +185,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // It does not tell that it cannot lead, either: to itself it can.
+    // The primary also does not report that it cannot lead, because it believes that it can.
     name: 'primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [
@@ -223,7 +222,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // The newest id is taken back when its caller gives up, and the next request gets it.
+    // The newest request id is taken back when its caller gives up, and the next request reuses it.
     name: 'skipped id reused',
     rule: 'PROTOCOL 6',
     edits: [
@@ -253,8 +252,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // A backup acknowledges a record before its state holds it; who reads meanwhile must not
-    // notice.
+    // A backup acknowledges a record before it has applied it. A read in between must not be able to tell.
     name: 'reads before what is due',
     rule: 'PROTOCOL 4 (b)',
     edits: [
@@ -268,7 +266,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Whatever completes is taken for the newest write that was begun.
+    // Any completion is attributed to the most recently started write.
     name: 'disk completions reordered',
     rule: 'R2',
     edits: [
@@ -294,7 +292,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
-    // Only ends of logs are compared, by who plans and by who ships.
+    // Both the planner and the source compare only the end indexes of logs.
     name: 'LWM-only delta',
     rule: 'D3',
     edits: [

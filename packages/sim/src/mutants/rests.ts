@@ -1,4 +1,4 @@
-// Mutants of groups that rest (PROTOCOL 2).
+// Mutants of quiescent groups (PROTOCOL 2).
 import type { Mutant } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'

@@ -1,4 +1,4 @@
-// Mutants of the log's time while nobody leads (PROTOCOL 6), and of true time (PROTOCOL 3).
+// Mutants of the log's time while there is no primary (PROTOCOL 6), and of true time (PROTOCOL 3).
 import type { Mutant } from './mutant.js'
 
 export const TIME_MUTANTS: readonly Mutant[] = [

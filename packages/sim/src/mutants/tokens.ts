@@ -1,11 +1,11 @@
-// Mutants of tokens (PROTOCOL 10): who goes on serving one that was revoked.
+// Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
 import type { Mutant } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 const CUT_OFF = 'token-is-revoked-behind-those-cut-off'
 const UNHEARD = 'token-is-revoked-and-a-backup-hears-late'
 
-/** Each is one rule of tokens switched off. */
+/** Each mutant disables one rule of access tokens. */
 export const TOKEN_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale reads with a token rest on nothing',

@@ -1,4 +1,4 @@
-// Mutants of transactions (PROTOCOL 6, 9): what makes them one step for everybody.
+// Mutants of the atomicity of transactions (PROTOCOL 6, 9).
 import type { Mutant } from './mutant.js'
 
 const FILE = 'vkv/dist/core/apply-txn.js'

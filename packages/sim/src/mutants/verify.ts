@@ -1,5 +1,5 @@
-// A mutant of the hash that operators compare (I9): where it begins. What it is of, while tables
-// change, is tried on the tables themselves.
+// A mutant of the index at which the state hash that operators compare is taken (I9). The hash's content under
+// concurrent changes is tested on the tables themselves.
 import type { Mutant } from './mutant.js'
 
 const STORY = 'verified-while-written'

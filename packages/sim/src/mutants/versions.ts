@@ -5,7 +5,7 @@ const STORY = 'rolling-upgrade'
 
 export const VERSION_MUTANTS: readonly Mutant[] = [
   {
-    // Members with older programs do not answer, and are not waited for.
+    // Members with older programs do not respond, and the primary does not wait for them.
     name: 'version changes before all have it',
     rule: 'D1',
     edits: [
@@ -19,7 +19,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
-    // A restart applies the whole log by the newest version there is.
+    // A restart replays the whole log with the newest available version.
     name: 'replay by the newest version',
     rule: 'I9',
     edits: [

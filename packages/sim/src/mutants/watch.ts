@@ -1,7 +1,7 @@
-// Mutants of watches: what leaves, what a checkpoint carries, how a watcher goes on.
+// Mutants of watches: which changes are sent, what a checkpoint carries, and how a watcher resumes.
 import type { Mutant } from './mutant.js'
 
-/** Each is one rule of watches switched off. */
+/** Each mutant disables one rule of watches. */
 export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes above the commit index leave',

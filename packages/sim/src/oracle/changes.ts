@@ -1,5 +1,5 @@
-// What watchers should have been told: the committed log, applied once more by a machine that never
-// stops, restarts or is sent anything.
+// Computes the changes that watchers should have received, by applying the committed log to a fresh state machine that
+// never stops, restarts or receives a snapshot.
 import type { BytesPort, Index, LineageEntry, Millis, Writer } from '@coppice/protocol'
 import { formatMeta, ReplicaLoader } from '@coppice/replica'
 import type { Asker, ChangeSink, StateCapture, StateHashing, StateLoader, StateMachine } from '@coppice/replica'
@@ -9,9 +9,9 @@ import { TWO_VERSIONS, versionBelow } from '../hosts/operation-count.js'
 export interface TrueChange {
   readonly index: Index
   readonly stream: number
-  /** One char a byte. */
+  /** One character per byte. */
   readonly topic: string
-  /** Kind and payload. */
+  /** The kind and the payload of the change. */
   readonly what: string
 }
 
@@ -25,7 +25,7 @@ export function changesOf(
   return machine.changes
 }
 
-/** Applies the log to a machine that never stops, restarts or is sent anything. */
+/** Applies the log to a state machine that never stops, restarts or receives a snapshot. */
 export function replay(
   records: readonly Uint8Array[],
   lineage: readonly LineageEntry[],
@@ -48,7 +48,7 @@ export function replay(
   for (const record of records) loader.addRecord(record)
 }
 
-/** The key-value machine; what it tells watchers is kept. */
+/** The key-value state machine, recording the changes that it emits for watchers. */
 class ListeningMachine implements StateMachine {
   readonly changes: TrueChange[] = []
   readonly #machine: KvMachine

@@ -1,6 +1,5 @@
-// What is committed, judged by disks alone: every member of the epoch has it (I8). The committed
-// records form one chain, kept here; every later epoch must contain it (I3), and the ledger reads
-// it once.
+// Determines from the disks alone what is committed: an entry that every member of the epoch has (I8). The committed
+// records form one chain, which is kept here. Every later epoch must contain it (I3), and the ledger reads it once.
 import { epochAt, GENESIS_LINEAGE, readRecordHeader } from '@coppice/protocol'
 import type { BytesPort, ConfigState, Epoch, Index, LineageEntry } from '@coppice/protocol'
 import { claimOf } from '@coppice/replica'
@@ -16,7 +15,7 @@ export class Commits {
   readonly #registers: Registers
   readonly #ledger: Ledger
   readonly #stores: ReadonlyMap<string, ReplicaStore>
-  /** All below is committed and read into the ledger. */
+  /** All entries below this index are committed and have been read into the ledger. */
   chainEnd: Index = 1
   /** Epoch of the last committed entry. */
   chainEpoch: Epoch = 0
@@ -54,8 +53,7 @@ export class Commits {
   }
 
   /**
-   * Epoch `value.epoch` was chosen: every member has entered it durably, and what lies below its
-   * start is committed.
+   * Epoch `value.epoch` was chosen. Every member has entered it durably, and the entries below its start are committed.
    */
   activated(value: ConfigState): void {
     for (const store of this.#storesOf(value)) {
@@ -67,12 +65,13 @@ export class Commits {
     this.committed('the activation', value.epoch, value.start)
   }
 
-  /** Somebody holds that everything below `index` is committed in `epoch`. */
+  /** `who` claims that all entries below `index` are committed in `epoch`. */
   committed(who: string, epoch: Epoch, index: Index): void {
     if (index <= 1 || index <= (this.#tops.get(epoch)?.index ?? 0)) return
     const value = this.#registers.activations.get(epoch)
     if (value === undefined) {
-      // Entered, not active yet: what it knows committed was committed before.
+      // The epoch was entered but is not active yet, so anything that the replica regards as committed was committed
+      // earlier.
       check(index <= this.chainEnd, 'I8', () => `${who}: ${index} committed in epoch ${epoch}, which was never active`)
       return
     }
@@ -91,7 +90,7 @@ export class Commits {
     }
   }
 
-  /** A store entered an epoch: it holds all that was committed before that epoch. */
+  /** A store entered an epoch. It must hold all entries that were committed before that epoch. */
   entered(meta: ReplicaMeta, end: Index): void {
     check(
       end === meta.start,
@@ -119,13 +118,13 @@ export class Commits {
     return index <= this.chainEnd && this.#epochBefore(index) === entryEpoch
   }
 
-  /** What the committed log changed, as a machine of its own finds that applies it once more. */
+  /** The changes of the committed log, computed by applying it to a separate state machine. */
   changes(bytes: BytesPort): readonly TrueChange[] {
     // Runs that start from a restored state have no watchers, and their log cannot be replayed from genesis.
     return this.#isRestored ? [] : changesOf(this.#records, this.#lineage, bytes)
   }
 
-  /** Applies the committed log to another machine. */
+  /** Applies the committed log to another state machine. */
   applyTo(machine: StateMachine, bytes: BytesPort): void {
     replay(this.#records, this.#lineage, machine, bytes)
   }

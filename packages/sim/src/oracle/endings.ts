@@ -1,9 +1,8 @@
-// What ends by the log's time, watched at one machine that has seen every entry: a key ends in the
-// first tick at or after its time and in no other entry, a session with everything bound to it in
-// one entry, and those who watch are told of each once. That tick is not late: no operation finds
-// what was due a tick before it, by the log's time, which stands still while nobody leads. Machines
-// that were loaded from a snapshot are not watched: their state is compared with that of the others
-// (I9).
+// Checks expiry by the log's time, at one state machine that has seen every entry. A key must expire in the first tick
+// at or after its time, and in no other entry. A session must expire in one entry together with everything bound to it,
+// and watchers must be notified of each expiry once. The tick must not be late: no operation may find something that
+// was due one tick earlier by the log's time, which stops while there is no primary. State machines that were loaded
+// from a snapshot are not checked here; their state is compared with that of the others (I9).
 import { MAX_SESSION_KEYS, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '@coppice/vkv/core'
 import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN } from '@coppice/vkv/etcd'
@@ -25,18 +24,18 @@ import {
 } from '@coppice/vkv/internal'
 import { check } from '../kernel/violation.js'
 
-/** Of its tables: what one tick ends at the most. */
+/** The maximum number of expiries that the state machine's tables process in one tick. */
 const ENDS_PER_TICK = 1_000
-/** Of the primary: between two ticks, ms of the log's time. */
+/** The primary's interval between two ticks, in ms of the log's time. */
 const TICK_MS = 10
 
 interface Ending {
   readonly expiry: Millis
-  /** 0: none. */
+  /** The key's session, or 0 if it has none. */
   readonly session: Index
 }
 
-/** One change that the machine told. */
+/** One change that the state machine emitted. */
 export interface Told {
   readonly stream: number
   readonly kind: number
@@ -50,17 +49,14 @@ export class Endings {
   readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
   /** The session of each etcd lease. The workload never uses an ID twice. */
   readonly #leases = new Map<bigint, Index>()
-  /** Nothing is due before. */
+  /** Nothing is due before this time. */
   #dueAt: Millis = Infinity
 
   constructor(bytes: BytesPort) {
     this.#bytes = bytes
   }
 
-  /**
-   * The operation in [start, end) was applied and answered with `reply`, and the machine told these
-   * changes.
-   */
+  /** The operation in [start, end) was applied with the result `reply`, and the state machine emitted these changes. */
   applied(
     index: Index,
     elapsedMs: Millis,
@@ -74,7 +70,7 @@ export class Endings {
     const known = op.parse(b, start, end) === undefined
     const now = Math.floor(elapsedMs)
     this.#findsNothingLate(index, now)
-    // What it ends is a session, or nothing.
+    // An etcd operation ends either a session or nothing.
     const etcd = known && op.etcd.kind === op.kind ? op.etcd : undefined
     const revoked = etcd?.kind === OP_ETCD_REVOKE ? this.#leases.get(etcd.id) : undefined
     const ended = [known && op.kind === OP_END_SESSION ? op.session : (revoked ?? 0)].filter((id) => this.#sessions.has(id))
@@ -116,7 +112,7 @@ export class Endings {
     if (session !== undefined) session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
   }
 
-  /** When the key ends that the operation has written, by what it says; undefined: it stays. */
+  /** The expiry that the operation requests for the key that it wrote, or undefined if the key does not expire. */
   #endingOf(
     topic: string,
     b: Uint8Array,
@@ -132,7 +128,7 @@ export class Endings {
       const { lease } = puts.find(({ key }) => this.#bytes.latin1(key, 0, key.length) === topic)!
       return endingOf(0, this.#leases.get(lease) ?? 0, now, undefined)
     }
-    // A counter that was there ends when it would have ended.
+    // An existing counter keeps its expiry.
     if (op.kind === OP_INCREMENT) return reply[9] === 1 ? before : endingOf(op.ttlMs, 0, now, undefined)
     if ((op.kind !== OP_TXN && op.kind !== OP_TXN_TIMED) || reply[0] !== TXN_DONE) return undefined
     const steps = op.txn.stepsOf(reply[9] === 1 ? 'success' : 'failure')
@@ -149,7 +145,7 @@ export class Endings {
     check(bound <= MAX_SESSION_KEYS, 'endings', () => `entry ${index} binds key ${bound} to the session ${session}`)
   }
 
-  /** The machine was told the log's time, and told these changes. */
+  /** The state machine received a tick with the log's time, and emitted these changes. */
   ticked(index: Index, elapsedMs: Millis, told: readonly Told[]): void {
     const now = Math.floor(elapsedMs)
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
@@ -163,7 +159,7 @@ export class Endings {
     const all = [...this.#keys, ...this.#sessions]
     this.#dueAt = all.reduce((least, [, { expiry }]) => Math.min(least, expiry), Infinity)
     const late = all.filter(([, { expiry }]) => expiry <= lateAt)
-    // One tick has a limit, and leaves the rest to the next.
+    // A tick processes a limited number of expiries, and leaves the rest to the next one.
     check(late.length === 0 || all.length >= ENDS_PER_TICK, 'endings', () => {
       return `entry ${index} at ${now} finds what was due: ${list(late.map(([name, { expiry }]) => `${name} at ${expiry}`))}`
     })
@@ -192,7 +188,7 @@ export class Endings {
   }
 }
 
-/** `before`: of the key, if it had one. */
+/** `before` is the key's previous expiry, if it had one. */
 function endingOf(ttlMs: Millis, session: Index, now: Millis, before: Ending | undefined): Ending | undefined {
   if (ttlMs === KEPT_TTL) return session === 0 ? before : { expiry: before?.expiry ?? Infinity, session }
   if (ttlMs === 0 && session === 0) return undefined

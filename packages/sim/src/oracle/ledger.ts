@@ -1,5 +1,5 @@
-// The exactly-once ledger (I6): which requests were executed in the log that came to be committed,
-// each at most once, none by a clerk after its removal.
+// The exactly-once ledger (I6). It records which requests were executed in the committed log, and checks that each ran
+// at most once and none after its clerk was removed.
 import { Reader, readRecordHeader, readRun, readU32, RECORD_HEADER_BYTES } from '@coppice/protocol'
 import type { BytesPort, Index, TokenChange } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
@@ -12,23 +12,25 @@ interface Request {
 
 export class Ledger {
   readonly #bytes: BytesPort
-  /** Operations that some machine applied at an index, in whatever log it had. */
+  /** The operations that any state machine applied at each index, whether or not that log was committed. */
   readonly #appliedAt = new Map<Index, string | string[]>()
-  /** Committed requests that no machine has applied so far. */
+  /** Committed requests that no state machine has applied yet. */
   readonly #unapplied = new Map<Index, Request>()
   /** Index at which (clerkId, requestId) was executed. */
   readonly #executed = new Map<string, Index>()
   /** How often each operation was executed in the committed log. */
   readonly executions = new Map<string, number>()
   readonly #removedAt = new Map<number, Index>()
-  /** By the names of tokens, which all that is done with them begins with. */
+  /**
+   * The index of each revocation, by the name of the access token. All keys written with a token start with its name.
+   */
   readonly #revokedAt = new Map<string, Index>()
   executedCount = 0
   skips = 0
   touches = 0
   barriers = 0
   ticks = 0
-  /** Changes of the group's version. */
+  /** The number of changes of the group's version. */
   switches = 0
   registrations = 0
 
@@ -48,7 +50,10 @@ export class Ledger {
     this.#executedAt(index, unapplied)
   }
 
-  /** Committed requests that no machine executed: their clerk had sent them before, or was gone. */
+  /**
+   * The number of committed requests that no state machine executed, because they were duplicates or their clerk had
+   * been removed.
+   */
   get repeated(): number {
     return this.#unapplied.size
   }
@@ -91,10 +96,7 @@ export class Ledger {
     }
   }
 
-  /**
-   * Disks may be faster than the application of what they hold: then it is judged when it is
-   * applied.
-   */
+  /** A request can be durable before it is applied. In that case it is checked when it is applied. */
   #committed(index: Index, request: Request): void {
     const { operation } = request
     const applied = this.#appliedAt.get(index)
@@ -123,7 +125,9 @@ export class Ledger {
   }
 }
 
-/** The token that wrote this, by the keys that only its holders write; '': none. */
+/**
+ * The access token that wrote this operation, recognized by keys that only its holders write, or '' if there is none.
+ */
 function tokenOf(operation: string): string {
   return /token-\d+(?=\/[ab])/.exec(operation)?.[0] ?? ''
 }

@@ -1,18 +1,14 @@
-// The log's time against true time (PROTOCOL 6): whoever leads next begins no earlier than its own
-// clock allows, and never later than true time does, measured from the newest entry that it has
-// from the epoch before.
+// Checks the log's time against true time (PROTOCOL 6). Measured from the newest entry that it has of the previous
+// epoch, a new primary must start no earlier than its own clock allows, and never later than true time.
 import type { Epoch, Index, Millis, NodeId, RecordHeader } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 
-/**
- * Records of an epoch that are remembered; those behind the next epoch's start may be the last ones
- * only.
- */
+/** The number of records remembered per epoch. Only the last ones can lie after the next epoch's start. */
 const RECORDS_KEPT = 4_000
-/** Whole milliseconds, at both ends. */
+/** Allows for rounding to whole milliseconds at both ends. */
 const ROUNDING_MS = 2
-/** A primary is heard so often, when messages are lost and late too. */
+/** A backup receives a message from its primary at least this often, even if messages are lost or late. */
 const SILENCE_MS = 400
 
 interface Stamped {
@@ -20,30 +16,28 @@ interface Stamped {
   readonly elapsedMs: Millis
   /** True time. */
   readonly at: Millis
-  /** When the record could leave: nobody else can know its time earlier. */
+  /** The time at which the record could first be sent. No other replica can know its timestamp earlier. */
   readonly closedAt: Millis
 }
 
 export class LogTimes {
   readonly #stampedByEpoch = new Map<Epoch, Stamped[]>()
-  /**
-   * Of each replica: the newest epoch in which it took part, which process of it, and since when.
-   */
+  /** For each replica: the newest epoch in which it took part, its incarnation in that epoch, and since when. */
   readonly #partOf = new Map<NodeId, { readonly incarnation: number; readonly epoch: Epoch; readonly since: Millis }>()
-  /** Of each replica: the newest epoch of which it has entries from that epoch's primary. */
+  /** For each replica: the newest epoch from whose primary it has received entries. */
   readonly #followed = new Map<NodeId, Epoch>()
   #newest: Epoch = 0
-  /** SEAL and ENTER carry the time, which they do not between older programs. */
+  /** Whether SEAL and ENTER carry the log's time. Between older programs they do not. */
   isHandedOn = true
   /**
-   * The monotonic clock of a replica has stood still while its machine slept: from then on nobody
-   * can judge the log's time, which runs on it.
+   * True once a replica's monotonic clock was stopped by a sleep. The log's time runs on that clock, so it cannot be
+   * checked after that.
    */
   stoodStill = false
-  /** New primaries whose own clock had run since the epoch before. */
+  /** The number of new primaries whose own clock had run since the previous epoch. */
   wentOn = 0
 
-  /** A primary closes a record that it stamped with the log's time when it began it. */
+  /** A primary closes a record, which it stamped with the log's time when it opened it. */
   stamped(host: ReplicaHost, { epoch, firstIndex, elapsedMs }: RecordHeader): void {
     const { view, clock } = host
     if (view?.isPrimary !== true || view.meta.epoch !== epoch) return
@@ -78,7 +72,7 @@ export class LogTimes {
     check(counted <= passed * (1 + drift) + ROUNDING_MS, 'time', () => {
       return `${host.id} begins epoch ${epoch} with ${ms(counted)} since the newest entry, which is ${ms(passed)} old`
     })
-    // It has not heard the primary that stamped the entry.
+    // The new primary has received nothing from the primary that stamped the entry.
     if (part?.incarnation !== host.incarnation || part.epoch !== this.#newest || part.since > last.at) return
     if (!this.isHandedOn && (this.#followed.get(host.id) ?? 0) < wrote) return
     this.wentOn++

@@ -39,7 +39,7 @@ export class Logs {
     })
   }
 
-  /** `incarnation` proposes in `epoch`. */
+  /** Records that `incarnation` proposes in `epoch`. */
   proposes(epoch: Epoch, incarnation: string): void {
     const before = this.#proposers.get(epoch)
     if (before === incarnation) return

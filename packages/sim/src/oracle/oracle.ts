@@ -1,6 +1,5 @@
-// Watches everything the cores do and compares it with what is on the disks: the invariants of
-// PROTOCOL 8, at every step. It believes no core about itself; what it knows comes from durable
-// writes, messages and clocks.
+// Observes everything that the cores do and compares it with the disks, to check the invariants of PROTOCOL 8 at every
+// step. The oracle trusts no core's report about itself. It relies only on durable writes, messages and clocks.
 import { readChanges, readRecordHeader, readU32 } from '@coppice/protocol'
 import type {
   Accepted,
@@ -36,7 +35,10 @@ export class Oracle {
   readonly tokens: TokenWitness
   readonly ledger: Ledger
   readonly commits: Commits
-  /** Told of every change that a machine tells, committed or not, by all who apply it in the newest epoch. */
+  /**
+   * Called for every change that a state machine emits, committed or not, by each replica that applies it in the newest
+   * epoch.
+   */
   onChange: ((told: Told) => void) | undefined
   /** Set by the cluster. */
   replicas: readonly ReplicaHost[] = []
@@ -46,14 +48,14 @@ export class Oracle {
   readonly #bytes: BytesPort
   readonly #versionOfAnswer = new Map<string, Index>()
   readonly #repliedTo = new Map<number, number>()
-  /** By epoch: where its drained primary ended it, by an answer that did not wait for its disk. */
+  /** For each epoch, the end index that its drained primary reported without waiting for its disk. */
   readonly #drainedAt = new Map<Epoch, Index>()
   drains = 0
   undoneDrains = 0
   hashComparisons = 0
-  /** Replicas said so often that nothing happens in their group. */
+  /** The number of times that replicas reported their group as quiescent. */
   rests = 0
-  /** Replies to requests that had been replied to before. */
+  /** The number of replies to requests that had already been answered. */
   repeatedReplies = 0
 
   constructor(bytes: BytesPort, now: () => Millis) {
@@ -90,13 +92,13 @@ export class Oracle {
     )
     if (meta.epoch <= before) return
     this.#durableEpoch.set(meta.storeId, meta.epoch)
-    // A store that forgot and entered a new epoch has been brought up to it.
+    // A store that lost data and then entered a new epoch has been brought up to date.
     store.destroyed = store.destroyed && this.replicas.every((r) => r.store !== store)
     this.logs.entered(meta.id, meta.epoch, meta.checkpointId, meta.start)
     this.commits.entered(meta, store.end)
   }
 
-  /** A machine applied an operation. */
+  /** A state machine applied an operation. */
   applied(index: Index, operation: string): void {
     this.ledger.applied(index, operation)
   }
@@ -106,13 +108,13 @@ export class Oracle {
     if (epoch >= this.registers.epoch) this.onChange?.(told)
   }
 
-  /** A machine answered a query: equal answers may depend on less, so the least version is kept. */
+  /** A state machine answered a query. Equal answers may depend on different versions, so the lowest one is kept. */
   answered(answer: string, version: Index): void {
     const known = this.#versionOfAnswer.get(answer)
     if (known === undefined || version < known) this.#versionOfAnswer.set(answer, version)
   }
 
-  // ---- what is said
+  // ---- messages
   /** A replica begins to write a record. */
   proposed(host: ReplicaHost, write: { readonly firstIndex: Index; readonly bytes: Uint8Array }): void {
     this.times.stamped(host, readRecordHeader(write.bytes))
@@ -148,10 +150,10 @@ export class Oracle {
         break
       case 'sealReply':
         if (!message.ok) break
-        // PROTOCOL 2.3: the mark may follow the answer of the one incarnation that proposes in an
-        // epoch, if all it proposed is committed.
+        // PROTOCOL 2.3: the only incarnation that proposes in an epoch may reply before its seal is durable, if
+        // everything that it proposed is committed.
         if (store.meta.sealedFor < message.epoch) this.#drains(host, message)
-        // ENTER may have cut the log in the same commit; what was sealed was there.
+        // ENTER may have truncated the log in the same commit, but the sealed entries must have existed.
         check(
           message.nextIndex <= store.highestEnd,
           'I2',
@@ -181,13 +183,13 @@ export class Oracle {
     this.#drainedAt.set(ownEpoch, nextIndex)
   }
 
-  /** A primary that was told to drain admits again. */
+  /** A primary that was asked to drain admits writes again. */
   drainUndone(node: NodeId, epoch: Epoch): void {
     this.undoneDrains++
     check(!this.#drainedAt.has(epoch), 'drain', () => `${node} admits again in epoch ${epoch}, in which it was drained`)
   }
 
-  /** A replica answers a clerk: nothing uncommitted leaves it (I7). */
+  /** A replica replies to a clerk. The reply must not depend on anything uncommitted (I7). */
   replied(host: ReplicaHost, message: Message): void {
     if (message.kind === 'replies') {
       this.#exposes(host, message.epoch, message.minIndex)
@@ -209,14 +211,17 @@ export class Oracle {
     })
   }
 
-  /** A watcher hears of committed changes alone, and of how far that goes. */
+  /** A watcher may receive only committed changes, and only committed progress. */
   #tells(host: ReplicaHost, message: ChangesMessage): void {
     this.#exposes(host, message.epoch, message.next)
     const { buffer, start, end } = message.changes
     for (const { index } of readChanges(buffer, start, end)) this.#exposes(host, message.epoch, index + 1)
   }
 
-  /** What the machine said each answer depends on must be committed, whatever the message says. */
+  /**
+   * The version on which each answer depends, as the state machine reported it, must be committed regardless of what
+   * the message claims.
+   */
   #read(host: ReplicaHost, message: ReadRepliesMessage): void {
     this.#exposes(host, message.epoch, message.minIndex)
     const { buffer, start, end } = message.replies
@@ -250,8 +255,8 @@ export class Oracle {
     if (commit !== this.#seenCommit.get(host.id)) {
       this.#seenCommit.set(host.id, commit)
       check(commit <= view.nextIndex, 'I7', () => `${host.id} knows ${commit} committed, has ${view.nextIndex}`)
-      // A learner knows of commits in an epoch that it is not in; what is on the chain is
-      // committed, whoever says so.
+      // A learner knows of commits in an epoch that it does not belong to. Anything on the chain is committed,
+      // whichever replica reports it.
       if (!this.commits.isCommitted(commit, view.epochAt(commit - 1)))
         this.commits.committed(host.id, view.meta.epoch, commit)
     }
@@ -265,18 +270,15 @@ export class Oracle {
   /** I4: no live lease for an epoch older than the chosen one. */
   #lease(host: ReplicaHost): void {
     const { view } = host
-    // Where no clock tells of a sleep nobody can know that a lease is over: reads must not rest on
-    // leases there.
+    // If no clock reveals a sleep, a replica cannot know that its lease has expired. Reads must not rely on leases on
+    // such hosts.
     if (view === undefined || view.meta.epoch >= this.registers.epoch || host.clock.deceived) return
     check(!view.leaseValid(host.clock.now()), 'I4', () => {
       return `${host.id} holds a lease for epoch ${view.meta.epoch}; chosen is ${this.registers.epoch}`
     })
   }
 
-  /**
-   * I9: equal logs make equal states. Replicas that are at one (epoch, index) now or were before
-   * are compared.
-   */
+  /** I9: equal logs produce equal states. Compares the replicas that are, or have been, at the same (epoch, index). */
   compareHashes(): void {
     for (const host of this.replicas) {
       const { view } = host

@@ -1,6 +1,6 @@
-// What the config service has really chosen, judged by the acceptors' disks alone: a value is
-// chosen once a majority of the config servers it names made it durable in one ballot. Agreement of
-// the register while its voters change (P1–P3, P6), and the chain of epochs (I1).
+// Determines from the acceptors' disks alone what the config service has chosen. A value is chosen once a majority of
+// the config servers that it names has made it durable in one ballot. Checks agreement on the register while its voters
+// change (P1–P3, P6), and the chain of epochs (I1).
 import type { Accepted, Ballot, ConfigState, Epoch, NodeId, StoreId } from '@coppice/protocol'
 import { compareBallots } from '@coppice/configsvc'
 import { check } from '../kernel/violation.js'
@@ -24,7 +24,7 @@ export class Registers {
   readonly #heldByStore = new Map<StoreId, number>()
   /** Newest chosen value. */
   newest: ConfigState | undefined
-  /** Chosen values with other config servers than the one before. */
+  /** The number of chosen values whose config servers differ from those of the previous value. */
   changes = 0
   /** First chosen value of each epoch that became active. */
   readonly activations = new Map<Epoch, ConfigState>()
@@ -39,9 +39,7 @@ export class Registers {
     this.#prevByAttempt.set(`${epoch}/${checkpointId}`, prev)
   }
 
-  /**
-   * A config server takes this value for chosen: it must be, by the disks of those that may vote.
-   */
+  /** A config server regards this value as chosen. The disks of the voters must confirm that. */
   learned(id: NodeId, value: ConfigState): void {
     const { version } = value
     check(this.#chosenByVersion.get(version)?.value === this.#textOf(value), 'P1', () => {
@@ -76,9 +74,7 @@ export class Registers {
     return this.#chosen(ballot, version, value, text)
   }
 
-  /**
-   * P2: what a ballot is seen to propose first follows everything that was chosen in a lower one.
-   */
+  /** P2: the first proposal seen in a ballot must follow everything that was chosen in a lower ballot. */
   #begins(ballot: Ballot, version: number, text: string): void {
     const name = `${ballot.round}/${ballot.node}`
     if (this.#begun.has(name)) return
@@ -96,7 +92,7 @@ export class Registers {
     }
   }
 
-  /** Values are shared between simulated machines: each is turned into text once. */
+  /** Values are shared between simulated hosts, so each one is serialized only once. */
   #textOf(value: ConfigState): string {
     let text = this.#texts.get(value)
     if (text === undefined) {
@@ -132,8 +128,8 @@ export class Registers {
   }
 
   /**
-   * P6: one server more or less at a time, so that majorities meet; a new one holds what is chosen,
-   * under an id nobody had.
+   * P6: servers are added or removed one at a time, so that majorities intersect. A new server must hold the chosen
+   * value, and have an id that was never used.
    */
   #changed(old: ConfigState, value: ConfigState): void {
     const has = (s: ConfigState, store: StoreId): boolean => s.configServers.some((c) => c.storeId === store)

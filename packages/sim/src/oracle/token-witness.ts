@@ -1,39 +1,42 @@
-// What servers accept of tokens (I11): nothing that reaches them after a revoke has returned, whoever
-// they are and whatever they know. And nobody is refused whose token is good.
+// Checks how servers treat access tokens (I11). No server may accept a request that reaches it after the token's
+// revocation has returned, whatever its role and knowledge. No request with a valid token may be rejected.
 import { readU32, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ConnectionId, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 
-/** What a secret is worth; `open` while its owner cannot know. */
+/** The validity of a secret. It is `open` while its owner cannot know. */
 export type Worth = 'open' | 'good' | 'over'
 
-/** A round of pings that began before a revoke returned may allow what leaves so much later, ms. */
+/**
+ * A round of pings that started before a revocation returned may authorize a reply that is sent up to this many ms
+ * later.
+ */
 const ROUND_MS = 300
 
 interface Secret {
   worth: Worth
-  /** Since when. */
+  /** The time since which this validity applies. */
   at: Millis
 }
 
 export class TokenWitness {
   readonly #now: () => Millis
   readonly #secretByHash = new Map<string, Secret>()
-  /** By connection and request: what the secret was worth when it came first. */
+  /** For each connection and request, the validity of the secret when the request first arrived. */
   readonly #worthThen = new Map<string, Worth>()
-  /** What was asked with a token that was over, and was refused. */
+  /** The number of requests that were rejected because their token was revoked. */
   refusals = 0
 
   constructor(now: () => Millis) {
     this.#now = now
   }
 
-  /** The owner of a secret has heard what it is worth, or has begun to change that. */
+  /** The owner of a secret has learned its validity, or has started to change it. */
   is(hash: string, worth: Worth): void {
     this.#secretByHash.set(hash, { worth, at: this.#now() })
   }
 
-  /** A server is given a message of whoever shows this secret. */
+  /** A server receives a message from a client that presents this secret. */
   heard(connection: ConnectionId, hash: string, message: Message): void {
     const worth = this.#secretByHash.get(hash)?.worth ?? 'open'
     for (const name of namesIn(message)) {
@@ -42,7 +45,7 @@ export class TokenWitness {
     }
   }
 
-  /** It answers, or tells something. */
+  /** A server sends a reply or a notification to that client. */
   said(server: NodeId, connection: ConnectionId, hash: string, message: Message): void {
     const secret = this.#secretByHash.get(hash)
     if (secret === undefined || saysNothing(message)) return
@@ -62,7 +65,7 @@ export class TokenWitness {
   }
 }
 
-/** What a request, or its answer, is about: the same words for both. */
+/** Names the subjects of a request or a reply. A request and its reply get the same names. */
 function namesIn(m: Message): string[] {
   switch (m.kind) {
     case 'requests':
@@ -70,7 +73,7 @@ function namesIn(m: Message): string[] {
       return range(`request ${m.clerkId}/`, m.firstRequestId, m.count)
     case 'skip':
       return range(`request ${m.clerkId}/`, m.from, m.to - m.from + 1)
-    // One name for the frame, by which it is answered in parts.
+    // The whole frame has one name, because it may be answered in parts.
     case 'reads':
     case 'readReplies':
       return [`reads ${m.firstReadId}`]
@@ -97,12 +100,12 @@ function isDenial(m: Message): boolean {
   return m.kind === 'denied' || ((m.kind === 'refused' || m.kind === 'watchEnd') && m.reason === 'denied')
 }
 
-/** Of what a good token does not allow: one question, or one operation of several. */
+/** Recognizes the denial of something that a valid token does not allow: one query, or one operation among several. */
 function isRight(m: Message): boolean {
   return m.kind === 'denied' ? m.why === 'scope' || m.why === 'prefix' : m.kind === 'refused' && m.expected > 0
 }
 
-/** Neither a yes nor a no: whoever hears it asks again. */
+/** Recognizes a reply that neither accepts nor rejects, after which the client asks again. */
 function saysNothing(m: Message): boolean {
   switch (m.kind) {
     case 'refused':

@@ -1,6 +1,6 @@
-// Whether what clients were answered is what one machine would have answered that does everything in
-// the order of the committed log. That order is given, so no search is needed: each command stands at
-// its index, and each query sees the state behind some entry.
+// Checks that clients received the answers of a single state machine that executes everything in the order of the
+// committed log. That order is known, so no search is needed: each command has its index, and each query sees the state
+// after some entry.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import { Writer as Output } from '@coppice/protocol'
 import type { ChangeSink, StateMachine, TimerRun } from '@coppice/replica'
@@ -8,20 +8,20 @@ import { check } from '../kernel/violation.js'
 import { OpenQueries } from './open-queries.js'
 import type { RecordedCall } from './recorded-clerk.js'
 
-/** A committed command, and what the machine answers there. */
+/** A committed command, and the state machine's answer at its index. */
 interface Executed {
   readonly index: Index
   readonly answer: string
 }
 
-/** The answers to one query: from each index on, until the next. */
+/** The answers to one query. Each is valid from its index until the next one. */
 type Answers = (readonly [from: Index, answer: string])[]
 
-/** Of timers that go on alone: one that is due again and again would never end. */
+/** Limits the timers that run after the end of the log, because a recurring timer would never stop. */
 const MAX_TICKS = 1_000
 const NOBODY: ChangeSink = { change: () => undefined }
 
-/** What the committed log says, told by a machine that applies it once more. */
+/** The expected results, computed by applying the committed log to a fresh state machine. */
 export class Truth {
   readonly executed = new Map<string, Executed[]>()
   readonly #open: OpenQueries
@@ -30,10 +30,10 @@ export class Truth {
   readonly #bytes: BytesPort
   readonly #onEntry: (index: Index) => void
   readonly #out = new Output()
-  /** Where the log ends, and its time there. */
+  /** The end of the log, and the log's time there. */
   #end: { readonly index: Index; readonly elapsedMs: Millis } = { index: 0, elapsedMs: 0 }
 
-  /** `onEntry`: called when the machine has applied an entry. */
+  /** `onEntry` is called after the state machine has applied an entry. */
   constructor(
     machine: StateMachine,
     calls: readonly RecordedCall[],
@@ -47,7 +47,7 @@ export class Truth {
     this.#look(0)
   }
 
-  /** The machine to which the log is applied. */
+  /** The state machine to which the log is applied. */
   get listening(): StateMachine {
     const own = {
       apply: (
@@ -78,8 +78,8 @@ export class Truth {
   }
 
   /**
-   * Lets the timers go on alone behind the end of the log, for so long; time jumps from each to the next. `told`
-   * hears what each has done, and how long behind the end.
+   * Runs the timers for `ms` after the end of the log, with time jumping from each timer to the next. `told` receives
+   * each timer's run, and how long after the end it happened.
    */
   goOn(ms: Millis, told: (afterMs: Millis, run: TimerRun) => void): void {
     const { elapsedMs } = this.#end
@@ -93,7 +93,7 @@ export class Truth {
     }
   }
 
-  /** The first index from `from` on behind which the query has the answer that it got. */
+  /** The first index, from `from` on, after which the query has the answer that it received. */
   whereAnswered(query: RecordedCall, from: Index): Index | undefined {
     const { answer } = query
     const answers = this.#answers.get(query) ?? []
@@ -104,7 +104,7 @@ export class Truth {
   }
 
   #look(index: Index): void {
-    /** Of this state. */
+    /** The answers in the current state. */
     const known = new Map<string, string>()
     this.#open.look((query) => {
       const answer = known.get(query.asked) ?? this.#ask(query.asked)
@@ -130,14 +130,14 @@ export class Truth {
   }
 }
 
-/** Throws a Violation that names the first call whose answer is wrong. `words`: says what a call was. */
+/** Throws a Violation that names the first call with a wrong answer. `words` describes a call. */
 export function judge(calls: readonly RecordedCall[], truth: Truth, words: (call: RecordedCall) => string): void {
   const moments = calls.flatMap((call) => [
     { at: call.begun, call, isEnd: false },
     ...(call.answer === undefined ? [] : [{ at: call.ended, call, isEnd: true }]),
   ])
   moments.sort((a, b) => a.at - b.at)
-  /** Everything that had ended lies at or below this index. */
+  /** All calls that had completed lie at or below this index. */
   let floor = 0
   const above = new Map<RecordedCall, Index>()
   const places = new Map<RecordedCall, Index>()
@@ -149,7 +149,7 @@ export function judge(calls: readonly RecordedCall[], truth: Truth, words: (call
       floor = Math.max(floor, place)
     }
   }
-  // What began after a call had ended comes after it in the log.
+  // A call that started after another one completed must follow it in the log.
   let next = Infinity
   for (const { call, isEnd } of moments.reverse()) {
     if (isEnd) {
@@ -179,7 +179,7 @@ function checkTimes(call: RecordedCall, truth: Truth, words: (call: RecordedCall
   check(times <= (call.never ? 0 : 1), 'I6', () => `${words(call)} was done ${times} times`)
 }
 
-/** The machine with some of its methods replaced. */
+/** Returns the state machine with some of its methods replaced. */
 export function overlaid(machine: StateMachine, own: Partial<StateMachine>): StateMachine {
   return new Proxy(machine, {
     get(target, name) {

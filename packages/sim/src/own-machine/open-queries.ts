@@ -1,22 +1,22 @@
-// Which queries may have seen the state behind the newest entry of the log: all commands that were answered before
-// they began are in it, and none that began after they were answered. So each query is looked at behind a few
-// entries, not behind all.
+// Tracks the queries that may have seen the state after the newest log entry. For such a query, the log contains all
+// commands that completed before it started, and none that started after it completed. Each query is therefore
+// evaluated after a few entries instead of after all of them.
 import type { RecordedCall } from './recorded-clerk.js'
 
 export class OpenQueries {
-  /** Of those that were answered, in the order of their beginnings. */
+  /** The answered queries, in order of their start. */
   readonly #queries: readonly RecordedCall[]
-  /** Of those that were answered, in the order of their ends. */
+  /** The answered commands, in order of their completion. */
   readonly #commands: readonly RecordedCall[]
   readonly #begun = new Map<string, number>()
   readonly #done = new Set<string>()
   readonly #open = new Set<RecordedCall>()
   #nextQuery = 0
   #nextCommand = 0
-  /** The latest beginning among all that is done. */
+  /** The latest start among the commands that have been applied. */
   #latest = -1
 
-  /** `calls`: in the order of their beginnings. */
+  /** `calls` must be in order of their start. */
   constructor(calls: readonly RecordedCall[]) {
     const answered = calls.filter(({ answer }) => answer !== undefined)
     this.#queries = answered.filter(({ kind }) => kind === 'query')
@@ -32,7 +32,10 @@ export class OpenQueries {
     this.#openMore()
   }
 
-  /** `isFound`: whether a query has its answer. One that has none yet is looked at to the end: it saw the future. */
+  /**
+   * `isFound` returns whether a query's answer has been matched. An unmatched query is evaluated until the end of the
+   * log, in case it saw a future state.
+   */
   look(isFound: (query: RecordedCall) => boolean): void {
     for (const query of this.#open) if (isFound(query) && query.ended < this.#latest) this.#open.delete(query)
   }

@@ -1,19 +1,19 @@
-// What the clients of a run called, and what they were answered: the bytes, in the order in which it
-// all began and ended.
+// Records the calls of a run's clients and their answers as bytes, with the order in which the calls started and
+// completed.
 import type { CallOptions, ClerkLike, ReadOptions } from '@coppice/clerk/core'
 import { CoppiceError, type BytesPort } from '@coppice/protocol'
 
 export interface RecordedCall {
   readonly kind: 'command' | 'query'
-  /** One char a byte, as all bytes here. */
+  /** One character per byte, like all bytes in this file. */
   readonly asked: string
   readonly client: string
-  /** Place in the order of all beginnings and ends. */
+  /** The position in the order of all starts and completions. */
   readonly begun: number
   ended: number
-  /** undefined: none came. */
+  /** Undefined if no answer arrived. */
   answer: string | undefined
-  /** It did not and will not happen. */
+  /** True if the call did not take effect and never will. */
   never: boolean
 }
 
@@ -22,7 +22,7 @@ export class Record {
   readonly #told: (call: RecordedCall) => void
   #order = 0
 
-  /** `told` hears of each call when it begins, and again when it is answered. */
+  /** `told` is called for each call when it starts, and again when it is answered. */
   constructor(told: (call: RecordedCall) => void) {
     this.#told = told
   }

@@ -1,10 +1,10 @@
-// Stories of calls: lost replies, repeated requests, sessions that expire (PROTOCOL 6).
+// Scenarios about calls: lost replies, repeated requests and expiring client sessions (PROTOCOL 6).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
 export const CALL_STORIES: readonly Story[] = [
-  // Nobody calls for longer than the clerks' TTL; the next calls must say so and not run twice.
+  // No client calls for longer than the clerks' ttl. The next calls must report the expiry, and must not run twice.
   story(
     'sessions-expire',
     (c) => {
@@ -12,7 +12,7 @@ export const CALL_STORIES: readonly Story[] = [
     },
     { params: { ...NEW_GROUP_PARAMS, clerkTtlMs: 2_000 } },
   ),
-  // Replies are lost again and again, so clerks repeat what was executed.
+  // Replies are lost repeatedly, so clerks resend requests that were already executed.
   story('replies-lost', (c, n) => {
     for (let time = START_MS; time < 8_500; time += 40) c.kernel.at(time, () => n.inject('resetLink'))
   }),

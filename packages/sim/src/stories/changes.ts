@@ -1,5 +1,5 @@
-// Stories of reconfigurations: moved by an operator, with their controller killed at each step, and
-// overtaken by each other.
+// Scenarios about reconfigurations that an operator requests, whose controller is killed at each step, or that overtake
+// each other.
 import { at, backupOf, cutOff, moveAway, START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
@@ -21,7 +21,7 @@ const leaderDies = STAGES.map((stage) =>
   }),
 )
 
-/** A server learns; in the middle of that a machine dies, and comes back a while later. */
+/** A host dies while a server is learning, and returns a while later. */
 const learningDies = (name: string, which: 'source' | 'learner'): Story =>
   story(
     name,
@@ -43,7 +43,7 @@ const learningDies = (name: string, which: 'source' | 'learner'): Story =>
 export const CHANGE_STORIES: readonly Story[] = [
   learningDies('source-of-a-learner-dies', 'source'),
   learningDies('learner-dies', 'learner'),
-  // One member is left, and a spare copies its state; the others come back then, or in the middle of it.
+  // One member is left, and a spare copies its state. The other members return during or after the copy.
   story(
     'spare-copies-the-last-member',
     (c) => {
@@ -59,7 +59,7 @@ export const CHANGE_STORIES: readonly Story[] = [
   ),
   at('operator-moves-the-group', (c) => moveAway(c), { spares: 2 }),
   ...leaderDies,
-  // Members are sealed, then every config server dies: whoever leads next must carry on by itself.
+  // The members are sealed, and then every config server dies. The next leader must complete the change automatically.
   story('sealed-and-then-no-leader', (c, n) => {
     let done = false
     c.onEvent = (_node, name) => {
@@ -81,10 +81,10 @@ export const CHANGE_STORIES: readonly Story[] = [
     },
     { fifo: false, acrossRestarts: true, spares: 2 },
   ),
-  // Found by seed 90: an attempt entered one member and was given up, for another lost its disk;
-  // the primary, cut off, heard nothing of it. The one that entered can acknowledge nothing in the
-  // epoch that runs; that is a reason for a new epoch, not against it, for with it the group can go
-  // on.
+  // Found by seed 90. An attempt made one member enter a new epoch, and was abandoned because another member lost its
+  // disk. The primary was partitioned and learned nothing of this. The member that entered can acknowledge nothing in
+  // the running epoch. That is a reason to start a new epoch, not to avoid one, because the group can continue with
+  // that member.
   story(
     'half-entered-attempt-and-a-lost-disk',
     (c) => {
@@ -105,10 +105,9 @@ export const CHANGE_STORIES: readonly Story[] = [
     },
     { spares: 0 },
   ),
-  // Found by seed 2736: an attempt told the primary, which had written more than anybody else, to
-  // cut its log, and its leader died; the cut became durable late, after the next leader had heard
-  // of the longer log, who took it for a loss. With a disk gone elsewhere the group needs that
-  // member.
+  // Found by seed 2736. An attempt asked the primary, whose log was the longest, to truncate it, and then the attempt's
+  // leader died. The truncation became durable only after the next leader had seen the longer log, so that leader took
+  // it for data loss. Since a disk is lost elsewhere, the group needs this member.
   story(
     'ordered-cut-outlives-its-leader',
     (c) => {
@@ -126,7 +125,7 @@ export const CHANGE_STORIES: readonly Story[] = [
         if (primary === undefined || near === undefined || gone === undefined) return
         c.network.block(primary.id, near.id)
         gone.wipe()
-        // Too late with its answer to SEAL to be the source, and later still with the cut.
+        // The primary's reply to SEAL is too late for it to be the source, and its truncation is later still.
         c.kernel.after(400, () => (primary.disk.hanging = true))
         c.kernel.after(5_000, () => primary.disk.release())
         c.kernel.after(6_000, () => c.network.healAll())

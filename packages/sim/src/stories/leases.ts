@@ -1,12 +1,11 @@
-// Stories of members that hold a lease while the rest of the cluster goes on (PROTOCOL 3, L1–L4; 4,
-// ping).
+// Scenarios in which a member holds a lease while the rest of the cluster moves on (PROTOCOL 3, L1–L4; 4, ping).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { at, backupOf, cutOff, START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
 export const LEASE_STORIES: readonly Story[] = [
-  // A backup keeps a lease and cannot be told of the next epoch; the leader dies and its successor
-  // must wait for that lease.
+  // A backup keeps a lease and cannot be notified of the next epoch. The leader dies, and its successor must wait for
+  // that lease.
   at('leaseholder-cut-off-while-leaders-change', (c, n) => {
     const backup = backupOf(c)
     if (backup === undefined) return
@@ -18,8 +17,8 @@ export const LEASE_STORIES: readonly Story[] = [
     n.crash(c.leader)
     c.kernel.after(4_000, () => c.network.healAll())
   }),
-  // The old leader sees only one member any more, and nobody tells it that it leads no longer (its
-  // own clock would, much later).
+  // The old leader reaches only one member, and does not learn that it was deposed. Its own clock would reveal that
+  // only much later.
   at(
     'leaseholder-served-by-a-deposed-leader',
     (c) => {
@@ -31,8 +30,8 @@ export const LEASE_STORIES: readonly Story[] = [
     },
     { election: { heartbeatMs: 100, stepDownMs: 6_000, timeoutMs: 700 } },
   ),
-  // A new leader is elected within a lease, and an operator at once wants a change that the
-  // leaseholder cannot hear of.
+  // A new leader is elected within one lease period, and an operator immediately requests a change of which the
+  // leaseholder cannot be notified.
   at(
     'leaseholder-cut-off-while-an-operator-moves-on',
     (c) => {
@@ -53,8 +52,7 @@ export const LEASE_STORIES: readonly Story[] = [
       diskMs: 0.3,
     },
   ),
-  // A member is given up; while its successor epoch is being chosen, very slowly, it comes back and
-  // asks for a lease.
+  // A member is dropped. While the next epoch is very slowly being chosen, the member returns and requests a lease.
   story('leaseholder-returns-while-the-activation-hangs', (c) => {
     const hang = (hanging: boolean): void => {
       for (const config of c.configs) {
@@ -75,8 +73,8 @@ export const LEASE_STORIES: readonly Story[] = [
       if (backup !== undefined) cutOff(c, [backup.id])
     })
   }),
-  // Two members enter an epoch whose leader dies; they see only each other and the clients, while
-  // the rest goes on without them.
+  // Two members enter an epoch whose leader dies. They reach only each other and the clients, while the rest continues
+  // without them.
   story(
     'island-in-an-epoch-that-never-ran',
     (c) => {

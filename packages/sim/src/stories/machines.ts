@@ -1,4 +1,4 @@
-// Stories of machines that die, stop, are cut off or lose their disks, one or all at once.
+// Scenarios in which hosts die, pause, are partitioned or lose their disks, one at a time or all at once.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { at, backupOf, onceThat, story } from './tell.js'
 import type { Story } from './tell.js'
@@ -30,8 +30,8 @@ export const MACHINE_STORIES: readonly Story[] = [
   at('primary-is-cut-off', (_c, n) => n.inject('isolatePrimary')),
   at('leader-is-cut-off', (_c, n) => n.inject('isolateLeader')),
   at('primary-disk-hangs', (_c, n) => n.inject('hangPrimaryDisk')),
-  // A disk is lost and its machine returns under its old name: it is a stranger, not a member that
-  // lags.
+  // A disk is lost and its host returns under its old name. It must be treated as a new replica, not as a lagging
+  // member.
   at('wiped-store-returns', (c) => {
     const backup = backupOf(c)
     backup?.wipe()
@@ -42,13 +42,13 @@ export const MACHINE_STORIES: readonly Story[] = [
     primary?.wipe()
     c.kernel.after(300, () => primary?.start())
   }),
-  // Back before anybody missed it: it may not propose again in its epoch.
+  // The primary returns before its failure is detected. It must not propose again in its epoch.
   at('primary-restarts-fast', (c) => {
     const { primary } = c
     primary?.crash()
     c.kernel.after(5, () => primary?.start())
   }),
-  // A backup falls behind a truncated log and comes back: only a full checkpoint helps.
+  // A backup falls behind the compacted log and returns. Only a full checkpoint can bring it up to date.
   at(
     'absent-for-a-long-time',
     (c) => {
@@ -58,8 +58,7 @@ export const MACHINE_STORIES: readonly Story[] = [
     },
     { snapshotEveryBytes: 1_500, minLogBytesKept: 0, healMs: 10_000, spares: 0 },
   ),
-  // A disk is put back from an old copy, under its old storeId, and then it is the only one that
-  // answers.
+  // A disk is restored from an old copy with its old storeId, and is then the only one that responds.
   story(
     'store-restored-from-an-old-copy',
     (c) => {

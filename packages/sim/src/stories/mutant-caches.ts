@@ -1,5 +1,4 @@
-// Directed stories about the client cache (PROTOCOL 9): what is answered from memory is what a read
-// would answer.
+// Directed scenarios about the client cache (PROTOCOL 9). An answer from the cache must equal what a read would return.
 import { type Cache, Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
@@ -10,7 +9,7 @@ const KEY = 'q'
 const LEASE_MS = 500
 
 export const CACHE_STORIES: readonly Story[] = [
-  // One client has a key in its memory, another writes it.
+  // One client has cached a key, and another one writes it.
   scripted('cached-key-is-written', async (s) => {
     const { cache } = await cached(s)
     for (let i = 0; i < 3; i++) {
@@ -19,8 +18,7 @@ export const CACHE_STORIES: readonly Story[] = [
       await read(s, cache, 1_000)
     }
   }),
-  // A client that has a key in its memory is cut off from everybody. A writer waits for its lease
-  // and writes.
+  // A client that has cached a key is partitioned from everyone. A writer waits for its lease to expire, and writes.
   scripted('cache-is-cut-off', async (s) => {
     const { client, cache } = await cached(s)
     s.cut(client.host.id, s.c.names)
@@ -32,8 +30,7 @@ export const CACHE_STORIES: readonly Story[] = [
     s.join(client.host.id, s.c.names)
     await read(s, cache, 3_000)
   }),
-  // The machine of a client sleeps, and hears of nobody when it wakes: its monotonic clock says
-  // that the key was read just now.
+  // A client's host sleeps, and receives nothing when it wakes. By its monotonic clock, the key was read a moment ago.
   scripted('cache-sleeps-while-its-key-is-written', async (s) => {
     const { client, cache } = await cached(s)
     s.cut(client.host.id, s.c.names)
@@ -47,7 +44,7 @@ export const CACHE_STORIES: readonly Story[] = [
   }),
 ]
 
-/** A client with KEY in its memory. */
+/** Creates a client that has cached KEY. */
 async function cached(s: Script): Promise<{ client: Scripted; cache: Cache }> {
   const client = s.client('cached')
   await write(s, client)
@@ -69,6 +66,6 @@ async function read(s: Script, cache: Cache, withinMs: number): Promise<void> {
   try {
     s.w.tasks.history.end(call, 'ok', (await cache.get(KEY, { timeout: withinMs })) ?? null)
   } catch {
-    // It has no answer, and so no wrong one.
+    // A failed read has no answer, so it cannot have a wrong one.
   }
 }

@@ -1,12 +1,11 @@
-// Directed stories about the store's clients: connections that are closed in the middle of things,
-// and updates of one key.
+// Directed scenarios about the KV store's clients: connections that are closed during calls, and updates of one key.
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
-/** Far longer than a story. */
+/** Far longer than a scenario. */
 const TTL_MS = 3_600_000
 const LOCK = 'left'
 
@@ -29,7 +28,7 @@ export const CLIENT_STORIES: readonly Story[] = [
     await closing
     await checkFree(next)
   }),
-  // Its request is on its way when the connection is closed, at any moment of that.
+  // The connection is closed at various moments while its lock request is in flight.
   scripted('connection-closes-while-it-asks-for-a-lock', async (s) => {
     const next = open(s, 'next')
     for (let ms = 0; ms < 5; ms += 0.25) {
@@ -49,7 +48,7 @@ export const CLIENT_STORIES: readonly Story[] = [
     const sum = await dbs[0]!.kv.get('sum')
     check(sum === String(updates.length), 'I6', () => `${updates.length} updates were done, and the sum is ${sum}`)
   }),
-  // One session is open, and another is asked for before the farewell, in it or behind it.
+  // One session is open, and another is requested before, during or after the graceful close.
   scripted('connection-closes-with-a-session', async (s) => {
     const next = open(s, 'next')
     for (let ms = 0; ms < 8; ms += 0.5) {

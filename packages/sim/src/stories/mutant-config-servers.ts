@@ -1,4 +1,4 @@
-// Directed stories about the config servers themselves while they change (PROTOCOL 1 P3, P6).
+// Directed scenarios about changes of the config servers themselves (PROTOCOL 1 P3, P6).
 import type { ConfigHost } from '../hosts/config-host.js'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
@@ -19,9 +19,9 @@ function followers(s: Script): ConfigHost[] {
 const count = (s: Script): number => s.c.oracle.registers.newest!.configServers.length
 
 export const CONFIG_SERVER_STORIES: readonly Story[] = [
-  // Of four servers the leader adds a fifth, which nobody else hears of, and is cut off with it.
-  // The next leader is asked at once to remove the first one, before a majority has its recommit;
-  // then the fourth server meets the two that were cut off.
+  // The leader of four servers adds a fifth, which no other server learns of, and is partitioned together with it. The
+  // next leader is immediately asked to remove the first one, before a majority has its recommit. Then the fourth
+  // server is reconnected with the two partitioned ones.
   scripted(
     'next-leader-changes-servers-at-once',
     async (s) => {
@@ -56,8 +56,8 @@ export const CONFIG_SERVER_STORIES: readonly Story[] = [
     },
     { configServers: 4, healMs: 16_000 },
   ),
-  // A value is chosen by the leader and one other; that one loses its disk and comes back under its
-  // name, and only the third, which has not heard of the value, is there to elect a leader with.
+  // The leader and one other server choose a value. That server loses its disk and returns under its name. It can elect
+  // a leader only together with the third server, which has not seen the value.
   scripted(
     'lost-store-is-asked-for-its-vote',
     async (s) => {
@@ -92,7 +92,7 @@ export const CONFIG_SERVER_STORIES: readonly Story[] = [
     },
     { healMs: 10_000 },
   ),
-  // A new server hears the leader's rounds, but the values come late.
+  // A new server receives the leader's heartbeat rounds, but the values arrive late.
   scripted(
     'values-reach-the-new-server-late',
     async (s) => {
@@ -105,8 +105,8 @@ export const CONFIG_SERVER_STORIES: readonly Story[] = [
     },
     { healMs: 10_000 },
   ),
-  // Two servers join one after the other, and neither is among the other's peers. The second never hears that anything
-  // was chosen, the first is down meanwhile. Then these two are the only majority.
+  // Two servers join one after the other, and neither is among the other's peers. The second one never learns that
+  // anything was chosen, and the first one is down meanwhile. Then these two form the only majority.
   scripted(
     'new-servers-must-find-each-other',
     async (s) => {

@@ -1,4 +1,4 @@
-// Directed story about numbers that several processes add to, while members come back.
+// A directed scenario in which several processes increment numbers while members restart.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'

@@ -1,4 +1,4 @@
-// Directed stories about disks that are ill: the group knows it, and helps itself.
+// Directed scenarios about full and slow disks, which the group must detect and handle automatically.
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { FREE_BYTES } from '../hosts/replica-host.js'
@@ -16,8 +16,8 @@ function ended(call: Promise<unknown>): Promise<string> {
 }
 
 export const DISK_STORIES: readonly Story[] = [
-  // The disk of the primary runs full, and nobody is there to take its place: one with room leads,
-  // and writes go on.
+  // The primary's disk fills up, and there is no spare. A member with free space becomes the primary, and writes
+  // continue.
   scripted('disk-of-the-primary-runs-full', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 2)
@@ -26,13 +26,13 @@ export const DISK_STORIES: readonly Story[] = [
     const led = await s.until(() => s.running(2) && s.members[0] !== full, 3_000)
     check(led, 'disk', () => `${full!.id} leads with a full disk, and no write is taken`)
     await writer.puts('x', 2)
-    // It is a member as before: it has what was written, and nothing better is there.
+    // The full replica stays a member, because it has all data and there is no better candidate.
     check(s.members.includes(full!), 'disk', () => `${full!.id} is left out without need`)
     await s.sleep(500)
     check(s.c.oracle.registers.newest!.epoch === 2, 'disk', () => 'the lead went on and on')
   }),
-  // All disks run full, and nobody can help: what needs room is refused at once and by name, what
-  // needs none is taken, and all is well again by itself.
+  // All disks fill up, so no replica can help. Writes that need space are rejected at once with a specific error, other
+  // writes are accepted, and the group recovers automatically.
   scripted('disks-of-all-run-full', async (s) => {
     const client = s.client('writer')
     const { kv } = new Db(client.clerk, { text: s.c.text })
@@ -44,7 +44,7 @@ export const DISK_STORIES: readonly Story[] = [
     const refused = await Promise.all([1, 2, 3].map((n) => kv.put('x', `new ${n}`).catch(codeOf)))
     check(refused.join() === 'NO_SPACE,NO_SPACE,NO_SPACE', 'disk', () => `puts end with ${refused.join()}`)
     check(s.c.kernel.now - began < 500, 'disk', () => 'whoever is refused waits for it')
-    // One frame, of which a part is taken.
+    // One frame, of which only some operations are accepted.
     const mixed = await Promise.all([kv.delete('x'), kv.put('y', 'new').catch(codeOf), kv.delete('z')].map(ended))
     check(mixed.join() === 'done,NO_SPACE,done', 'disk', () => `deletes among puts end with ${mixed.join()}`)
     check((await kv.get('y')) === 'old', 'disk', () => 'what was refused was written all the same')
@@ -53,8 +53,8 @@ export const DISK_STORIES: readonly Story[] = [
     await s.sleep(1_000)
     await client.puts('x', 2)
   }),
-  // The disk of a member runs full, and there is no spare: the group goes on without, before the
-  // member ends, and takes it back when it has room.
+  // A member's disk fills up, and there is no spare. The group continues without it before the member exits, and takes
+  // it back when it has free space.
   scripted('disk-of-a-backup-runs-full', async (s) => {
     const writer = s.client('writer')
     const full = s.members[2]!
@@ -66,8 +66,7 @@ export const DISK_STORIES: readonly Story[] = [
     const back = await s.until(() => s.running(3) && s.members.includes(full), 3_000)
     check(back, 'disk', () => `${full.id} has room again, and is not taken back`)
   }),
-  // Every write waits for the slowest disk: a spare takes the place of its member, and the group
-  // rests then.
+  // Every write waits for the slowest disk. A spare replaces that member, and then the group makes no further change.
   scripted(
     'disk-of-a-member-is-slow',
     async (s) => {
@@ -81,7 +80,7 @@ export const DISK_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 30_000 },
   ),
-  // A member has little room left, and a spare has plenty: it takes the place before anything is refused.
+  // A member has little free space, and a spare has plenty. The spare replaces it before any write is rejected.
   scripted(
     'disk-runs-full-beside-a-spare',
     async (s) => {
@@ -93,7 +92,7 @@ export const DISK_STORIES: readonly Story[] = [
     },
     { spares: 1 },
   ),
-  // It is time to rest while the core waits for its disk, to be replaced by another.
+  // The group is due to become quiescent while the core waits for its disk in order to be reloaded.
   scripted(
     'slow-disk-cuts-the-tail-of-an-old-primary',
     async (s) => {

@@ -1,12 +1,12 @@
-// Directed stories about the drain of a planned change (PROTOCOL 2): what a drained primary may not
-// do, and what ends a drain.
+// Directed scenarios about the drain of a planned change (PROTOCOL 2): what a drained primary must not do, and what
+// ends a drain.
 import type { Message } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
-/** Writes all the time until told to stop, several at once; every put must succeed. */
+/** Writes continuously, several puts at a time, until it is stopped. Every put must succeed. */
 function writeOn(client: Scripted): () => Promise<void> {
   let stopped = false
   const loop = async (): Promise<void> => {
@@ -20,8 +20,8 @@ function writeOn(client: Scripted): () => Promise<void> {
 }
 
 export const DRAIN_STORIES: readonly Story[] = [
-  // Hand-overs under load: the drained primary's answer is all that is waited for, nothing is
-  // shipped, and no lease is waited for.
+  // Handovers under load. Each waits only for the drained primary's reply: nothing is transferred, and no lease is
+  // waited for.
   scripted('handed-over-under-load', async (s) => {
     const stops = [1, 2, 3].map((i) => writeOn(s.client(`writer${i}`)))
     s.hear((from, to, { kind }) => {
@@ -42,8 +42,8 @@ export const DRAIN_STORIES: readonly Story[] = [
       check((writePauseMs ?? 0) < 100, 'drain', () => `the hand-over to epoch ${epoch} took ${writePauseMs} ms`)
     }
   }),
-  // The drained primary is sealed, its backups hear of that late, and a clerk that knows nothing of
-  // all that writes to it again.
+  // The drained primary is sealed, its backups learn of that late, and a clerk that is unaware of all this writes to it
+  // again.
   scripted('drained-and-sealed-and-asked-again', async (s) => {
     const [primary, target, other] = s.members
     const ignorant = s.client('ignorant')
@@ -55,17 +55,16 @@ export const DRAIN_STORIES: readonly Story[] = [
     check(other!.store.meta.sealedFor === 1, 'story', () => 'a backup has heard of the new epoch')
     await s.sleep(290)
     await ignorant.put('y', 120)
-    // Nobody remembers what the backups have not heard.
+    // After this crash, no server remembers what the backups did not receive.
     s.crash(primary!)
     primary!.start()
-    // The one answer is enough for the next epoch to begin where it ends.
+    // This one reply is enough for the next epoch to start where the old one ends.
     found()
     await s.until(() => s.running(2))
     await ignorant.puts('y', 2)
   }),
-  // The drained primary answers, falls before its seal is on its disk, and comes back before
-  // anybody hears of the next epoch. What was on its way to the disk when it fell may be there all
-  // the same: again, until it is not.
+  // The drained primary replies, crashes before its seal is durable, and returns before any replica learns of the next
+  // epoch. A write in flight at the crash may have become durable anyway, so the scenario repeats until it has not.
   scripted('drained-and-restarted-and-asked-again', async (s) => {
     const ignorant = s.client('ignorant')
     let forgot = false

@@ -1,5 +1,5 @@
-// Directed stories about what ends by the log's time: keys with a ttl, sessions, idempotency keys
-// (PROTOCOL 6, expiry by log position).
+// Directed scenarios about expiry by the log's time: keys with a ttl, sessions and idempotency keys (PROTOCOL 6, expiry
+// by log position).
 import { MAX_SESSION_KEYS } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { FIRST_TXN_PARTS } from '@coppice/vkv/internal'
@@ -8,10 +8,7 @@ import { refusalOf, scripted } from './mutant-kit.js'
 import type { Script, Scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
-/**
- * Between two ticks, ms of the primary's clock; and what a rounded millisecond and the network's
- * way of looking add.
- */
+/** The interval between two ticks in ms of the primary's clock, and the slack for rounding and for network delays. */
 const TICK_MS = 10
 const ROUNDING_MS = 3
 
@@ -23,8 +20,8 @@ function connect(s: Script, client: Scripted): Db {
 const ONCE = { idempotencyKey: 'order 7' }
 
 /**
- * The process that writes dies with its answer, which others get that repeat the write, whatever
- * was written between them.
+ * The writing process dies when it gets its reply. Other processes that repeat the write must get the same reply,
+ * whatever was written in between.
  */
 async function repeated(s: Script, write: (db: Db) => Promise<string>): Promise<void> {
   const first = s.client('first')
@@ -44,7 +41,7 @@ async function repeated(s: Script, write: (db: Db) => Promise<string>): Promise<
   check(answers.size === 1, 'endings', () => `the order is paid and answered with ${[...answers].join(' and ')}`)
 }
 
-/** What `call` sends meets a record that was begun long before, and waits for a disk. */
+/** Makes the request of `call` land in a record that was opened long before and is waiting for a disk. */
 async function besideOldRecord<T>(s: Script, call: () => Promise<T>): Promise<T> {
   const [primary, backup] = s.members
   const writer = s.client('writer')
@@ -66,7 +63,7 @@ async function besideOldRecord<T>(s: Script, call: () => Promise<T>): Promise<T>
   return third
 }
 
-/** A client whose next call is a single entry. */
+/** Creates a client that is already registered, so its next call is a single entry. */
 async function registered(s: Script, name: string): Promise<{ db: Db; client: Scripted }> {
   const client = s.client(name)
   await client.puts('x', 1)
@@ -79,7 +76,7 @@ async function inOldRecord(s: Script, putLasting: (db: Db) => Promise<void>): Pr
   await s.until(() => s.w.endings.expired === 1)
 }
 
-/** The holder stands still, and another waits for its lock. */
+/** The holder is paused, and another client waits for its lock. */
 async function lastsAsBelieved(s: Script, lock: HeldLock, holder: Scripted): Promise<void> {
   holder.host.pause(3_000)
   await connect(s, s.client('next')).lock('l', { timeout: 5_000 })
@@ -87,8 +84,8 @@ async function lastsAsBelieved(s: Script, lock: HeldLock, holder: Scripted): Pro
 }
 
 export const ENDING_STORIES: readonly Story[] = [
-  // Keys end in one tick at every member, not before their time and at most a tick after it; one
-  // that was written again stays.
+  // Keys expire in the same tick at every member, never early and at most one tick late. A key that was rewritten
+  // stays.
   scripted('keys-end-in-their-tick', async (s) => {
     const db = connect(s, s.client('writer'))
     const { drift } = s.c.plan.params
@@ -107,14 +104,13 @@ export const ENDING_STORIES: readonly Story[] = [
       check((await db.kv.get(`stays/${i}`)) === 'w', 'endings', () => `stays/${i} has ended`)
     }
   }),
-  // A put with a ttl arrives when the record has been open for longer than that ttl; so does a
-  // transaction that makes one.
+  // A put with a ttl arrives when the record has been open for longer than that ttl. The next scenario does the same
+  // with a transaction.
   scripted('ttl-in-a-record-begun-earlier', (s) => inOldRecord(s, (db) => s.w.endings.put(db, 't/1', 60, 5_000))),
   scripted('ttl-of-a-transaction-in-a-record-begun-earlier', (s) =>
     inOldRecord(s, (db) => s.w.endings.putByTxn(db, 't/1', 60, 5_000)),
   ),
-  // The primary stands still past a key's end, and what it was sent meanwhile comes before its
-  // timer.
+  // The primary is paused past a key's expiry, and the requests that arrived meanwhile are processed before its timer.
   scripted('primary-stands-still-past-a-ttl', async (s) => {
     const writer = s.client('writer')
     const db = connect(s, writer)
@@ -125,13 +121,13 @@ export const ENDING_STORIES: readonly Story[] = [
       await s.until(() => s.w.endings.expired === 2 * i)
     }
   }),
-  // The log's time goes on while the primary's machine sleeps, and the next epoch begins with it: what is due by then
-  // ends before anything else happens, though the last tick was a moment ago.
+  // The log's time advances while the primary's host sleeps, and the next epoch starts with that time. Keys that are
+  // due by then must expire before anything else happens, although the last tick was a moment ago.
   scripted('primary-sleeps-past-a-ttl-and-leads-on', async (s) => {
     const writer = s.client('writer')
     const db = connect(s, writer)
     const [primary, , last] = s.members
-    // One every 8 ms, also when the primary falls asleep.
+    // One key expires every 8 ms, including at the moment when the primary's host is suspended.
     const lasting = Array.from({ length: 150 }, (_, i) => s.w.endings.put(db, `t/${i}`, 800 + 8 * i, 5_000))
     await Promise.all(lasting)
     const heard = s.hear((_from, to, { kind }) => {
@@ -145,8 +141,8 @@ export const ENDING_STORIES: readonly Story[] = [
     await waiting
     await s.until(() => s.w.endings.expired === lasting.length)
   }),
-  // A session lives for many times its ttl, over the death of the primary, and ends with its keys
-  // when its process dies.
+  // A session lasts many times its ttl, survives the death of the primary, and expires with its keys when its process
+  // dies.
   scripted(
     'session-outlives-its-ttl-and-a-primary',
     async (s) => {
@@ -164,7 +160,7 @@ export const ENDING_STORIES: readonly Story[] = [
       check(session.valid && (await other.kv.get('e/1')) === 'v', 'endings', () => 'the session did not live on')
       owner.host.crash()
       await s.until(() => s.w.endings.ended === 1)
-      // It is committed by then.
+      // The expiry is committed by then.
       await s.sleep(20)
       const left = await other.kv.getMany(['e/1', 'e/2'])
       check(
@@ -175,8 +171,8 @@ export const ENDING_STORIES: readonly Story[] = [
     },
     { healMs: 12_000 },
   ),
-  // A keep-alive arrives, its answer comes late, and no further one arrives: the session's time
-  // counts from when it was sent.
+  // A keep-alive arrives, its reply is late, and no further keep-alive arrives. The client must count the ttl from when
+  // it sent the request.
   scripted(
     'answer-of-a-keep-alive-comes-late',
     async (s) => {
@@ -198,7 +194,7 @@ export const ENDING_STORIES: readonly Story[] = [
     },
     { healMs: 9_000 },
   ),
-  // The process that wrote under an idempotency key dies with its answer; others write the same.
+  // The process that wrote under an idempotency key dies when it gets its reply, and other processes repeat the write.
   scripted('repeated-under-its-idempotency-key', (s) =>
     repeated(s, async (db) => `${(await db.kv.put('order', 'paid', ONCE)).version}`),
   ),
@@ -208,8 +204,8 @@ export const ENDING_STORIES: readonly Story[] = [
       return JSON.stringify([version, results])
     }),
   ),
-  // Transactions give keys a ttl, in either branch, and bind some to a session: these end with it,
-  // and no key is bound to it afterwards.
+  // Transactions give keys a ttl in either branch, and bind some to a session. Those keys expire with the session, and
+  // no key can be bound to it afterwards.
   scripted('keys-of-transactions-end', async (s) => {
     const owner = s.client('owner')
     const db = connect(s, owner)
@@ -229,8 +225,7 @@ export const ENDING_STORIES: readonly Story[] = [
     check(refused === 'SESSION_ENDED', 'endings', () => `a key was bound to a session that has ended: ${refused}`)
     check((await db.kv.get('other')) === undefined, 'endings', () => 'a transaction that was refused has written')
   }),
-  // A session takes as many keys as it may have, the last of them in one transaction with one too
-  // many.
+  // A session gets the maximum number of keys. The last transaction binds one key too many.
   scripted('session-filled-by-transactions', async (s) => {
     const owner = s.client('owner')
     const db = connect(s, owner)
@@ -261,7 +256,7 @@ export const ENDING_STORIES: readonly Story[] = [
     await besideOldRecord(s, () => lock.extend())
     await lastsAsBelieved(s, lock, client)
   }),
-  // The cache is told how long the key has left, and goes by nothing else: it stands still meanwhile.
+  // The cache is sent the key's remaining ttl and must rely on that alone, because it is paused meanwhile.
   scripted('key-that-ends-is-cached-in-a-record-begun-earlier', async (s) => {
     const { db, client } = await registered(s, 'reader')
     const cache = db.cached({ lease: 10_000 })

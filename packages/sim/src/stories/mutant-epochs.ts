@@ -1,4 +1,4 @@
-// Directed stories about checkpoints: what an ENTER may change, who may be a source, where two logs
+// Directed scenarios about checkpoints: what an ENTER may change, which replica may be a source, and where two logs
 // agree (PROTOCOL 2.1, 2.3, 2.4, 5 D).
 import { NEW_GROUP_PARAMS, type Message } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
@@ -9,8 +9,8 @@ import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 /**
- * The disk as it is now, to be put back later: a machine restored from an old image. The oracle
- * trusts it no more.
+ * Saves the disk and returns a function that restores it, like a host restored from an old image. The oracle then no
+ * longer trusts that disk.
  */
 function imageOf(s: Script, host: ReplicaHost): () => void {
   const { meta, records, snapshot } = host.store
@@ -28,8 +28,8 @@ function imageOf(s: Script, host: ReplicaHost): () => void {
 }
 
 export const EPOCH_STORIES: readonly Story[] = [
-  // Both backups have acknowledged an operation and not heard of its commit when the ENTER of their
-  // epoch comes once more.
+  // Both backups have acknowledged an operation, but not learned of its commit, when the ENTER of their epoch arrives
+  // again.
   scripted('enter-comes-again', async (s) => {
     const client = s.client('writer')
     await client.puts('x', 2)
@@ -53,8 +53,8 @@ export const EPOCH_STORIES: readonly Story[] = [
     s.crash(s.members[0]!, leader)
     await s.until(() => s.c.oracle.registers.epoch > 2)
   }),
-  // The log of the primary ends with an operation that nobody else has; the next epoch writes
-  // another one in its place and no more.
+  // The primary's log ends with an operation that no other replica has. The next epoch writes a different one at that
+  // index, and nothing more.
   scripted('old-primary-returns-with-a-tail-of-its-own', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')
@@ -74,8 +74,8 @@ export const EPOCH_STORIES: readonly Story[] = [
     await s.until(() => s.c.oracle.registers.epoch > 2 && s.running(3))
     await other.puts('y', 2)
   }),
-  // One target enters, the others are not told; then the controller dies. The next one must take
-  // another number.
+  // One target enters the epoch, the others are not notified, and then the controller dies. The next controller must
+  // use another epoch number.
   scripted('controller-dies-between-two-enters', async (s) => {
     const client = s.client('writer')
     await client.puts('x', 2)
@@ -88,8 +88,8 @@ export const EPOCH_STORIES: readonly Story[] = [
     await s.until(() => s.c.oracle.registers.epoch > 1)
     await client.puts('x', 2)
   }),
-  // A member comes back from an old image of its disk, in the epoch before; the others have just
-  // been restarted and answer SEAL late.
+  // A member returns from an old image of its disk, in the previous epoch. The others have just restarted, and reply to
+  // SEAL late.
   scripted(
     'member-comes-back-from-an-old-image',
     async (s) => {
@@ -111,13 +111,13 @@ export const EPOCH_STORIES: readonly Story[] = [
       let sealing = false
       s.c.onEvent = (_node, name, fields) => (sealing ||= name === 'attemptStep' && fields['step'] === 'seal')
       await s.until(() => sealing)
-      // Longer than members of the next epoch are waited for.
+      // Longer than the controller waits for the members of the next epoch.
       await s.sleep(1.3 * NEW_GROUP_PARAMS.failMs)
       found()
       await s.until(() => s.c.oracle.registers.epoch > 2)
       await client.puts('x', 2)
     },
-    // One member is enough, so that it need not wait for others who know how long nobody was there.
+    // One member is enough, so that it need not wait for others that know how long the outage lasted.
     { params: { ...NEW_GROUP_PARAMS, minReplicas: 1 }, spares: 1, healMs: 12_000 },
   ),
 ]

@@ -1,4 +1,4 @@
-// A directed story for the etcd operations: the clients keep working while members crash and return from snapshots.
+// A directed scenario for the etcd operations: the clients keep working while members crash and return from snapshots.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'

@@ -1,6 +1,6 @@
-// What directed stories are written with: a script that waits for moments of the simulated cluster,
-// loses chosen messages, and speaks to chosen replicas. A story is told in order, as one async
-// function in simulated time; every delay in it is a protocol's, not a guess.
+// The toolkit for directed scenarios: a script that waits for states of the simulated cluster, drops chosen messages,
+// and sends requests to chosen replicas. A scenario is one sequential async function in simulated time. Every delay in
+// it comes from the protocol, and none is a guess.
 import type { Clerk } from '@coppice/clerk/core'
 import { CoppiceError, NEW_GROUP_PARAMS, readU32 } from '@coppice/protocol'
 import type { Epoch, Message, NodeId } from '@coppice/protocol'
@@ -19,7 +19,7 @@ import { opsOf } from '../workload/questions.js'
 import type { Workload } from '../workload/workload.js'
 import type { Story } from './stories.js'
 
-/** A cluster on which nothing happens but what the story does. */
+/** A plan in which nothing happens except what the scenario does. */
 export const QUIET: Partial<Plan> = {
   clients: 0,
   configServers: 3,
@@ -46,10 +46,7 @@ export const QUIET: Partial<Plan> = {
 
 type Sent = (from: NodeId, to: NodeId, message: Message) => boolean
 
-/**
- * Tells `body` once the first epoch runs at all its members; it must come to its end before
- * everything heals.
- */
+/** Runs `body` once the first epoch is running at all its members. It must finish before the planned healing. */
 export function scripted(name: string, body: (s: Script) => Promise<void>, plan: Partial<Plan> = {}): Story {
   const play = (c: Cluster, _n: Nemesis, w: Workload): void => {
     const script = new Script(c, w)
@@ -58,7 +55,7 @@ export function scripted(name: string, body: (s: Script) => Promise<void>, plan:
   return { name, plan: { ...QUIET, ...plan }, play }
 }
 
-/** How it fails; undefined: it does not. */
+/** Returns the way in which `work` fails, or undefined if it succeeds. */
 export async function refusalOf(work: Promise<unknown>): Promise<string | undefined> {
   try {
     await work
@@ -115,7 +112,7 @@ export class Script {
     return this.#host.sleep(ms)
   }
 
-  /** Looks every half millisecond, at most `withinMs`; answers whether it came true. */
+  /** Polls `condition` every half millisecond for at most `withinMs`, and returns whether it became true. */
   async until(condition: () => boolean, withinMs = Infinity): Promise<boolean> {
     for (let waited = 0; !condition(); waited += 0.5) {
       if (waited >= withinMs) return false
@@ -124,7 +121,9 @@ export class Script {
     return true
   }
 
-  /** Epoch `epoch` or a later one runs: chosen, activated at its members, its primary proposes. */
+  /**
+   * Whether `epoch` or a later one is running: it is chosen, its members have activated it, and its primary proposes.
+   */
   running(epoch: Epoch): boolean {
     const chosen = this.c.oracle.registers.newest
     if (chosen === undefined || chosen.epoch < epoch || this.c.primary === undefined) return false
@@ -143,7 +142,7 @@ export class Script {
   }
 
   /**
-   * Loses every server-to-server message that `isLost` says, until everything heals or the returned
+   * Drops every message between servers for which `isLost` returns true, until the healing or until the returned
    * function is called.
    */
   lose(isLost: Sent): () => void {
@@ -153,17 +152,17 @@ export class Script {
       if (at >= 0) this.#lost.splice(at, 1)
     }
   }
-  /** Messages of these kinds are lost, whoever sends them. */
+  /** Drops all messages of these kinds, from any sender. */
   loseKinds(...kinds: Message['kind'][]): () => void {
     return this.lose((_from, _to, message) => kinds.includes(message.kind))
   }
-  /** Sees every message as it is sent, lost or not. */
+  /** Passes every message to `listen` when it is sent, even if it is lost. */
   hear(listen: (from: NodeId, to: NodeId, message: Message) => void): () => void {
     this.#heard.push(listen)
     return () => this.#heard.splice(this.#heard.indexOf(listen), 1)
   }
 
-  /** Cuts `id` off from `others`, both ways. */
+  /** Partitions `id` from `others` in both directions. */
   cut(id: NodeId, others: readonly NodeId[]): void {
     for (const other of others) {
       if (other === id) continue
@@ -178,15 +177,15 @@ export class Script {
     }
   }
 
-  /** Crashes hosts that come back only when everything heals, or when the story starts them. */
+  /** Crashes hosts. They return only at the healing, or when the scenario starts them. */
   crash(...hosts: readonly { crash(): void }[]): void {
     for (const host of hosts) host.crash()
   }
 
   /**
-   * Another config server is elected at once, while the leader still leads: one that hears nothing
-   * of it stands, and the third, whose vote it needs, has just been restarted and knows of no
-   * leader. `atOnce` runs in the moment before it is elected.
+   * Elects another config server at once, while the old leader still leads. A server that is partitioned from the
+   * leader becomes a candidate, and the third one, whose vote it needs, has just restarted and knows of no leader.
+   * `atOnce` runs immediately before the election succeeds.
    */
   async coup(atOnce: (newLeader: ConfigHost) => void): Promise<ConfigHost> {
     const old = this.leader
@@ -213,7 +212,7 @@ export class Script {
     return new Scripted(this, host, clerk, new Calls(clerk, name, this.w.tasks.history, this.c.bytes))
   }
 
-  /** Asks one replica, whatever it is, and records what it says in the history. */
+  /** Creates a reader that queries one replica, whatever its role, and records the answers in the history. */
   reader(replica: ReplicaHost): Reader {
     return new Reader(this.c, this.w, replica)
   }
@@ -242,7 +241,7 @@ export class Scripted {
     return this.calls.put(key, value, value, timeoutMs)
   }
 
-  /** Puts that must succeed, one after the other. */
+  /** Makes `count` sequential puts, which must succeed. */
   async puts(key: string, count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
       const ending = await this.put(key)
@@ -271,7 +270,7 @@ export class Reader {
     this.#link.close()
   }
 
-  /** The value, null for none; undefined: no answer, or a refusal. */
+  /** Returns the value, null if the key is absent, or undefined if the read was rejected or not answered. */
   read(key: string, withinMs: number): Promise<string | null | undefined> {
     const { bytes } = this.#c
     const name = new Uint8Array(key.length)

@@ -1,4 +1,4 @@
-// Directed stories about servers that learn before they become members (PROTOCOL 2.2).
+// Directed scenarios about servers that learn the state before they become members (PROTOCOL 2.2).
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
@@ -6,8 +6,8 @@ import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 export const LEARN_STORIES: readonly Story[] = [
-  // Who ships to a spare dies before the first byte has left: the spare joins all the same, though
-  // the dead one never returns.
+  // A spare's source dies before it has sent the first byte. The spare must join anyway, although the source never
+  // returns.
   scripted(
     'source-of-a-learner-dies',
     async (s) => {
@@ -28,8 +28,8 @@ export const LEARN_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 9_000 },
   ),
-  // The log before a snapshot is gone everywhere: the spare gets that, and knows every clerk as the
-  // others do.
+  // The log before a snapshot is compacted everywhere. The spare gets the snapshot, and must know every client session
+  // as the others do.
   scripted(
     'spare-learns-a-snapshot',
     async (s) => {
@@ -45,8 +45,7 @@ export const LEARN_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 9_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // A spare is killed when it has all of a snapshot but the last chunk: it goes on with what it
-  // has.
+  // A spare is killed when it has all of a snapshot except the last chunk. It resumes with the chunks that it has.
   scripted(
     'killed-learner-goes-on',
     async (s) => {
@@ -59,7 +58,7 @@ export const LEARN_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 30_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // The same, but until it is back all members have another snapshot: it begins anew.
+  // The same, but all members have a newer snapshot when the spare returns, so it starts over.
   scripted(
     'killed-learner-finds-another-snapshot',
     async (s) => {
@@ -75,8 +74,8 @@ export const LEARN_STORIES: readonly Story[] = [
     },
     { spares: 1, healMs: 60_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // One member has cut its log, another has all of it. The first ships half its snapshot and dies:
-  // the log of the other makes the spare a member, on the state that it had before.
+  // One member has compacted its log, and another has all of it. The first sends half its snapshot and dies. The spare
+  // then becomes a member by applying the other's log to the state that it had before.
   scripted(
     'snapshot-ends-halfway',
     async (s) => {
@@ -85,7 +84,7 @@ export const LEARN_STORIES: readonly Story[] = [
       while (cut().length === 0) await client.puts('x', 1)
       const [first] = cut()
       const whole = s.members.filter((r) => r !== first && r.view!.base === 1)
-      // All three at once: nothing to tell in this seed.
+      // All three members compacted at once, so this seed has nothing to test.
       if (whole.length < 2) return
       s.c.requestReconfiguration([...whole, first!])
       await s.until(() => s.members.at(-1) === first && s.running(2), 4_000)
@@ -104,8 +103,8 @@ export const LEARN_STORIES: readonly Story[] = [
 ]
 
 /**
- * A spare is to join and is killed when its disk has all of a snapshot but the last chunk, which is
- * lost until `release` is called.
+ * Starts to add a spare, and kills it when its disk has all of a snapshot except the last chunk. That chunk is dropped
+ * until `release` is called.
  */
 async function killHalfway(s: Script): Promise<{ spare: ReplicaHost; release: () => void }> {
   const client = s.client('writer')

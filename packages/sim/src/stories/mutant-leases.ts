@@ -1,12 +1,12 @@
-// Directed stories about who may hold a lease while leaders and epochs change (PROTOCOL 1 P4, 2.6,
-// 3 L2, L4).
+// Directed scenarios about which members may hold a lease while leaders and epochs change (PROTOCOL 1 P4, 2.6, 3 L2,
+// L4).
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 export const LEASE_STORIES: readonly Story[] = [
-  // A member is cut off with a lease in hand, and an operator asks at once for an epoch without it:
-  // its lease is waited for.
+  // A member that holds a lease is partitioned, and an operator immediately requests an epoch without it. The change
+  // must wait for the lease.
   scripted('member-is-cut-off-and-left-out', async (s) => {
     const [primary, backup, holder] = s.members
     await s.sleep(800)
@@ -15,8 +15,8 @@ export const LEASE_STORIES: readonly Story[] = [
     s.c.requestReconfiguration([primary!, backup!])
     await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
   }),
-  // A member stands still with a lease in hand, and a proxy refuses in its place: the next epoch begins at
-  // once, and waits for that lease all the same.
+  // A member that holds a lease is paused, and a proxy refuses connections in its place. The change to the next epoch
+  // starts at once, but must still wait for that lease.
   scripted(
     'holder-seems-to-have-ended',
     async (s) => {
@@ -29,7 +29,7 @@ export const LEASE_STORIES: readonly Story[] = [
     },
     { endsHeard: true },
   ),
-  // A primary is killed, and its port refuses: nobody waits for T_fail.
+  // A primary is killed and its port refuses connections, so the failover does not wait for T_fail.
   scripted(
     'primary-is-killed-and-its-port-refuses',
     async (s) => {
@@ -40,8 +40,8 @@ export const LEASE_STORIES: readonly Story[] = [
     },
     { endsHeard: true },
   ),
-  // A leader is deposed within moments and does not know it; one member reaches nobody else and
-  // goes on asking it for leases.
+  // A leader is quickly deposed without knowing it. One member reaches no other config server, and keeps asking it for
+  // leases.
   scripted('deposed-leader-is-asked-for-leases', async (s) => {
     const old = s.leader
     const lonely = s.members[2]!
@@ -58,8 +58,8 @@ export const LEASE_STORIES: readonly Story[] = [
     await s.until(() => s.c.oracle.registers.epoch > 1)
     await s.sleep(200)
   }),
-  // The machine of a member sleeps with a lease in hand, and an epoch begins without it. Its
-  // monotonic clock has not moved when it wakes.
+  // The host of a member that holds a lease sleeps, and an epoch starts without it. Its monotonic clock has not
+  // advanced when it wakes.
   scripted('member-sleeps-and-is-left-out', async (s) => {
     const [primary, backup, holder] = s.members
     await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
@@ -69,8 +69,8 @@ export const LEASE_STORIES: readonly Story[] = [
     await s.until(() => !holder!.paused, 3_000)
     await s.sleep(50)
   }),
-  // A new leader is elected within moments and asked at once for an epoch without a member that
-  // just got a lease from the old one.
+  // A new leader is quickly elected, and immediately asked for an epoch without a member that just got a lease from the
+  // old leader.
   scripted('new-leader-is-asked-at-once', async (s) => {
     const old = s.leader
     const [primary, backup, holder] = s.members
@@ -83,8 +83,8 @@ export const LEASE_STORIES: readonly Story[] = [
     s.c.requestReconfiguration([primary!, backup!])
     await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
   }),
-  // The activation is proposed and its messages are lost for a while. A member that was cut off
-  // until then asks for a lease of the old epoch.
+  // The activation is proposed and its messages are lost for a while. A member that was partitioned until then requests
+  // a lease for the old epoch.
   scripted('activation-on-its-way', async (s) => {
     const [, , away] = s.members
     const found = s.lose((_from, _to, message) => message.kind === 'propose' && message.value.epoch > 1)

@@ -1,5 +1,5 @@
-// Directed stories about locks (PROTOCOL 9): to whom a lock goes that is released or left behind,
-// and what its waiters learn of it.
+// Directed scenarios about locks (PROTOCOL 9): which waiter gets a released or abandoned lock, and what the waiters
+// learn.
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import {
   decodeAcquireReply,
@@ -16,7 +16,7 @@ import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 const LOCK = 'told'
-/** A waiter that is woken holds the lock within this time, ms: no more than some round trips. */
+/** A woken waiter holds the lock within this many ms, which is a few round trips. */
 const WOKEN_MS = 200
 
 interface Waiter {
@@ -49,7 +49,7 @@ async function holdsWithin(s: Script, waiter: Waiter, ms: number, when: string):
   return waiter.lock!
 }
 
-/** What a process holds for a second; nothing that the store says reaches it afterwards. */
+/** Creates a holder with a ttl of one second, which no message of the store reaches afterwards. */
 async function cutOffHolder(s: Script) {
   const { host, clerk } = s.client('away')
   const db = new Db(clerk, { text: s.c.text })
@@ -64,7 +64,7 @@ async function cutOffHolder(s: Script) {
 }
 
 export const LOCK_STORIES: readonly Story[] = [
-  // A holder stands still for longer than its lock lasts. When it goes on, another has the lock.
+  // A holder is paused for longer than its lock's ttl. When it continues, another client has the lock.
   scripted('holder-writes-after-its-time', async (s) => {
     const { host, clerk } = s.client('stopped')
     const stopped = await new Db(clerk, { text: s.c.text }).lock(LOCK, { ttl: 400 })
@@ -87,7 +87,7 @@ export const LOCK_STORIES: readonly Story[] = [
     await holder.release()
     await holdsWithin(s, first, WOKEN_MS, 'its release')
   }),
-  // Nobody releases it, for the holder is gone.
+  // The holder dies, so the lock is never released.
   scripted('holder-dies', async (s) => {
     const { host, clerk } = s.client('dying')
     await new Db(clerk, { text: s.c.text }).lock(LOCK, { ttl: 600 })
@@ -97,8 +97,7 @@ export const LOCK_STORIES: readonly Story[] = [
     const lock = await holdsWithin(s, waiter, 600 + WOKEN_MS, 'its holder was heard last')
     check(lock.taken === 'expired', 'lock', () => 'a holder died, and the next one is not told so')
   }),
-  // A waiter's session ends in the entry before the one that releases the lock: nothing was swept
-  // in between.
+  // A waiter's session expires in the entry before the one that releases the lock, with no sweep in between.
   scripted('waiter-lapses-just-before-the-release', async (s) => {
     const { clerk } = s.client('all')
     const { text } = s.c
@@ -122,7 +121,7 @@ export const LOCK_STORIES: readonly Story[] = [
     const { kind } = await acquire(c, living)
     check(kind === 'acquired', 'lock', () => 'the lock was given to a waiter whose session had ended')
   }),
-  // A process dies while it waits. Its place has lapsed long before the lock is released.
+  // A process dies while it waits. Its place in the queue expires long before the lock is released.
   scripted(
     'waiter-dies',
     async (s) => {
@@ -140,8 +139,8 @@ export const LOCK_STORIES: readonly Story[] = [
     },
     { healMs: 16_000 },
   ),
-  // A lock that a waiter was given is not its own before it has said so: until then it can go to
-  // the next one soon.
+  // A waiter does not own a granted lock until it confirms the grant. Until then the lock can soon pass to the next
+  // waiter.
   scripted(
     'grant-is-held-for-long',
     async (s) => {
@@ -158,7 +157,8 @@ export const LOCK_STORIES: readonly Story[] = [
     },
     { healMs: 9_000 },
   ),
-  // No timer of a process runs while it computes. It has two locks, for the first look ends one.
+  // No timer of a process runs while it computes. The process holds two locks, because the first check ends one of
+  // them.
   scripted('holder-computes-for-long', async (s) => {
     const { host, lock, other, session } = await cutOffHolder(s)
     host.pause(3_000)
@@ -166,7 +166,7 @@ export const LOCK_STORIES: readonly Story[] = [
     check(lock.signal.aborted, 'lock', () => 'the signal of a lock that another has is quiet')
     check(!other.valid && !session.valid, 'lock', () => 'something is valid after its time')
   }),
-  // By its monotonic clock no time has passed when its machine wakes.
+  // When the holder's host wakes, no time has passed on its monotonic clock.
   scripted('holder-sleeps', async (s) => {
     const { host, lock, session } = await cutOffHolder(s)
     const wakesAt = s.c.kernel.now + 2_500
@@ -176,7 +176,7 @@ export const LOCK_STORIES: readonly Story[] = [
     check(!lock.valid, 'lock', () => 'a lock that another has is valid after a sleep')
     check(!session.valid, 'lock', () => 'a session that has ended is valid after a sleep')
   }),
-  // When the answer is read, it may be believed for less than a third of its ttl.
+  // When the client reads the reply, less than a third of the lock's ttl is left.
   scripted('lock-is-answered-late', async (s) => {
     const { host, clerk } = s.client('late')
     const db = new Db(clerk, { text: s.c.text })

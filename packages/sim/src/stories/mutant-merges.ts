@@ -1,5 +1,5 @@
-// Directed story about copies of one value that are edited apart and merged, while a member comes
-// back from its snapshot.
+// A directed scenario in which copies of one value are edited independently and merged, while a member restarts from
+// its snapshot.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
@@ -10,7 +10,7 @@ export const MERGE_STORIES: readonly Story[] = [
     async (s) => {
       const { merges } = s.w
       check(await s.until(() => merges.merges >= 40, 6_000), 'I10', () => 'copies cannot merge')
-      // Clients that wait for its answer ask again.
+      // Clients that were waiting for the primary's reply send their requests again.
       const [primary, backup] = s.members as [(typeof s.members)[0], (typeof s.members)[0]]
       for (const member of [backup, primary]) {
         member.crash()

@@ -1,4 +1,4 @@
-// Directed stories about the order of streams and of writes (rules O1 to O3).
+// Directed scenarios about the order of streams and of writes (rules O1 to O3).
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'

@@ -1,5 +1,5 @@
-// Directed story about reading the store as it was, while members come back from their snapshots and
-// forget what is too old.
+// A directed scenario about reading earlier states of the store, while members restart from their snapshots and compact
+// their history.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'

@@ -1,4 +1,4 @@
-// Directed stories about the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
+// Directed scenarios about the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
 import { DEFAULT_GROUP, type ClientToConfig, type Message, type NodeId } from '@coppice/protocol'
 import type { ConfigHost } from '../hosts/config-host.js'
 import { check } from '../kernel/violation.js'

@@ -1,12 +1,12 @@
-// Directed stories about reads at any replica (PROTOCOL 4): leases, the wait for the commit, pings,
-// what an activation implies.
+// Directed scenarios about reads at any replica (PROTOCOL 4): leases, waiting for the commit, pings, and what an
+// activation implies.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 export const READ_STORIES: readonly Story[] = [
-  // A member is cut off from all servers, but a client still reaches it. Without it the next epoch
-  // writes on.
+  // A member is partitioned from all servers, but a client still reaches it. The next epoch continues to write without
+  // it.
   scripted('reader-stays-with-a-lost-member', async (s) => {
     const lost = s.members[2]!
     const client = s.client('writer')
@@ -18,8 +18,8 @@ export const READ_STORIES: readonly Story[] = [
     await client.puts('x', 2)
     for (let i = 0; i < 5; i++) await reader.read('x', 100)
   }),
-  // The newest value exists at the primary alone, which answers reads under its lease. Then it is
-  // gone, and so is the value.
+  // Only the primary has the newest value, and it answers reads under its lease. Then the primary dies, and the value
+  // is lost with it.
   scripted('newest-value-dies-with-its-primary', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')
@@ -38,8 +38,7 @@ export const READ_STORIES: readonly Story[] = [
     await s.until(() => s.running(2))
     await other.calls.get('x', 3_000)
   }),
-  // A backup has an operation that its primary has committed and acknowledged, and has not heard of
-  // the commit.
+  // A backup has an operation that its primary has committed and acknowledged, but has not learned of the commit.
   scripted('backup-does-not-hear-of-the-commit', async (s) => {
     const backup = s.members[1]!
     const client = s.client('writer')
@@ -54,8 +53,8 @@ export const READ_STORIES: readonly Story[] = [
     heard()
     await answer
   }),
-  // Spares enter an epoch whose controller dies before it is chosen. It never runs; the old members
-  // go on in another one.
+  // Spares enter an epoch whose controller dies before it is chosen. That epoch never runs, and the old members
+  // continue in another one.
   scripted(
     'epoch-that-never-ran',
     async (s) => {
@@ -78,8 +77,8 @@ export const READ_STORIES: readonly Story[] = [
     },
     { spares: 3 },
   ),
-  // An idle group loses its primary before a backup heard that the last operation is committed; the
-  // next epoch says nothing either.
+  // An idle group loses its primary before a backup learns that the last operation is committed. The next epoch writes
+  // nothing either.
   scripted('idle-after-a-failover', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')
@@ -94,7 +93,7 @@ export const READ_STORIES: readonly Story[] = [
     const answer = await s.reader(backup).read('x', 200)
     check(answer !== undefined, 'C2', () => `${backup.id} does not answer a read of what its epoch began with`)
   }),
-  // The only read that waits for the next epoch loses its caller: nothing is left to wake the member for.
+  // The only read that waits for the next epoch loses its caller, so nothing remains for which to wake the member.
   scripted('reader-leaves-between-two-epochs', async (s) => {
     const [, next, member] = s.members
     const reader = s.reader(member!)

@@ -1,10 +1,10 @@
-// Directed stories about the log of one epoch: durability, acknowledgements, duplicates, one
-// proposing incarnation (PROTOCOL 2.7, 5, 6).
+// Directed scenarios about the log of one epoch: durability, acknowledgements, duplicates, and a single proposing
+// incarnation (PROTOCOL 2.7, 5, 6).
 import { scripted } from './mutant-kit.js'
 import type { Script, Scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
-/** Writes all the time until told to stop, several at once. */
+/** Writes continuously, several puts at a time, until it is stopped. */
 function writeOn(s: Script, client: Scripted): () => void {
   let stopped = false
   const loop = async (): Promise<void> => {
@@ -18,8 +18,8 @@ function writeOn(s: Script, client: Scripted): () => void {
 }
 
 export const REPLICATION_STORIES: readonly Story[] = [
-  // One backup's disk is slow while many write and read everywhere; then the primary dies and its
-  // backups are sealed in the middle of it.
+  // One backup's disk is slow while many clients write and read at all members. Then the primary dies, and its backups
+  // are sealed in the middle of that load.
   scripted('one-slow-disk-then-failover', async (s) => {
     const [primary, backup] = s.members
     const readers = s.members.map((r) => s.reader(r))
@@ -32,7 +32,7 @@ export const REPLICATION_STORIES: readonly Story[] = [
     await s.sleep(200)
     stop()
   }),
-  // kill -9 of the primary and an immediate restart, under load: it may not go on in its epoch.
+  // The primary is killed with kill -9 and restarted at once, under load. It must not continue in its epoch.
   scripted('primary-restarts-at-once', async (s) => {
     const [primary] = s.members
     const stop = writeOn(s, s.client('writer'))
@@ -59,8 +59,7 @@ export const REPLICATION_STORIES: readonly Story[] = [
     await put
     await client.puts('x', 2)
   }),
-  // A put is given up while it is in the log and not committed; the next one of the same clerk must
-  // not take its place.
+  // A client abandons a put that is in the log but not committed. The same clerk's next put must not take its place.
   scripted('given-up-and-another', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')

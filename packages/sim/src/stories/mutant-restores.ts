@@ -1,4 +1,4 @@
-// Directed stories of restores and of the claims that `coppice recover` makes (PROTOCOL P7, P8).
+// Directed scenarios about restores and about the claims that `coppice recover` makes (PROTOCOL P7, P8).
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import { restoreInto, stateIn } from '../hosts/rebuild.js'

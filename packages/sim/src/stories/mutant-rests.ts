@@ -1,5 +1,5 @@
-// Directed stories of a group that rests, for nothing happens in it, while its servers are heard by another
-// one (PROTOCOL 2).
+// Directed scenarios about an idle group that becomes quiescent, while another group proves the liveness of its servers
+// (PROTOCOL 2).
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
@@ -8,14 +8,14 @@ import type { Story } from './stories.js'
 /** A cluster that renews its leases sends more than 300 messages in two seconds. */
 const MAX_IDLE_MESSAGES = 90
 
-/** Waits until all members have said that they rest. */
+/** Waits until all members have reported that they are quiescent. */
 async function untilAllRest(s: Script): Promise<void> {
   await s.until(() => s.members.every(({ view }) => view?.resting === true))
   await s.sleep(50)
 }
 
 export const REST_STORIES: readonly Story[] = [
-  // Nobody takes its silence for a death; then its primary dies, and that is missed.
+  // The group's silence is not mistaken for a failure. Then its primary dies, and that is detected.
   scripted(
     'group-rests-and-loses-its-primary',
     async (s) => {
@@ -27,7 +27,8 @@ export const REST_STORIES: readonly Story[] = [
     },
     { rests: true },
   ),
-  // Its process goes on, and says so; whoever wants to write must not wait for long.
+  // The group stops on one server whose process keeps running and reports that. A writer must not have to wait for
+  // long.
   scripted(
     'primary-of-a-group-that-rests-ends-alone',
     async (s) => {

@@ -1,5 +1,5 @@
-// The directed stories that catch mutants: each holds every invariant on the real code and breaks
-// one when its rule is switched off.
+// The directed scenarios that catch mutants. Each keeps every invariant on the real code, and violates one when its
+// rule is disabled.
 import { CACHE_STORIES } from './mutant-caches.js'
 import { COUNT_STORIES } from './mutant-counts.js'
 import { DISK_STORIES } from './mutant-disks.js'
@@ -29,7 +29,7 @@ import { VERSION_STORIES } from './mutant-versions.js'
 import { WATCH_STORIES } from './mutant-watches.js'
 import type { Story } from './stories.js'
 
-/** Sequences that some mutants need to be caught. */
+/** The scenarios that are needed to catch the mutants. */
 export const MUTANT_STORIES: readonly Story[] = [
   ...REPLICATION_STORIES,
   ...READ_STORIES,

@@ -1,5 +1,5 @@
-// Directed stories about the log's time while nobody leads (PROTOCOL 6): it goes on by clocks that
-// ran meanwhile, and never runs ahead. And about true time (PROTOCOL 3), which never goes back.
+// Directed scenarios about the log's time while there is no primary (PROTOCOL 6), which advances by clocks that ran
+// meanwhile and never runs ahead. Also about true time (PROTOCOL 3), which never goes backwards.
 import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -9,16 +9,16 @@ import type { Story } from './stories.js'
 
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND
-/** What an outage costs beside the drift of clocks: notes and heartbeats are as old as this. */
+/** The time that an outage may lose besides clock drift, because notes and heartbeats can be this old. */
 const SLACK_MS = 300
-/** Whole milliseconds, at both ends. */
+/** Allows for rounding to whole milliseconds at both ends. */
 const ROUNDING_MS = 2
 
 const isLeading = (s: Script, after: number): boolean => (s.c.primary?.view?.meta.epoch ?? 0) > after
 
 /**
- * All members end at once, `meanwhile` happens, and after `ms` they start again. Answers how much
- * of that time the log counts, and how much passed.
+ * Stops all members at once, calls `meanwhile`, and restarts them after `ms`. Returns how much of that time the log
+ * counts, and how much really passed.
  */
 async function outage(s: Script, ms: number, meanwhile: (members: readonly ReplicaHost[]) => void) {
   const { members } = s
@@ -32,14 +32,14 @@ async function outage(s: Script, ms: number, meanwhile: (members: readonly Repli
   return { counted: s.c.primary!.view!.elapsedMs - before.elapsedMs, passed: s.c.kernel.now - before.at }
 }
 
-/** From now on the wall clocks of these are wrong by `ms`. */
+/** From now on, the wall clocks of these hosts are wrong by `ms`. */
 function setWalls(hosts: readonly ReplicaHost[], ms: number): void {
   for (const { clock } of hosts) clock.setWall(ms - clock.wallOffsetMs)
 }
 
 export const TIME_STORIES: readonly Story[] = [
-  // The primary dies: its successor goes on from when it heard of it last, so a key with a ttl ends
-  // on time.
+  // The primary dies. Its successor continues the log's time from the last message that it received, so a key with a
+  // ttl expires on time.
   scripted('time-goes-on-without-a-primary', async (s) => {
     const db = new Db(s.client('writer').clerk, { text: s.c.text })
     s.w.endings.watch()
@@ -49,8 +49,8 @@ export const TIME_STORIES: readonly Story[] = [
     await s.until(() => s.running(2))
     await s.until(() => s.w.endings.expired === 1)
   }),
-  // Nobody can end a key, for the next epoch does not begin. The members that are left answer reads
-  // under their leases, but do not show it.
+  // The next epoch does not start, so no primary can expire a key. The remaining members answer reads under their
+  // leases, but must hide the expired key.
   scripted('what-is-over-is-not-read-without-a-primary', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 1)
@@ -65,7 +65,7 @@ export const TIME_STORIES: readonly Story[] = [
     const over = await reader.read('over', 50)
     check(over === undefined, 'time', () => `${backup!.id} shows a key that is over`)
   }),
-  // All members die, and the machine of one believes that an hour has passed: what two of three say
+  // All members die, and the clock of one host claims that an hour has passed. The time on which two of the three agree
   // counts.
   scripted('time-goes-on-in-an-outage-of-all', async (s) => {
     await s.client('writer').puts('x', 3)
@@ -76,8 +76,8 @@ export const TIME_STORIES: readonly Story[] = [
     const least = (passed * (1 - drift)) / (1 + drift) - SLACK_MS
     check(counted >= least, 'time', () => `an outage of ${passed} ms counts only ${counted} ms`)
   }),
-  // Time stands still in an outage that no clock vouches for. A server that was away all the while
-  // knows of the time before, and leads next.
+  // The log's time stops during an outage that no clock can measure. A server that was down throughout knows only the
+  // earlier time, and becomes the next primary.
   scripted('who-was-away-knows-nothing-of-time', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 1)
@@ -94,7 +94,7 @@ export const TIME_STORIES: readonly Story[] = [
     })
     check(counted < passed / 2, 'time', () => `${counted} ms of ${passed} count, which nobody vouches for`)
     await writer.puts('x', 1)
-    // No primary tells it the time before it leads itself.
+    // No primary sends it the time before it becomes the primary itself.
     s.lose((_from, to, message) => to === away.id && (message.kind === 'commit' || message.kind === 'append'))
     s.join(
       away.id,
@@ -105,7 +105,7 @@ export const TIME_STORIES: readonly Story[] = [
     s.c.requestHandover(away)
     await s.until(() => isLeading(s, epoch) && s.c.primary === away)
   }),
-  // Nobody leads for long, and the clocks that measure it run as fast as they may.
+  // There is no primary for a long time, and the clocks that measure it run as fast as the drift bound allows.
   scripted(
     'fast-clocks-measure-a-long-failover',
     async (s) => {
@@ -123,7 +123,7 @@ export const TIME_STORIES: readonly Story[] = [
     },
     { healMs: 12_000 },
   ),
-  // All members die with what they have told, and their clocks are set back as far as they may be.
+  // All members die after reporting the time, and their clocks are set back as far as the error bound allows.
   scripted(
     'clocks-are-set-back-in-an-outage-of-all',
     async (s) => {
@@ -135,7 +135,7 @@ export const TIME_STORIES: readonly Story[] = [
     },
     { clockErrorMs: 1_500, healMs: 10_000 },
   ),
-  // The answer lies at a client that stands still, not for so long that it would ask again.
+  // The reply waits at a paused client, but not long enough for the client to ask again.
   scripted(
     'answer-about-the-time-is-read-late',
     async (s) => {
@@ -149,7 +149,7 @@ export const TIME_STORIES: readonly Story[] = [
     },
     { clockErrorMs: 100 },
   ),
-  // All members die right behind the first write of an epoch.
+  // All members die immediately after the first write of an epoch.
   scripted('outage-begins-with-an-epoch', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 1)
@@ -159,7 +159,7 @@ export const TIME_STORIES: readonly Story[] = [
     const { counted, passed } = await outage(s, 2_000, () => undefined)
     check(counted > passed / 2, 'time', () => `an outage of ${passed} ms counts only ${counted} ms`)
   }),
-  // Keys are over while nobody can end them, and are asked for together with others.
+  // Keys expire while there is no primary to remove them, and are read together with other keys.
   scripted('what-is-over-is-not-listed-without-a-primary', async (s) => {
     const db = new Db(s.client('writer').clerk, { text: s.c.text })
     await db.kv.put('over', 'v', { ttl: 300 })
@@ -170,7 +170,7 @@ export const TIME_STORIES: readonly Story[] = [
     const [[value], count] = await Promise.all([db.kv.getMany(['over', 'x']), db.kv.count({ prefix: 'o' })])
     check(value === undefined && count === 0, 'time', () => 'a key that is over is shown among others')
   }),
-  // No config server runs, so all leases end; the group serves on.
+  // No config server runs, so all leases expire. The group continues to serve.
   scripted(
     'time-is-told-without-a-lease',
     async (s) => {

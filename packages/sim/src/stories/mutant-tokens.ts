@@ -1,5 +1,5 @@
-// Directed stories about tokens: they are revoked while some servers cannot hear of it, and those who
-// have them go on asking everybody.
+// Directed scenarios about access tokens. They are revoked while some servers cannot learn of it, and their holders
+// keep sending requests to every server.
 import type { ClerkId, ClientToReplica, Message, RegisteredMessage, RepliesMessage } from '@coppice/protocol'
 import { encodePut } from '@coppice/vkv/core'
 import {
@@ -16,12 +16,12 @@ import type { TokenOwner } from '../workload/token-owner.js'
 import { scripted, type Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
-/** So long they are tried after their end, by everybody at every server, ms. */
+/** After a revocation, every holder tries its token at every server for this many ms. */
 const TRIED_MS = 700
 
 export const TOKEN_STORIES: readonly Story[] = [
-  // A member and a config server see each other and the clients, nobody else. The group goes on
-  // without the member, and both still know the token.
+  // A member and a config server reach only each other and the clients. The group continues without the member, and
+  // both still know the token.
   scripted('token-is-revoked-behind-those-cut-off', async (s) => {
     const owner = s.w.tokens.owner('owner')
     const life = (await s.w.tokens.begin(owner))!
@@ -34,8 +34,8 @@ export const TOKEN_STORIES: readonly Story[] = [
     await s.sleep(TRIED_MS)
     life.forgotten = true
   }),
-  // It has its lease, and the record with the revocation does not reach it for a while. Then somebody
-  // else writes what the token's watchers wanted to know.
+  // A backup holds its lease, and does not receive the record with the revocation for a while. Then another client
+  // writes keys that the token's holder is watching.
   scripted('token-is-revoked-and-a-backup-hears-late', async (s) => {
     const owner = s.w.tokens.owner('owner')
     const life = (await s.w.tokens.begin(owner))!
@@ -53,7 +53,7 @@ export const TOKEN_STORIES: readonly Story[] = [
     }
     life.forgotten = true
   }),
-  // Ids of clerks are easy to guess.
+  // Clerk ids are easy to guess.
   scripted('token-is-used-for-the-clerk-of-another', async (s) => {
     const [own, other] = await twoPrograms(s)
     const write = encodePut(bytesOf(s, 'token-1/b'), bytesOf(s, 'secret'))
@@ -61,7 +61,7 @@ export const TOKEN_STORIES: readonly Story[] = [
     const guessed = await other.asksAs(own, write)
     check(guessed.kind === 'refused', 'I11', () => 'another token hears what the clerk was answered')
   }),
-  // And so are the numbers of caches and sessions.
+  // The numbers of caches and sessions are easy to guess too.
   scripted('token-is-used-for-the-cache-of-another', async (s) => {
     const [own, other] = await twoPrograms(s)
     const holder = decodeCacheOpened(replyIn(await own.asks(encodeCacheOpen(5_000))))
@@ -74,9 +74,9 @@ export const TOKEN_STORIES: readonly Story[] = [
 /** A program with a token and a clerk of its own. */
 interface Program {
   readonly clerkId: ClerkId
-  /** What the primary answers to this operation. */
+  /** Returns the primary's reply to this operation. */
   asks(operation: Uint8Array): Promise<Message>
-  /** The same request as another program's first one. */
+  /** Sends the operation as if it were the other program's first request. */
   asksAs(other: Program, operation: Uint8Array): Promise<Message>
 }
 
@@ -106,7 +106,7 @@ async function program(s: Script, owner: TokenOwner, number: number): Promise<Pr
   }
 }
 
-/** Of the one operation that was answered, behind its status and length. */
+/** The reply of the single answered operation, without its status and length. */
 function replyIn(answer: Message): Uint8Array {
   check(answer.kind === 'replies', 'I10', () => `an operation is answered by ${answer.kind}`)
   const { buffer, start, end } = (answer as RepliesMessage).replies

@@ -1,5 +1,5 @@
-// Directed stories about transactions: clients that move amounts between the same few keys, from
-// what they read a while ago.
+// Directed scenarios about transactions. Clients move amounts between the same few keys, based on what they read a
+// while ago.
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 

@@ -1,5 +1,5 @@
-// A directed story about comparing states: records come late and out of order, writers write all
-// the time, somebody compares.
+// A directed scenario about comparing states. Records arrive late and out of order, and clients write continuously
+// while an operator compares.
 import { scripted } from './mutant-kit.js'
 import type { Story } from './stories.js'
 

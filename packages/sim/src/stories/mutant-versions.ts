@@ -1,12 +1,12 @@
-// Directed story about a group whose programs are replaced one by one by newer ones.
+// A directed scenario about a rolling upgrade of a group's programs.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Story } from './stories.js'
 
 export const VERSION_STORIES: readonly Story[] = [
-  // Every server is restarted with a newer program while a client writes. The version changes once,
-  // when the last one is there; then one member replays the log from before the change.
+  // Every server is restarted with a newer program while a client writes. The version switches once, after the last
+  // restart. Then one member replays the log from before the switch.
   scripted(
     'rolling-upgrade',
     async (s) => {
@@ -16,7 +16,7 @@ export const VERSION_STORIES: readonly Story[] = [
       for (const host of s.c.configs) await restart(s, host)
       const members = [...s.members]
       for (const host of members) {
-        // Longer than the primary waits between two questions to its members.
+        // Longer than the interval at which the primary polls its members.
         await s.sleep(1_500)
         await client.puts('x', 3)
         check(ledger.switches === 0, 'D1', () => 'the version changed before all members had it')

@@ -1,5 +1,5 @@
-// Directed stories about watches: what leaves, what a checkpoint carries, and how a watcher goes on
-// somewhere else.
+// Directed scenarios about watches: which changes are sent, what a checkpoint carries, and how a watcher resumes at
+// another member.
 import { CompactedError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
@@ -21,7 +21,7 @@ function resetAll(s: Script): void {
 }
 
 /**
- * Watchers of everything, until all of them have begun. Several: each chooses its replica at
+ * Starts watchers of all keys, and waits until all are ready. There are several, because each chooses its replica at
  * random.
  */
 async function watchers(s: Script, count: number): Promise<void> {
@@ -30,8 +30,7 @@ async function watchers(s: Script, count: number): Promise<void> {
 }
 
 export const WATCH_STORIES: readonly Story[] = [
-  // A process watches and writes in one turn, again and again; each watch may be served by another
-  // member.
+  // A process repeatedly starts a watch and writes in the same turn. Each watch may be served by a different member.
   scripted('written-in-the-turn-of-the-watch', async (s) => {
     const { host } = s.client('now')
     for (let i = 0; i < 6; i++) {
@@ -40,8 +39,8 @@ export const WATCH_STORIES: readonly Story[] = [
       await Promise.all([own.close(), other.close()])
     }
   }),
-  // The primary executes what the process writes, but nothing that it says arrives: neither the
-  // replies nor what watchers are told. Another member, asked later, begins behind those entries.
+  // The primary executes the process's writes, but none of its messages arrive, neither replies nor changes for
+  // watchers. Another member, which is asked later, would start after those entries.
   scripted('primary-is-heard-late', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -55,8 +54,8 @@ export const WATCH_STORIES: readonly Story[] = [
     await Promise.all(rounds)
     await Promise.all([...askers, other].map((db) => db.close()))
   }),
-  // A member that hears only of clients is left out and does not know it yet; whoever asks it for
-  // what comes now gets no past.
+  // A member that reaches only clients has been removed and does not know it yet. A watch from now on that it serves
+  // must not report past changes.
   scripted('asked-at-a-member-that-is-cut-off', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -68,8 +67,7 @@ export const WATCH_STORIES: readonly Story[] = [
     await Promise.all(askers.map((own) => s.w.now.round(own, other)))
     await Promise.all([...askers, other].map((db) => db.close()))
   }),
-  // One backup's disk is slow, so there is always something in the logs that is not committed; then
-  // the primary dies with it.
+  // One backup's disk is slow, so the logs always hold uncommitted entries. Then the primary dies with such entries.
   scripted('watched-while-a-disk-is-slow', async (s) => {
     const [primary, backup] = s.members
     await watchers(s, 3)
@@ -80,7 +78,7 @@ export const WATCH_STORIES: readonly Story[] = [
     s.crash(primary!)
     await writes
   }),
-  // A server that was brought in by a snapshot serves a watcher that goes on from long before.
+  // A server that joined from a snapshot serves a watcher that resumes from a much earlier index.
   scripted(
     'new-member-serves-the-past',
     async (s) => {
@@ -104,8 +102,7 @@ export const WATCH_STORIES: readonly Story[] = [
     }
     await writes
   }),
-  // The members that serve are left out of the next epoch; they live on, and nobody writes to them
-  // any more.
+  // The members that serve the watches are removed in the next epoch. They keep running, but receive no more writes.
   scripted(
     'members-are-replaced-under-watchers',
     async (s) => {
@@ -119,7 +116,7 @@ export const WATCH_STORIES: readonly Story[] = [
     },
     { spares: 3, healMs: 9_000 },
   ),
-  // An entry changes more than a message holds; between two of these the connection is lost.
+  // An entry has more changes than one message holds, and the connection is lost between two of those messages.
   scripted(
     'entry-is-told-in-part',
     async (s) => {
@@ -138,7 +135,7 @@ export const WATCH_STORIES: readonly Story[] = [
     },
     { changeLogBytes: 1_000_000 },
   ),
-  // It has seen no index, and the replicas still have every change.
+  // The watcher has seen no index, and the replicas still have every change.
   scripted(
     'new-client-watches-what-has-a-past',
     async (s) => {
@@ -149,7 +146,8 @@ export const WATCH_STORIES: readonly Story[] = [
     },
     { changeLogBytes: 1_000_000 },
   ),
-  // The index that it saw last is long forgotten; so is the beginning, for one that has seen none.
+  // The index that the watcher saw last was compacted long ago. So was the start of the log, for a watcher that has
+  // seen no index.
   scripted(
     'idle-client-watches-again',
     async (s) => {

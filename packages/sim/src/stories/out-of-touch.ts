@@ -1,12 +1,12 @@
-// Stories of processes that cannot know what became of the log's time, because they were cut off or
-// slept (PROTOCOL 6, 9).
+// Scenarios about processes that cannot know how far the log's time has advanced, because they were partitioned or
+// suspended (PROTOCOL 6, 9).
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
 import { refusalOf, scripted } from './mutant-kit.js'
 import type { Story } from './tell.js'
 
 export const OUT_OF_TOUCH_STORIES: readonly Story[] = [
-  // A primary that is cut off hears of no renewals, and ends a session in a log that nobody will commit.
+  // A partitioned primary receives no renewals, and expires a session in a log that will never be committed.
   scripted(
     'deposed-primary-ends-a-session-that-lives-on',
     async (s) => {
@@ -20,7 +20,7 @@ export const OUT_OF_TOUCH_STORIES: readonly Story[] = [
     },
     { healMs: 10_000 },
   ),
-  // No clock tells how long the answer waited for a sleeping machine: only the fence stops this holder.
+  // No clock reveals how long the reply waited for a sleeping host. Only the fencing token stops this holder.
   scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
     const { host, clerk } = s.client('sleeper')
     const db = new Db(clerk, { text: s.c.text })
@@ -35,7 +35,8 @@ export const OUT_OF_TOUCH_STORIES: readonly Story[] = [
     const isFenced = (await refusalOf(late.kv.put('guarded', 'late'))) === 'FENCED'
     check(late.token < next.token && isFenced, 'lock', () => 'a holder writes under a lock that another has')
   }),
-  // Older programs do not hand the log's time on, and the next primary has never heard the last one: time stands still.
+  // Older programs do not pass on the log's time, and the next primary has received nothing from the last one, so the
+  // log's time stops.
   scripted(
     'older-programs-hand-over-to-a-member-that-heard-nothing',
     async (s) => {

@@ -1,5 +1,5 @@
-// Stories of planned changes (PROTOCOL 2, last paragraph): hand-overs under load, deaths in the
-// middle of a drain, members that go down.
+// Scenarios about planned changes (PROTOCOL 2, last paragraph): handovers under load, crashes during a drain, and
+// members that shut down.
 import type { Cluster } from '../cluster.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import type { Nemesis } from '../nemesis.js'
@@ -12,10 +12,7 @@ function every(c: Cluster, ms: number, act: () => void): void {
   for (let time = START_MS; time < END_MS; time += ms) c.kernel.at(time, act)
 }
 
-/**
- * Hands over again and again; `act` happens within some messages of the moment in which a primary
- * has begun to drain.
- */
+/** Makes repeated handovers, and calls `act` within a few messages of the moment at which a primary starts to drain. */
 function whileDraining(
   name: string,
   act: (c: Cluster, n: Nemesis, primary: ReplicaHost | undefined, target: ReplicaHost | undefined) => void,
@@ -40,7 +37,7 @@ export const PLAN_STORIES: readonly Story[] = [
     n.crash(c.leader)
     n.crash(primary)
   }),
-  // Nobody carries the change on, and nobody seals: the primary must admit again by itself.
+  // No controller continues the change or seals the epoch, so the primary must resume admitting writes automatically.
   whileDraining('config-service-is-gone-while-draining', (c, n) => {
     for (const host of c.configs) n.crash(host)
   }),
@@ -50,7 +47,7 @@ export const PLAN_STORIES: readonly Story[] = [
       for (const host of c.replicas) n.leave(host)
     })
   }),
-  // They end when nothing is broken any more, and are started again all the same.
+  // The servers exit after all faults have ended, and must still be restarted.
   story('all-go-down-while-everything-heals', (c, n) => {
     c.kernel.at(c.plan.healMs - 1, () => {
       for (const host of c.replicas) n.leave(host)

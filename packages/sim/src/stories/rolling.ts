@@ -1,6 +1,5 @@
-// A rolling restart as `coppice restart` does it: one server at a time, each while the cluster is
-// whole; config servers first, the leader last; then the backups; the primary last, after a
-// hand-over.
+// A rolling restart as `coppice restart` does it. Servers restart one at a time, each while the cluster is healthy:
+// first the config servers with the leader last, then the backups, and finally the primary after a handover.
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import type { Host } from '../hosts/host.js'
@@ -9,8 +8,8 @@ import { START_MS, story } from './tell.js'
 import type { Story } from './tell.js'
 
 /**
- * Writes may stop for so long in a planned change, ms: some messages and disk writes; no lease ends
- * and no silence is waited for.
+ * The longest pause of writes in a planned change, in ms. It covers some messages and disk writes, but no wait for a
+ * lease or a failure timeout.
  */
 const PAUSE_MS = 150
 const POLL_MS = 20
@@ -68,14 +67,14 @@ class RollingRestart {
     })
   }
 
-  /** Once the cluster is whole and this holds. */
+  /** Calls `then` once the cluster is healthy and `condition` holds. */
   #when(condition: () => boolean, then: () => void): void {
     this.#c.kernel.after(POLL_MS, () => (isWhole(this.#c) && condition() ? then() : this.#when(condition, then)))
   }
 
   /**
-   * No spare took a place that its member came back for, no member had to be missed, and no change
-   * stopped writes for long.
+   * Checks that no spare replaced a returning member, no member was declared failed, and no change paused writes for
+   * long.
    */
   #judge(): void {
     const c = this.#c

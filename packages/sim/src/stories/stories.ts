@@ -1,5 +1,5 @@
-// Directed stories: named sequences of faults on an otherwise calm cluster, each with all
-// invariants watched. Tests tell them one by one.
+// Directed scenarios: named sequences of faults on an otherwise healthy cluster, with all invariants checked. Tests run
+// them one by one.
 import { CALL_STORIES } from './calls.js'
 import { CHANGE_STORIES } from './changes.js'
 import { LEASE_STORIES } from './leases.js'
@@ -11,7 +11,7 @@ import type { Story } from './tell.js'
 import { ZONE_STORIES } from './zones.js'
 
 export type { Story } from './tell.js'
-/** Directed sequences of faults that must end well. */
+/** Directed sequences of faults that must not violate any invariant. */
 export const STORIES: readonly Story[] = [
   ...MACHINE_STORIES,
   ...CHANGE_STORIES,

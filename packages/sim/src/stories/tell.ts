@@ -1,5 +1,5 @@
-// What stories are told with: an otherwise calm cluster, one moment or several, and words for its
-// machines.
+// Helpers for writing scenarios: an otherwise healthy cluster, actions at one or several moments, and names for its
+// hosts.
 import type { Cluster } from '../cluster.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import type { Nemesis } from '../nemesis.js'
@@ -13,10 +13,10 @@ export interface Story {
   readonly play: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
 }
 
-/** When stories begin their faults: the first epoch runs by then. */
+/** The time at which scenarios start their faults. The first epoch is running by then. */
 export const START_MS = 3_000
 
-/** Defaults that keep a story the same for every seed but for delays. */
+/** Defaults that keep a scenario the same for every seed, except for delays. */
 const CALM: Partial<Plan> = {
   healMs: 9_000,
   thinkMs: 15,
@@ -44,7 +44,7 @@ export function story(
   return { name, plan: { ...CALM, ...plan }, play }
 }
 
-/** A story of one moment: `act` at START_MS. */
+/** A scenario with a single action: `act` at START_MS. */
 export function at(name: string, act: (c: Cluster, n: Nemesis) => void, plan: Partial<Plan> = {}): Story {
   return story(name, (c, n) => c.kernel.at(START_MS, () => act(c, n)), plan)
 }
@@ -53,7 +53,7 @@ export function backupOf(cluster: Cluster): ReplicaHost | undefined {
   return cluster.replicas.find((r) => r.view?.isPrimary === false && r.view.activated)
 }
 
-/** These machines see each other and the clients, nobody else. */
+/** Partitions these hosts so that they reach only each other and the clients. */
 export function cutOff(cluster: Cluster, island: readonly string[]): void {
   for (const inside of island) {
     for (const outside of cluster.names) {

@@ -1,5 +1,5 @@
-// Stories of zones: the load moves from one to another, and the primary follows it, as far as it
-// may.
+// Scenarios about zones: the load moves from one zone to another, and the primary follows it as far as it is allowed
+// to.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import { check } from '../kernel/violation.js'
@@ -11,8 +11,7 @@ import type { Story } from './tell.js'
 /** Long enough for a window, the pause and the change. */
 const FOLLOW_MS = 4_000
 /**
- * A zone's load is what its clients make, all the time: in a lull of theirs the primary would
- * follow the others.
+ * The clients must keep up their load all the time. If the busy zone paused, the primary would follow the other zones.
  */
 const STEADY = { silences: 0, bank: false, locks: false, cache: false, txns: false, watchers: false, endings: false }
 const ZONED: Partial<Plan> = {

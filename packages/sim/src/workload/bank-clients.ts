@@ -1,6 +1,5 @@
-// Tellers and an auditor of the bank (PROTOCOL 9): tellers die at the crash points of a transfer
-// and come back; no audit may see another total than was paid in, no balance may be negative, and
-// in the end every lock is free.
+// The tellers and the auditor of the bank (PROTOCOL 9). Tellers die at the crash points of a transfer and return. Every
+// audit must see the total that was paid in, no balance may be negative, and every lock must be free at the end.
 import { type Bank, Db } from '@coppice/vkv/core'
 import { CRASH_POINTS } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -41,7 +40,7 @@ export class BankClients {
     return { host, db: new Db(clerk, { text: this.#tasks.cluster.text }) }
   }
 
-  /** Until it works, or the run is over. */
+  /** Retries until the call succeeds or the run ends. */
   async #insist(host: ClientHost, call: () => Promise<unknown>): Promise<void> {
     while (!this.#tasks.stopping) {
       try {
@@ -120,8 +119,8 @@ export class BankClients {
   }
 
   /**
-   * When all is healed and nobody works any more: what was interrupted is recovered, the total is
-   * right, every lock is free.
+   * After the healing, when all tellers have stopped, checks that interrupted transfers are recovered, the total is
+   * right, and every lock is free.
    */
   finish(boundMs: number): void {
     if (!this.#open) return
@@ -133,7 +132,7 @@ export class BankClients {
         const balance = await db.bank().balance(account)
         check(balance !== undefined && balance >= 0, 'bank', () => `account ${account} has ${balance}`)
       }
-      // A waiter's place in a queue lapses after a moment.
+      // A waiter's place in a queue expires after a moment.
       await host.sleep(4_000)
       for await (const { name } of db.locks({ prefix: 'bank/' })) {
         check(false, 'bank', () => `lock ${String(name)} is still held in the end`)

@@ -1,5 +1,5 @@
-// Processes that read through the client cache (PROTOCOL 9) while they and others write the same
-// keys; what they see goes into the history, where it must be linearizable like anything else.
+// Processes that read through the client cache (PROTOCOL 9) while they and others write the same keys. Their reads go
+// into the history, and must be linearizable like all others.
 import { type Cache, Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { outcomeOf } from './calls.js'
@@ -12,7 +12,7 @@ export class CacheClients {
   readonly #tasks: ClientTasks
   #names = 0
   #values = 0
-  /** Reads answered without a message. */
+  /** The number of reads that were answered from the cache. */
   hits = 0
 
   constructor(tasks: ClientTasks) {
@@ -27,12 +27,12 @@ export class CacheClients {
     const { host, clerk } = this.#tasks.connect(`cache${++this.#names}`)
     const { text } = this.#tasks.cluster
     const db = new Db(clerk, { text })
-    // One entry fewer than there are keys for one of them: it gives leases back for want of room.
+    // One client's cache has one entry fewer than there are keys, so it has to evict entries and return their leases.
     const cache = db.cached({ lease: 200, max: this.#names === 1 ? KEYS - 1 : KEYS })
     this.#tasks.run(host, async () => {
       while (!this.#tasks.stopping) {
         await this.#one(db, cache, host)
-        // Now and then it dies without a word, or sleeps beyond its lease.
+        // Occasionally the client crashes, or sleeps past its lease.
         if (host.random.chance(0.01)) return this.#replace(host)
         if (host.random.chance(0.02)) host.pause(host.random.between(50, 800))
         await host.sleep(host.random.exponential(15))
@@ -55,7 +55,7 @@ export class CacheClients {
       const { hits } = cache
       try {
         const value = await cache.get(key, { timeout: 4_000 })
-        // What is cached may be old where no clock can tell; such a read was promised nothing.
+        // A cached value may be stale after a sleep that no clock reveals. Nothing is promised for such a read.
         if (cache.hits === hits || !this.#tasks.cluster.deceives(host)) history.end(call, 'ok', value ?? null)
       } catch (error) {
         outcomeOf(error)

@@ -7,8 +7,8 @@ import { decodeGetReply, decodeWriteReply, encodeCondPut, encodeDelete, encodeGe
 import type { Call, History, Value } from './history.js'
 
 /**
- * How a write ended; `busy` errors (timeouts, no server) leave the call open or make it never
- * happen.
+ * The outcome of a write. After a `busy` error (a timeout, or no server), the call either stays open or never takes
+ * effect.
  */
 export type Ending = 'ok' | 'mismatch' | Outcome
 
@@ -41,7 +41,7 @@ export class Calls {
     return this.#write(call, encodeCondPut(this.#encode(key), before, this.#encode(next)), next, timeoutMs)
   }
 
-  /** undefined: the read failed. */
+  /** Returns undefined if the read failed. */
   async get(key: string, timeoutMs: number, from: 'any' | 'primary' = 'any'): Promise<{ value: Value } | undefined> {
     const call = this.#history.begin(this.process, 'read', key, undefined)
     try {
@@ -73,7 +73,7 @@ export class Calls {
     }
   }
 
-  /** Half of the unknown outcomes are asked for, as a careful program would. */
+  /** Resolves half of the unknown outcomes, as a careful program would. */
   async #resolved(outcome: Outcome, error: unknown): Promise<Outcome> {
     if (outcome !== 'unknown' || this.clerk.random() < 0.5) return outcome
     try {

@@ -1,5 +1,4 @@
-// The processes of a run's clients: what each of them does, how it connects, and whether one of
-// them failed.
+// The client processes of a run: the work of each, how it connects, and whether one of them failed.
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { Caller } from '@coppice/protocol'
@@ -11,10 +10,10 @@ import { History } from './history.js'
 /** The work of all client processes of one run. */
 export class ClientTasks {
   readonly cluster: Cluster
-  /** What all clients called, and what they were answered. */
+  /** The calls of all clients, and their results. */
   readonly history = new History()
   readonly #running = new Set<ClientHost>()
-  /** Clients finish what they have begun and begin nothing more. */
+  /** If true, clients finish their current work and start nothing new. */
   stopping = false
   /** The first failure of client code that is not a CoppiceError. */
   failure: unknown
@@ -23,17 +22,17 @@ export class ClientTasks {
     this.cluster = cluster
   }
 
-  /** Clients whose work has not ended. */
+  /** The number of clients whose work has not finished. */
   get running(): number {
     return this.#running.size
   }
 
-  /** Their processes. */
+  /** The processes of the running clients. */
   get hosts(): readonly ClientHost[] {
     return [...this.#running]
   }
 
-  /** Their names, for people. */
+  /** The names of the running clients, for messages. */
   get names(): string {
     return [...this.#running].map((host) => host.id).join(', ')
   }
@@ -51,21 +50,21 @@ export class ClientTasks {
     })
   }
 
-  /** A clerk of its own process. */
+  /** Creates a clerk in its own process. */
   connect(name: string, zone?: string, caller?: Caller): { host: ClientHost; clerk: Clerk } {
     const host = this.cluster.newClient(name, caller)
     const options = { configServers: this.cluster.configs.map((c) => c.address), timeoutMs: 10_000, zone }
     return { host, clerk: new Clerk(options, host.ports) }
   }
 
-  /** A client process dies; its work is over. */
+  /** Kills a client process, which ends its work. */
   kill(host: ClientHost): void {
     host.crash()
     this.#running.delete(host)
   }
 }
 
-/** Only what runs after everything healed lets a failure of the store out; there it breaks I10. */
+/** Only work that runs after the healing lets an error of the store escape, and there such an error violates I10. */
 function clientDefect(error: unknown): Violation {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   return error instanceof CoppiceError

@@ -1,6 +1,6 @@
-// Processes that close their connection in the middle of things: holding a lock, waiting for one,
-// with a session, a cache and a watch. All of it ends for them at once, and nobody else has to wait
-// for a ttl when the store could be told.
+// Processes that close their connection while they hold a lock, wait for one, or have a session, a cache and a watch.
+// All of these must end for the process at once, and no other client may have to wait for a ttl if the store could be
+// notified.
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
@@ -9,12 +9,12 @@ import { check } from '../kernel/violation.js'
 import { outcomeOf } from './calls.js'
 import type { ClientTasks } from './client-tasks.js'
 
-/** Far longer than a run: only a farewell ends it. */
+/** Far longer than a run, so only a graceful close releases the resource. */
 const TTL_MS = 3_600_000
-/** A farewell that took no longer has told the store everything. */
+/** A graceful close that finished within this time has notified the store of everything. */
 const TOLD_MS = 800
 
-/** What a process has when it goes. */
+/** The resources that a process holds when it closes. */
 interface Held {
   lock: HeldLock | undefined
   session: Session | undefined
@@ -23,7 +23,7 @@ interface Held {
 export class ClosingClients {
   readonly #tasks: ClientTasks
   #rounds = 0
-  /** Farewells after which everything was found free. */
+  /** The number of graceful closes after which everything was found to be released. */
   complete = 0
 
   constructor(tasks: ClientTasks) {
@@ -65,12 +65,11 @@ export class ClosingClients {
     ]
     const ended = Promise.allSettled(calls)
     await host.sleep(host.random.chance(0.3) ? host.random.between(0, 5) : host.random.exponential(60))
-    // By the true time: the clock of a machine that slept may not know of it.
+    // Use true time, because the clock of a host that slept may not show the sleep.
     const { kernel } = this.#tasks.cluster
     const begun = kernel.now
     const holdings = [held.lock, held.session].filter((one) => one !== undefined)
-    // What was given up before, because the machine slept, is held no more here and ends by its
-    // ttl.
+    // A resource that was given up earlier, because the host slept, is no longer held here and expires by its ttl.
     const isLost = holdings.some(({ valid }) => !valid)
     const closing = own.close()
     for (const { signal } of holdings)

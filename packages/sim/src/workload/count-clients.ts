@@ -1,7 +1,7 @@
-// Processes that add to few numbers at once, each increment under a name of its own, which they repeat
-// until it is answered. In the end every number is the sum of what was answered, and of no more than
-// what nobody knows. Counters with a ttl end in time, however often they are added to, and a value that
-// is written over one keeps its end (oracle/endings.ts judges that at each entry).
+// Processes that increment a few numbers concurrently. Each increment has its own idempotency key, and is repeated
+// until it is answered. At the end, every number must be the sum of the answered increments plus at most those with an
+// unknown outcome. Counters with a ttl must expire on time however often they are incremented, and a value that
+// overwrites one keeps its expiry (oracle/endings.ts checks that at each entry).
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'
@@ -13,9 +13,9 @@ const NUMBERS = ['sum/a', 'sum/b']
 const TIMEOUT_MS = 4_000
 
 interface Sum {
-  /** Of what was answered. */
+  /** The sum of the answered increments. */
   sure: number
-  /** The least and the most that the others may have added. */
+  /** The minimum and maximum that the unanswered increments may have added. */
   least: number
   most: number
 }
@@ -24,9 +24,9 @@ export class CountClients {
   readonly #tasks: ClientTasks
   readonly #sums = new Map<string, Sum>(NUMBERS.map((key) => [key, { sure: 0, least: 0, most: 0 }]))
   #names = 0
-  /** Increments that were answered. */
+  /** The number of answered increments. */
   counted = 0
-  /** Those that were answered, and asked for again. */
+  /** The number of answered increments that were sent again. */
   repeated = 0
 
   constructor(tasks: ClientTasks) {
@@ -57,11 +57,11 @@ export class CountClients {
     const sum = this.#sums.get(key)!
     const by = host.random.int(20) - 6
     const idempotencyKey = `${host.id}/${++this.#names}`
-    // Until it is answered: whatever becomes of this process, it may have been done.
+    // Until the increment is answered it may have taken effect, whatever happens to this process.
     sum.least += Math.min(by, 0)
     sum.most += Math.max(by, 0)
     const answers = new Set<number>()
-    // Sometimes once more, as a process would that knows nothing of the answer.
+    // Sometimes repeat it, as a process would that has not seen the reply.
     for (let left = host.random.chance(0.3) ? 2 : 1; left > 0 && !this.#tasks.stopping;) {
       try {
         const options = { idempotencyKey, timeout: host.random.chance(0.3) ? 60 : TIMEOUT_MS }
@@ -84,14 +84,14 @@ export class CountClients {
     const key = `t/count/${host.random.int(4)}`
     try {
       const { version } = await db.kv.increment(key, 1, { ttl: 300, timeout: TIMEOUT_MS })
-      // One that has ended meanwhile would stay.
+      // The version check keeps this put from recreating, without a ttl, a counter that has expired meanwhile.
       if (host.random.chance(0.4)) await db.kv.put(key, '7', { ttl: 'keep', ifVersion: version, timeout: TIMEOUT_MS })
     } catch (error) {
       outcomeOf(error)
     }
   }
 
-  /** When all is healed. */
+  /** The final check after the healing. */
   finish(boundMs: number): void {
     const { host, db } = this.#connect('adder')
     this.#tasks.run(host, async () => {

@@ -1,7 +1,6 @@
-// Processes whose keys end by themselves: with a ttl, or with their session. Nothing ends before
-// its time by the clock of the one who asked; when a session ends by time, its process no longer
-// believed in it; and a write that a second process repeats under the first one's idempotency key
-// is done once. Transactions do all of that too.
+// Processes whose keys expire, by a ttl or with their session. Nothing may expire early by the requester's clock. When
+// a session expires, its process must already regard it as lost. A write that a second process repeats under the first
+// one's idempotency key must take effect once. Transactions are checked in the same ways.
 import { CHANGE_EXPIRE, Db, type Session, STREAM_KEYS } from '@coppice/vkv/core'
 import { CHANGE_SESSION_END, STREAM_SESSIONS } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -19,15 +18,15 @@ export class EndingClients {
   readonly #tasks: ClientTasks
   #names = 0
   #values = 0
-  /** True time before which a key may not end. */
+  /** The true time before which each key must not expire. */
   readonly #notBefore = new Map<string, number>()
   readonly #sessions = new Map<number, { readonly session: Session; readonly host: ClientHost }>()
-  /** Keys that ended by their ttl, and sessions that ended. */
+  /** The number of keys that expired by their ttl, and of sessions that ended. */
   expired = 0
   ended = 0
-  /** Writes that were asked for again under their idempotency key. */
+  /** The number of writes that were repeated under their idempotency key. */
   repeated = 0
-  /** The same of transactions. */
+  /** The number of transactions that were repeated under their idempotency key. */
   repeatedTxns = 0
   /** Transactions that gave their keys a ttl or a session. */
   lastingTxns = 0
@@ -44,7 +43,7 @@ export class EndingClients {
     this.#spawnOnce()
   }
 
-  /** From now on every end is judged as soon as the first machine applies it. */
+  /** From now on, checks every expiry as soon as the first state machine applies it. */
   watch(): void {
     const { cluster } = this.#tasks
     cluster.oracle.onChange = ({ stream, kind, topic }) => {
@@ -72,7 +71,7 @@ export class EndingClients {
     const owned = this.#sessions.get(id)
     if (owned === undefined || this.#gone.has(id)) return
     const { session, host } = owned
-    // Looked at without asking it: that would be news to it.
+    // Inspect the session without calling it, because a call would make it notice the expiry.
     const believed =
       host.alive &&
       !this.#tasks.cluster.deceives(host) &&
@@ -89,7 +88,7 @@ export class EndingClients {
     await db.kv.put(key, 'v', { ttl: ttlMs, timeout: timeoutMs })
   }
 
-  /** The same by a transaction, in the branch for a condition that fails if `other`. */
+  /** The same put in a transaction. If `other` is true, the put is in the branch for a failed condition. */
   async putByTxn(db: Db, key: string, ttlMs: number, timeoutMs: number, other = false): Promise<void> {
     this.#expect(key, ttlMs)
     const txn = db.kv.txn().get(key)
@@ -105,7 +104,7 @@ export class EndingClients {
     this.#notBefore.set(key, cluster.kernel.now + ttlMs / (1 + cluster.plan.params.drift))
   }
 
-  /** From now on its end is judged. */
+  /** From now on, checks the expiry of this session. */
   own(session: Session, host: ClientHost): void {
     this.#sessions.set(session.id, { session, host })
   }
@@ -124,7 +123,7 @@ export class EndingClients {
           const ttlMs = Math.ceil(host.random.between(20, 900))
           if (host.random.chance(0.6)) await this.put(db, key, ttlMs, 4_000)
           else await this.putByTxn(db, key, ttlMs, 4_000, host.random.chance(0.5))
-          // Some are written again, and then stay.
+          // Some keys are written without a ttl, and stay.
           if (host.random.chance(0.1)) await db.kv.put(key.replace('t/', 'u/'), 'v', { timeout: 4_000 })
         } catch (error) {
           outcomeOf(error)
@@ -151,8 +150,8 @@ export class EndingClients {
   }
 
   /**
-   * One life of a session: keys are bound to it, then it is closed, forgotten about, or lost in a
-   * crash of its process.
+   * The life cycle of one session. Keys are bound to it, and then it is closed, abandoned, or lost in a crash of its
+   * process.
    */
   async #live(db: Db, host: ClientHost): Promise<void> {
     const session = await db.session({ ttl: Math.ceil(host.random.between(300, 1_200)), timeout: 4_000 })
@@ -187,7 +186,7 @@ export class EndingClients {
         const options = { idempotencyKey: `${host.id}/${++this.#values}`, timeout: 4_000 }
         const byTxn = host.random.chance(0.5)
         const answers = new Set<string>()
-        // The same write by several processes, one of which knows nothing of the others' answers.
+        // Several processes make the same write, and one of them does not know the others' replies.
         for (let i = 0; i < 3; i++) {
           const { host: asker, db: other } = this.#connect('asker')
           this.#tasks.run(asker, async () => {
@@ -212,7 +211,7 @@ export class EndingClients {
     return `${version}`
   }
 
-  /** What it found is part of its answer, and the next one finds something else. */
+  /** The values that the transaction read are part of its reply, and a second execution would read different ones. */
   async #transactOnce(db: Db, options: Named): Promise<string> {
     const txn = db.kv.txn().get('once').put('once', options.idempotencyKey)
     const { version, results } = await txn.put('once-too', '', { ttl: 300 }).commit(options)
@@ -220,7 +219,7 @@ export class EndingClients {
     return JSON.stringify([version, results])
   }
 
-  /** In the end nothing is left that should have ended. */
+  /** Checks at the end that nothing remains that should have expired. */
   finish(boundMs: number): void {
     const { host, db } = this.#connect('reaper')
     this.#tasks.run(host, async () => {
@@ -231,7 +230,7 @@ export class EndingClients {
           for await (const key of db.kv.keys({ prefix, timeout: boundMs })) left.push(key)
         }
         for await (const { id, ttlMs } of db.sessions({ timeout: boundMs })) {
-          // One that was left by a farewell which nobody heard may last for longer than a run.
+          // A session whose graceful close did not reach the store may outlast the run.
           if (ttlMs < boundMs) left.push(`session ${id}`)
         }
         if (left.length === 0) break

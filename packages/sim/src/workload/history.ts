@@ -1,19 +1,18 @@
-// The recorded history of a run: every call on a key with its place in real time, what came of it,
-// and the version it saw. Versions are log indexes, so most wrong reads are seen at once (I5): a
-// read that began after version v of its key was known to somebody must return v or a later one,
-// and one version has one value.
+// The recorded history of a run: every call on a key, with its position in real time, its outcome and the version that
+// it saw. Versions are log indexes, so most wrong reads are detected at once (I5). A read that started after any client
+// knew version v of its key must return v or a later version, and each version has one value.
 import type { Outcome } from '@coppice/protocol'
 import type { Operation } from '../checker/index.js'
 import { check } from '../kernel/violation.js'
 
-/** A value, or null: absent. */
+/** A value, or null if the key is absent. */
 export type Value = string | null
 export interface Seen {
   readonly version: number
   readonly value: Value
 }
 
-/** One call under way. */
+/** One call in flight. */
 export interface Call {
   readonly process: string
   readonly f: 'read' | 'write' | 'cas'
@@ -22,7 +21,7 @@ export interface Call {
   readonly invoked: number
   /** Newest version of the key that anybody knew when the call began. */
   readonly floor: number
-  /** The unique mark in what it writes; '' when it writes nothing marked. */
+  /** The unique tag in the written value, or '' if the call writes no tagged value. */
   readonly tag: string
   outcome: 'ok' | 'fail' | 'open' | 'never'
   completed: number
@@ -52,10 +51,7 @@ export class History {
     return call
   }
 
-  /**
-   * The call was answered. `seen`: the version and value that the key had by this answer, if it
-   * says so.
-   */
+  /** Records the call's answer. `seen` is the key's version and value, if the answer includes them. */
   end(call: Call, outcome: 'ok' | 'fail', result: unknown, seen?: Seen): void {
     call.outcome = outcome
     call.completed = this.#place++
@@ -79,7 +75,7 @@ export class History {
     call.completed = this.#place++
   }
 
-  /** For the linearizability checker; a failed read says nothing. */
+  /** The operations for the linearizability checker. A failed read carries no information. */
   operations(): Operation[] {
     const out: Operation[] = []
     for (const call of this.calls) {

@@ -1,7 +1,6 @@
-// Processes that share one lock and a number which only its holder may raise: fences refuse every
-// holder whose time is over, so no raise is lost and the fences of successful writes never go down.
-// Nobody believes in the lock while another does, and what the lock tells those who watch it is
-// judged by a journal.
+// Processes that share one lock, and a number that only its holder may increment. Fencing tokens reject every holder
+// whose lock has expired, so no increment is lost and the tokens of successful writes never decrease. No two processes
+// may believe that they hold the lock at the same time. A journal checks the changes that the lock's watchers receive.
 import { CompactedError, CoppiceError, Writer } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
@@ -19,11 +18,10 @@ export class LockClients {
   readonly #tasks: ClientTasks
   readonly #journal = new LockJournal(LOCK)
   #names = 0
-  /** Highest fence whose write was acknowledged. */
+  /** The highest fencing token of an acknowledged write. */
   #fence = 0
   /**
-   * Those who have acquired the lock and did not release it; whether they believe in it they say
-   * themselves.
+   * The clients that have acquired the lock and not released it. Each lock object reports whether it is still valid.
    */
   readonly #holders = new Map<HeldLock, ClientHost>()
   #token = 0
@@ -35,11 +33,11 @@ export class LockClients {
     this.#tasks = tasks
   }
 
-  /** Times that the lock went to a waiter. */
+  /** The number of times that the lock was granted to a waiter. */
   get grants(): number {
     return this.#journal.grants
   }
-  /** Places that lapsed or were given up. */
+  /** The number of places in the queue that expired or were given up. */
   get lefts(): number {
     return this.#journal.lefts
   }
@@ -55,8 +53,7 @@ export class LockClients {
   }
 
   /**
-   * A watcher of the lock for the whole run; resumes by itself through every fault, and goes on
-   * behind a gap.
+   * Watches the lock for the whole run. The watch resumes automatically after every fault, and continues after a gap.
    */
   #watch(): void {
     const { host, db } = this.#connect('journal')
@@ -66,7 +63,7 @@ export class LockClients {
     })
   }
 
-  /** Answers where to go on, behind a gap; 0: the run is over. */
+  /** Returns the index at which to continue after a gap, or 0 if the run has ended. */
   #watchFrom(from: number, db: Db, host: ClientHost): Promise<number> {
     const { bytes: text } = this.#tasks.cluster
     const topic = new Writer()
@@ -107,12 +104,11 @@ export class LockClients {
     const { host, db } = this.#connect('holder')
     this.#tasks.run(host, async () => {
       while (!this.#tasks.stopping) {
-        // Its process dies, waiting or holding, and another one comes.
+        // Sometimes the process dies while it waits or holds the lock, and another one replaces it.
         if (host.random.chance(0.05))
           this.#tasks.cluster.kernel.after(host.random.between(1, 400), () => this.#die(host))
         try {
-          // Most wait for as long as it takes: a waiter that is never woken is seen when everything
-          // has healed.
+          // Most clients wait indefinitely, so a waiter that is never woken is detected after the healing.
           const patience = host.random.chance(0.7) ? { timeout: 60_000 } : { wait: 3_000, timeout: 5_000 }
           const lock = await db.lock(LOCK, { ttl: 800, ...patience })
           this.#acquired(lock, host)
@@ -137,10 +133,10 @@ export class LockClients {
   }
 
   #acquired(lock: HeldLock, host: ClientHost): void {
-    // It slept while the answer was on its way, and cannot know how old that is.
+    // The host slept while the reply was in flight, so the client cannot know how old the reply is.
     if (host.deceived && lock.token < this.#token) return
     for (const [other, client] of this.#holders) {
-      // Then only the fence is left; it is judged by what is written.
+      // For such a client only the fencing token remains, which is checked through its writes.
       const deceived = this.#tasks.cluster.deceives(client)
       check(deceived || !other.valid, 'lock', () => {
         return `a holder with token ${other.token} believes in the lock while another got it with ${lock.token}`
@@ -174,7 +170,9 @@ export class LockClients {
     }
   }
 
-  /** In the end the number is what was acknowledged, give or take what nobody can tell. */
+  /**
+   * Checks at the end that the number equals the acknowledged increments, plus at most those with an unknown outcome.
+   */
   finish(boundMs: number): void {
     const { host, db } = this.#connect('counter')
     this.#tasks.run(host, async () => {

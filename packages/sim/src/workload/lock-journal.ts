@@ -1,6 +1,5 @@
-// What a lock's own changes say, judged as they come (PROTOCOL 9): fences only grow, the lock goes
-// to whoever has waited longest, nobody is given a lock that another has, and a waiter that went is
-// given nothing.
+// Checks the changes of a lock as they arrive (PROTOCOL 9). Fencing tokens only grow, the lock goes to the longest
+// waiter, a held lock is never granted to another client, and a waiter that left is granted nothing.
 import {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -11,27 +10,27 @@ import {
 } from '@coppice/vkv/internal'
 import { check } from '../kernel/violation.js'
 
-/** What is known of one lock from its changes; a contradiction is a violation. */
+/** The state of one lock, as derived from its changes. A contradiction is a violation. */
 export class LockJournal {
   readonly #lock: string
-  /** Who waits, the longest first. */
+  /** The waiters, oldest first. */
   readonly #queue: string[] = []
-  /** Who was given the lock last and has not lost it since. */
+  /** The owner to which the lock was last granted, unless it has lost the lock since. */
   #owner: string | undefined
   #fence = 0
-  /** Some changes were not told: there may be an owner, and waiters, of which nothing is known. */
+  /** True if some changes were missed, so there may be an unknown owner and unknown waiters. */
   #gap = false
   #ownerUnknown = false
-  /** Times that the lock went from one to a waiter. */
+  /** The number of times that the lock passed from a holder to a waiter. */
   grants = 0
-  /** Places that went without a grant. */
+  /** The number of waiters that left the queue without a grant. */
   lefts = 0
 
   constructor(lock: string) {
     this.#lock = lock
   }
 
-  /** Changes were dropped before they could be told. */
+  /** Records that changes were dropped before they could be delivered. */
   gap(): void {
     this.#gap = true
     this.#ownerUnknown = true
@@ -51,7 +50,7 @@ export class LockJournal {
         this.lefts++
         return
       case CHANGE_LOCK_GRANTED: {
-        // Who stood in the queue before a gap came before all that are known.
+        // Waiters from before a gap are ahead of all known waiters.
         check(this.#queue[0] === owner || (this.#gap && !this.#queue.includes(owner)), 'lock', () => {
           return `${this.#lock} was given to ${owner} at ${index}, while ${this.#queue[0] ?? 'nobody'} had waited longest`
         })
@@ -61,7 +60,7 @@ export class LockJournal {
       }
       case CHANGE_LOCK_HELD: {
         const { fence } = decodeLockChange(payload)
-        // A grant was confirmed, or a holder has said something new of itself.
+        // A grant was confirmed, or the holder updated its own information.
         if (owner === this.#owner && fence === this.#fence) return
         if (this.#ownerUnknown && fence < index) {
           this.#fence = Math.max(this.#fence, fence)
@@ -86,7 +85,7 @@ export class LockJournal {
     }
   }
 
-  /** A write guarded by this fence was done at `index`. */
+  /** A write guarded by this fencing token was applied at `index`. */
   written(index: number, fence: number): void {
     check(this.#owner !== undefined && fence === this.#fence, 'lock', () => {
       const now = this.#owner === undefined ? 'nobody had it' : `it had fence ${this.#fence}`

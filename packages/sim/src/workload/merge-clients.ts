@@ -1,7 +1,6 @@
-// Processes that edit copies of one mergeable value apart and merge them into the store. What is
-// about to be sent is on their disk first; one that crashes comes back and sends the same request
-// again. At the end every addition counts once, no element is lost or back from the dead, and each
-// producer's elements stand in their order.
+// Processes that edit copies of one mergeable value independently and merge them into the store. Each saves a request
+// to its disk before sending it, and sends the same request again after a crash. At the end, every addition must count
+// once, no element may be lost or resurrected, and each producer's elements must be in their order.
 import { edit, counter, queue, record, set, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable/core'
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -14,15 +13,15 @@ const TYPE = record({ count: counter(), members: set(), line: queue() })
 type Value = typeof TYPE.empty
 const COPIES = 3
 const TIMEOUT_MS = 4_000
-/** Of one copy: merges take as long as their values. */
+/** The limit for one copy, because the duration of a merge grows with the value. */
 const MAX_ELEMENTS = 30
 
-/** What a copy has on its disk. */
+/** The durable state of a copy. */
 interface Copy {
   readonly name: string
   lca: { readonly version: number; readonly value: Value }
   value: Value
-  /** The request that is under way, with the value that it carries. */
+  /** The request in flight, with the value that it carries. */
   sent: { readonly edit: MergeEdit; readonly id: string; readonly value: Value } | undefined
   requests: number
   elements: number
@@ -34,7 +33,7 @@ export class MergeClients {
   #names = 0
   #added = 0
   readonly #members = new Set<string>()
-  /** Requests that the store has done. */
+  /** The number of requests that the store has applied. */
   merges = 0
 
   constructor(tasks: ClientTasks) {
@@ -103,7 +102,7 @@ export class MergeClients {
     try {
       ;[answer] = await db.kv.merge([sent.edit], { idempotencyKey: sent.id, timeout: TIMEOUT_MS })
     } catch (error) {
-      // Whatever became of it, the same request is sent again.
+      // The same request is sent again, whatever its outcome was.
       outcomeOf(error)
       return
     }
@@ -117,7 +116,7 @@ export class MergeClients {
     return { edit, id: `${copy.name}, request ${++copy.requests}`, value: copy.value }
   }
 
-  /** Edits that were made meanwhile are carried over to what the store has. */
+  /** Rebases the edits that were made meanwhile onto the store's value. */
   #merged(copy: Copy, sent: Value, answer: MergeAnswer): void {
     check('ok' in answer, 'merge', () => `${copy.name} is answered ${JSON.stringify(answer)}`)
     const { version, value } = answer as Extract<MergeAnswer, { ok: true }>
@@ -128,7 +127,7 @@ export class MergeClients {
     this.merges++
   }
 
-  /** When all is healed and every copy has synced. */
+  /** The final check, after the healing and after every copy has synced. */
   finish(): void {
     const { host, db } = this.#connect('reader')
     this.#tasks.run(host, async () => {

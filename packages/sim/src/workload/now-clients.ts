@@ -1,5 +1,5 @@
-// Processes that begin to watch now. What the process itself writes after the call is told, and so
-// is what anybody writes once the watch is ready; what was acknowledged before the call is not.
+// Processes that start a watch from now on. The watch must report the process's own writes after the call, and all
+// writes after the watch is ready. It must not report writes that were acknowledged before the call.
 import { Clerk } from '@coppice/clerk/core'
 import type { Index } from '@coppice/protocol'
 import { Db, type Watch } from '@coppice/vkv/core'
@@ -17,7 +17,7 @@ interface Written {
 export class NowClients {
   readonly #tasks: ClientTasks
   #topics = 0
-  /** Watches that told everything they had to. */
+  /** The number of watches that reported everything that they had to. */
   complete = 0
 
   constructor(tasks: ClientTasks) {
@@ -37,7 +37,7 @@ export class NowClients {
         }
         await host.sleep(host.random.exponential(80))
         if (host.random.chance(0.7)) continue
-        // One that has seen no index yet.
+        // Continue with a client that has not seen any index yet.
         await own.close()
         own = this.open(host)
       }
@@ -89,7 +89,7 @@ export class NowClients {
     this.complete++
   }
 
-  /** Undefined: nobody can tell whether it was done. */
+  /** Returns undefined if the outcome is unknown. */
   async #put(db: Db, key: string): Promise<Written | undefined> {
     try {
       const { version } = await db.kv.put(key, 'v')

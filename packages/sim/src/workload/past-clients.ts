@@ -1,6 +1,6 @@
-// Processes that remember all they have written, and read the store as it was at any of these moments:
-// key by key and as a range. Each has keys of its own, so what was there is known to it alone. One that
-// does not know what became of a write begins anew elsewhere.
+// Processes that remember all their writes, and read the store as it was at any of those moments, both key by key and
+// as a range. Each process has its own keys, so it alone determines their history. A process that cannot learn the
+// outcome of a write starts over with a new prefix.
 import { CoppiceError, type Index } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -12,14 +12,14 @@ const CLIENTS = 2
 const KEYS = 4
 const TIMEOUT_MS = 4_000
 
-/** What a key became at an index. */
+/** The value that a key got at an index. */
 interface Became {
   readonly version: Index
-  /** Undefined: it was deleted. */
+  /** Undefined if the key was deleted. */
   readonly value: string | undefined
 }
 
-/** Keys of one process below one prefix, and all that they ever were. */
+/** The keys of one process under one prefix, with all their versions. */
 class Life {
   readonly prefix: string
   /** Oldest first. */
@@ -56,9 +56,9 @@ class Life {
 export class PastClients {
   readonly #tasks: ClientTasks
   #lives = 0
-  /** Moments that were read. */
+  /** The number of past moments that were read. */
   reads = 0
-  /** Those that lay too far back. */
+  /** The number of those moments that had been compacted. */
   compacted = 0
 
   constructor(tasks: ClientTasks) {
@@ -76,7 +76,7 @@ export class PastClients {
     }
   }
 
-  /** Until it does not know what became of a write. */
+  /** Runs until the outcome of a write is unknown. */
   async #live(host: ClientHost, kv: Kv): Promise<void> {
     const life = new Life(`past/${++this.#lives}/`)
     for (let written = 1; !this.#tasks.stopping; written++) {
@@ -98,7 +98,7 @@ export class PastClients {
     if (dice < 0.75) life.note(key, (await kv.put(key, value, options)).version, value)
     else if (dice < 0.95 || this.#tasks.cluster.plan.programs !== 'newest')
       life.note(key, (await kv.delete(key, options)).version, undefined)
-    // So few keys go at one index.
+    // A range with this few keys is deleted at one index.
     else life.deleted((await kv.deleteRange({ prefix: life.prefix, ...options })).version)
   }
 

@@ -1,5 +1,5 @@
-// Messages to chosen servers, as no client library would send them: one operation as a frame holds
-// it, and one question with its answer.
+// Sends raw messages to chosen servers, as no client library would: a single operation in a frame, or a single request
+// with its reply.
 import { writeU32 } from '@coppice/protocol'
 import type { ClientToConfig, ClientToReplica, Message, Millis, Ops } from '@coppice/protocol'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -12,7 +12,7 @@ export function opsOf(operation: Uint8Array): Ops {
   return { buffer, start: 0, end: buffer.length }
 }
 
-/** What a server answers first, on a connection of its own; undefined: nothing in time. */
+/** Returns a server's first reply on a new connection, or undefined if none arrives in time. */
 export function askOnce(
   host: ClientHost,
   address: string,

@@ -1,5 +1,5 @@
-// Clients that ask what time it is (PROTOCOL 3): true time lies in each answer, and `earliest` is never
-// less than what anybody was told before the question.
+// Clients that ask for the time (PROTOCOL 3). True time must lie within each answer, and `earliest` must never be less
+// than in any answer that was received before the request.
 import type { Clerk } from '@coppice/clerk/core'
 import { WALL_AT_START_MS } from '../kernel/clock.js'
 import { check } from '../kernel/violation.js'
@@ -7,14 +7,16 @@ import { outcomeOf } from './calls.js'
 import type { ClientTasks } from './client-tasks.js'
 
 const TIMEOUT_MS = 5_000
-/** A clerk never tells less than it did itself: only one that asks seldom shows what the servers do. */
+/**
+ * A clerk never returns less than it returned before, so only a clerk that asks rarely exposes the servers' behaviour.
+ */
 const PAUSES_MS = [30, 600]
 
 export class TimeClients {
   readonly #tasks: ClientTasks
-  /** The latest `earliest` that anybody was told. */
+  /** The highest `earliest` that any client has received. */
   #earliest = 0
-  /** Answers that were judged. */
+  /** The number of answers that were checked. */
   told = 0
 
   constructor(tasks: ClientTasks) {

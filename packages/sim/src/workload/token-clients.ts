@@ -1,6 +1,5 @@
-// Programs whose tokens are revoked while they work (PROTOCOL 10): one that uses a clerk, and a
-// visitor who asks every server everything, members and spares, config servers too. What they may
-// hear is judged by the witness of tokens (I11).
+// Programs whose access tokens are revoked while they work (PROTOCOL 10). One uses a clerk, and a visitor sends every
+// kind of request to every server, including spares and config servers. The token witness checks the replies (I11).
 import type { ClientToConfig, ClientToReplica, Message } from '@coppice/protocol'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import { encodeGet, encodePut, STREAM_KEYS } from '@coppice/vkv/core'
@@ -13,16 +12,16 @@ import type { ClientTasks } from './client-tasks.js'
 import { opsOf } from './questions.js'
 import { TokenOwner } from './token-owner.js'
 
-/** Foreign to every token. */
+/** A prefix that no token may access. */
 const FOREIGN = 'foreign/'
 
-/** One token, from its making to some time behind its end. */
+/** One access token, from its creation until some time after its revocation. */
 interface Life {
   readonly id: string
   readonly hash: string
-  /** Its revoke has returned. */
+  /** True once its revocation has returned. */
   over: boolean
-  /** Nobody tries it any more. */
+  /** True once no client tries the token any more. */
   forgotten: boolean
 }
 
@@ -58,7 +57,7 @@ export class TokenClients {
     return new TokenOwner(cluster, name, () => this.#tasks.stopping)
   }
 
-  /** A new token that is used from now on; undefined: the run ends before there can be one. */
+  /** Creates a token that is used from now on. Returns undefined if the run ends before that is possible. */
   async begin(owner: TokenOwner): Promise<Life | undefined> {
     const number = ++this.#tokens
     const id = `token-${number}`
@@ -76,7 +75,7 @@ export class TokenClients {
     this.revoked++
   }
 
-  /** Nothing was done that a token did not allow. */
+  /** Checks that nothing was executed that a token did not allow. */
   checkLedger(executions: ReadonlyMap<string, number>): void {
     for (const operation of executions.keys())
       check(!operation.includes(FOREIGN), 'I11', () => `a token wrote what it may not: ${operation}`)
@@ -86,7 +85,7 @@ export class TokenClients {
     const { host, clerk } = this.#tasks.connect(`program-${life.id}`, undefined, { kind: 'token', hash: life.hash })
     const calls = new Calls(clerk, host.id, this.#tasks.history, this.#tasks.cluster.bytes)
     const key = `${life.id}/a`
-    // Its end is for the witness to judge.
+    // The witness checks when this watch ends.
     const watch = { stream: STREAM_KEYS, topic: this.#bytes(`${life.id}/`), exact: false, from: 0 }
     this.#tasks.run(host, async () => {
       clerk.watch(watch, { changes: () => undefined, end: () => undefined })
@@ -142,7 +141,7 @@ export class TokenClients {
     return link
   }
 
-  /** As a clerk it writes twice: what it may, and what it may not. */
+  /** Acting as a clerk, the visitor makes two writes: one that is allowed, and one that is not. */
   #heard(link: Link, life: Life, message: Message): void {
     check(message.kind !== 'adminAnswer' || message.result === null, 'I11', () => {
       return `${link.serverId} lets a token without the scope admin change the cluster`

@@ -1,5 +1,5 @@
-// Whoever makes and revokes tokens, on a machine of the cluster. It asks until it is answered, and
-// tells the witness what each secret is worth from then on.
+// The operator who creates and revokes access tokens on a host of the cluster. It retries until it gets a reply, and
+// reports the validity of each secret to the witness.
 import type { Caller, TokenChange } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -15,7 +15,7 @@ export class TokenOwner {
   readonly #isEnding: () => boolean
   #requests = 0
 
-  /** `isEnding`: whether nobody needs a new token any more. */
+  /** `isEnding` returns true when no new token is needed any more. */
   constructor(cluster: Cluster, name: string, isEnding: () => boolean) {
     this.#cluster = cluster
     this.host = cluster.newClient(name, OWNER)
@@ -23,8 +23,8 @@ export class TokenOwner {
   }
 
   /**
-   * Makes a token that may read and write below its own name. Answers its secret's hash; undefined:
-   * some member's program is too old for tokens until the end.
+   * Creates a token that may read and write the keys under its own name. Returns the hash of its secret, or undefined
+   * if some member's program stays too old for tokens until the end.
    */
   async create(id: string, number: number): Promise<string | undefined> {
     const hash = number.toString(16).padStart(64, '0')
@@ -34,7 +34,7 @@ export class TokenOwner {
     return hash
   }
 
-  /** Once it has returned, nothing of the token is accepted (I11). */
+  /** After this has returned, no request with the token may be accepted (I11). */
   async revoke(id: string, hash: string): Promise<void> {
     const { tokens } = this.#cluster.oracle
     tokens.is(hash, 'open')
@@ -51,7 +51,7 @@ export class TokenOwner {
       if (answer?.kind === 'tokensAnswer' && answer.result !== null) {
         const { ok, message } = answer.result
         if (ok) return true
-        // Members are still to say that they can read it.
+        // Some members have not yet confirmed that they support tokens.
         check(change.kind === 'create', 'I11', () => `a token cannot be revoked: ${message}`)
       }
       await this.host.sleep(this.host.random.between(5, 50))

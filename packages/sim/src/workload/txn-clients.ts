@@ -1,7 +1,6 @@
-// Processes that move amounts between several keys by transactions, and others that read them
-// together by a transaction, by one read at any replica, or by a range: what nobody may ever see is
-// another sum, half a move, or both branches of one transaction. Each key's part of a transaction
-// goes into the history too.
+// Processes that move amounts between several keys in transactions, and others that read those keys together: in a
+// transaction, in one read at any replica, or as a range. No reader may ever see a different sum, half a move, or both
+// branches of one transaction. Each key's part of a transaction also goes into the history.
 import { Db, type KvEntry, type TxnResult } from '@coppice/vkv/core'
 import { decodeTxnReply } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -11,17 +10,17 @@ import type { Call } from './history.js'
 import type { ClientTasks } from './client-tasks.js'
 
 const KEYS = ['move/a', 'move/b', 'move/c', 'move/d']
-/** A transaction that is refused writes its tag here, in its other branch. */
+/** A transaction whose condition fails writes its tag to this key, in its other branch. */
 const REFUSED = 'moves-refused'
 const FIRST_AMOUNT = 25
 const TOTAL = KEYS.length * FIRST_AMOUNT
-/** Of each call: a client that finds no server goes on after a while. */
+/** The timeout of each call, so that a client that finds no server continues after a while. */
 const TIMEOUT_MS = 4_000
 
 type Entry = KvEntry<string, string>
 interface Change {
   readonly key: string
-  /** Undefined: it must be missing. */
+  /** Undefined if the key must be absent. */
   readonly before: Entry | undefined
   readonly amount: number
 }
@@ -50,7 +49,7 @@ export class TxnClients {
           host,
           KEYS.map((key) => ({ key, before: undefined, amount: FIRST_AMOUNT })),
         )
-        // Whoever it was that opened them.
+        // Read the keys, whichever client created them.
         const read = await this.#read(db, host)
         this.#open = read !== undefined && read.every((entry) => entry !== undefined)
       }
@@ -78,7 +77,7 @@ export class TxnClients {
   async #one(db: Db, host: ClientHost): Promise<void> {
     const found = await this.#read(db, host)
     if (found === undefined || host.random.chance(0.4)) return
-    // Sometimes what it knows is old by the time it writes.
+    // Sometimes the values are stale by the time the client writes.
     if (host.random.chance(0.3)) await host.sleep(host.random.exponential(60))
     const [source, target] = host.random.shuffle(found) as [Entry, Entry]
     const amount = host.random.int(amountOf(source.value) + 1)
@@ -88,7 +87,7 @@ export class TxnClients {
     ])
   }
 
-  /** All keys together, in one of three ways; undefined: it failed. */
+  /** Reads all keys together, in one of three ways. Returns undefined if the read failed. */
   async #read(db: Db, host: ClientHost): Promise<(Entry | undefined)[] | undefined> {
     const { history } = this.#tasks
     const calls = KEYS.map((key) => history.begin(host.id, 'read', key, undefined))
@@ -197,7 +196,7 @@ export class TxnClients {
     }
   }
 
-  /** Half of the unknown outcomes are asked for; a reply that was kept says which branch it was. */
+  /** Resolves half of the unknown outcomes. A stored reply shows which branch was taken. */
   async #fateOf(db: Db, error: unknown): Promise<Fate> {
     const outcome = outcomeOf(error)
     if (outcome === 'not-applied') return 'never'
@@ -218,7 +217,7 @@ export class TxnClients {
     this.#tasks.history.end(call, 'ok', entry?.value ?? null, seen)
   }
 
-  /** Exactly once: `executions` by the end of the operation, from its tag on. */
+  /** Checks exactly-once execution. `executions` is keyed by the end of the operation, from its tag on. */
   checkLedger(executions: ReadonlyMap<string, number>): void {
     for (const [tag, fate] of this.#fates) {
       const times = executions.get(tag) ?? 0
@@ -227,7 +226,7 @@ export class TxnClients {
     }
   }
 
-  /** When all is healed: the sum is right. */
+  /** Checks after the healing that the sum is right. */
   finish(): void {
     if (!this.#open) return
     const { host, db } = this.#connect('reader')

@@ -1,5 +1,5 @@
-// An operator who compares the states of all members at one index while everything goes on (I9), as
-// `coppice verify` does.
+// An operator who compares the states of all members at one index while the cluster keeps running (I9), as `coppice
+// verify` does.
 import { AdminClient } from '@coppice/clerk/core'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigState, Index } from '@coppice/protocol'
@@ -13,7 +13,7 @@ const PAUSE_MS = 10
 
 export class Verifiers {
   readonly #tasks: ClientTasks
-  /** Times that all members of an epoch told their hashes at one index. */
+  /** The number of times that all members of an epoch reported their hashes at one index. */
   compared = 0
 
   constructor(tasks: ClientTasks) {
@@ -59,7 +59,7 @@ export class Verifiers {
     this.compared++
   }
 
-  /** Undefined: it has none, or not soon. */
+  /** Returns undefined if the replica has no hash for the index, or does not reply soon. */
   async #hashAt(admin: AdminClient, host: ClientHost, address: string, index: Index): Promise<string | undefined> {
     for (let tries = 0; tries < 50 && !this.#tasks.stopping; tries++) {
       const { state, hash } = await admin.hash(address, index)

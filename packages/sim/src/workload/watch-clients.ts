@@ -1,6 +1,5 @@
-// Processes that watch keys, some slow to consume, some that die and go on from where they were. In
-// the end each must have been told every committed change of its topic once, in order, and nothing
-// else.
+// Processes that watch keys. Some consume slowly, and some die and resume from where they were. At the end, each must
+// have received every committed change of its topic once and in order, and nothing else.
 import { CompactedError } from '@coppice/protocol'
 import type { Change, CoppiceError, Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
@@ -10,17 +9,17 @@ import { check } from '../kernel/violation.js'
 import type { TrueChange } from '../oracle/changes.js'
 import type { ClientTasks } from './client-tasks.js'
 
-/** Of watchers that are slow: a few changes. */
+/** The window of slow watchers, which holds only a few changes. */
 const SMALL_WINDOW = 300
 
-/** What one watcher was told without a gap. */
+/** The changes that one watcher received without a gap. */
 interface Watched {
   readonly topic: string
   readonly exact: boolean
   readonly windowBytes: number | undefined
-  /** All changes from here on were told, … */
+  /** The index from which all changes were received. */
   from: Index
-  /** … those below here, 0: it has not begun. */
+  /** The index below which all changes were received, or 0 if the watch has not started. */
   next: Index
   readonly told: TrueChange[]
   handle: WatchHandle | undefined
@@ -32,7 +31,7 @@ export class WatchClients {
   readonly #watched: Watched[] = []
   #names = 0
   changes = 0
-  /** Watchers that went on in another process. */
+  /** The number of watchers that resumed in another process. */
   resumptions = 0
   compactions = 0
 
@@ -57,14 +56,14 @@ export class WatchClients {
     return watched
   }
 
-  /** Whether everybody was told all of it. */
+  /** Whether every watcher has received all of `truth`. */
   haveAll(truth: readonly TrueChange[]): boolean {
     return this.#watched.every((w) => w.next > 0 && w.told.length >= wantedBy(w, truth).length)
   }
 
   /**
-   * Everybody was told all of `truth` below `end`, and nothing that is not in it: what ends by time
-   * may still end meanwhile.
+   * Checks that every watcher received all of `truth` below `end`, and nothing outside of `truth`. Keys may still
+   * expire after `end`.
    */
   checkAll(truth: readonly TrueChange[], end: Index): void {
     for (const w of this.#watched) {
@@ -129,7 +128,7 @@ export class WatchClients {
     })
   }
 
-  /** Some process dies; another one goes on with what it had noted. */
+  /** Occasionally kills a watcher's process. Another process resumes from its saved position. */
   #dieNowAndThen(): void {
     const { kernel, random } = this.#tasks.cluster
     const w = this.watch('n', false)
@@ -138,7 +137,7 @@ export class WatchClients {
         if (this.#tasks.stopping) return
         w.host?.crash()
         this.resumptions++
-        // Of an entry that was told in part it hears again.
+        // An entry that was delivered in part is delivered again in full.
         while (w.told.length > 0 && w.told.at(-1)!.index >= w.next) w.told.pop()
         this.#begin(w)
         next()

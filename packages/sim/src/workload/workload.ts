@@ -31,15 +31,15 @@ interface Client {
   readonly clerk: Clerk
   readonly calls: Calls
   readonly random: Prng
-  /** Where it stands; undefined: the run has no zones. */
+  /** The client's zone, or undefined if the run has no zones. */
   readonly zone: string | undefined
 }
 
-/** Clients of a zone that is not busy pause so many times longer. */
+/** Clients outside of the busy zone pause this many times longer. */
 const QUIET_FACTOR = 12
 
 /**
- * The clients of a run, as stories see them.
+ * The clients of a run, as scenarios see them.
  * @internal
  */
 export class Workload {
@@ -62,14 +62,14 @@ export class Workload {
   readonly tasks: ClientTasks
   readonly #cluster: Cluster
   #clients: Client[] = []
-  /** The zone that most load comes from; undefined: all are alike. */
+  /** The zone that most load comes from, or undefined if all zones are alike. */
   busyZone: string | undefined
   #seq = 0
   #names = 0
   readonly outcomes = new Map<string, number>()
-  /** Told of every acknowledged write. */
+  /** Called for every acknowledged write. */
   onWritten: (() => void) | undefined
-  /** Per counter key: increments acknowledged, and those nobody can tell. */
+  /** For each counter key, the number of acknowledged increments and of those with an unknown outcome. */
   readonly #counters = new Map<string, { acked: number; unknown: number }>()
 
   constructor(cluster: Cluster) {
@@ -118,7 +118,7 @@ export class Workload {
     if (plan.orderedWrites === true) this.order.start()
   }
 
-  /** Clients finish what they have begun and begin nothing more. */
+  /** Makes clients finish their current work and start nothing new. */
   stop(): void {
     this.tasks.stopping = true
   }
@@ -190,10 +190,7 @@ export class Workload {
     this.outcomes.set(name, (this.outcomes.get(name) ?? 0) + 1)
   }
 
-  /**
-   * A value with a mark that no other operation has; sometimes a large one, so that logs are cut
-   * and snapshots made.
-   */
+  /** Returns a value with a unique tag. Some values are large, so that logs are compacted and snapshots are taken. */
   #fresh(client: Client): string {
     const { random } = client
     const padding = random.chance(0.05) ? 'x'.repeat(random.int(1_500)) : ''
@@ -220,7 +217,7 @@ export class Workload {
       counter.unknown++
       const ending = await client.calls.condPut(key, seen.value, next, this.#tag(), timeoutMs)
       this.#count('increment', ending)
-      // A resolved `applied` says that the comparison was made, not that it held.
+      // A resolved `applied` means that the comparison was made, not that it succeeded.
       if (ending !== 'unknown' && ending !== 'applied') counter.unknown--
       if (ending === 'ok') counter.acked++
       if (ending !== 'mismatch') return
@@ -268,7 +265,7 @@ export class Workload {
     await clerk.close()
   }
 
-  /** Every write against the ledger of what the committed log executed (exactly once). */
+  /** Checks every write against the ledger of the committed log, for exactly-once execution. */
   checkLedger(): void {
     const executions = new Map<string, number>()
     for (const [operation, times] of this.#cluster.oracle.ledger.executions) {

@@ -1,10 +1,9 @@
-// The arrows of PROTOCOL 2: the messages that carry a change from one step to the next, and the
-// answers to them.
+// The arrows of PROTOCOL 2: the messages that take a reconfiguration from one step to the next, and their replies.
 import type { ConfigState, Epoch, Message, NodeId } from '@coppice/protocol'
 
 /**
- * `fetch`: what LEARN names is asked for. `push`: the activation, told by itself or with a grant.
- * `append`: the first record of the new epoch, whose primary holds the claim.
+ * `fetch`: the learner requests what LEARN names. `push`: members are notified of the activation, separately or with a
+ * lease grant. `append`: the first record of the new epoch, whose primary holds the claim.
  */
 export const ARROWS = [
   'reserve',
@@ -18,17 +17,17 @@ export const ARROWS = [
   'push',
   'append',
 ] as const
-/** A message of a change, named by what it does. */
+/** A message of a reconfiguration, named after its purpose. */
 export type Arrow = (typeof ARROWS)[number]
 
-/** Tells the messages of one change of `prev`. */
+/** Classifies the messages of one reconfiguration that starts from `prev`. */
 export class Arrows {
   readonly prev: ConfigState
-  /** Who ships, as the newest LEARN or ENTER says. */
+  /** The source of the state, according to the newest LEARN or ENTER. */
   source: NodeId | undefined
   /** Members of the next epoch, primary first, as soon as ENTER or DRAIN name them. */
   next: readonly NodeId[] = []
-  /** Version of the newest proposal of each arrow that is one. */
+  /** For each arrow that is a proposal, the version of the newest one. */
   readonly #versions = new Map<Arrow, number>()
 
   constructor(prev: ConfigState) {
@@ -69,7 +68,7 @@ export class Arrows {
     }
   }
 
-  /** Whether this message says that the arrow did its work at its sender. */
+  /** Whether this message confirms that its sender has processed the arrow. */
   answers(arrow: Arrow, message: Message): boolean {
     const newer = (e: Epoch): boolean => e > this.prev.epoch
     switch (arrow) {

@@ -1,6 +1,6 @@
-// The table of deaths: in each kind of change each machine that has a part in it falls at each
-// arrow, before and after. The group must go on by itself, with that machine gone until everything
-// heals; all invariants are watched, as in every story.
+// The table of deaths. In each kind of reconfiguration, each participating host fails before and after each arrow. The
+// group must recover automatically, with that host down until all faults end. All invariants are checked, as in every
+// scenario.
 import type { NodeId } from '@coppice/protocol'
 import type { Host } from '../../hosts/host.js'
 import { ReplicaHost } from '../../hosts/replica-host.js'
@@ -15,21 +15,22 @@ import type { Change, WatchedChange } from './watched-change.js'
 import type { Passing } from './wire.js'
 
 /**
- * The arrow is about to be sent; is in flight; has arrived, and what it asks for may be durable or
- * not; is about to be answered.
+ * The arrow is about to be sent; is in flight; has arrived, and its effect may or may not be durable; or is about to be
+ * answered.
  */
 const MOMENTS = ['unsent', 'sent', 'arrived', 'done'] as const
-/** When on the way of the arrow the machine falls. */
+/** The stage of the arrow at which the host fails. */
 export type Moment = (typeof MOMENTS)[number]
 
 /**
- * How a machine falls. `returns`: the primary whose death began a failover is back at that moment.
+ * The ways in which a host fails. `returns` means that the primary whose death started a failover comes back at that
+ * moment.
  */
 const FALLS = ['dies', 'dies with the controller', 'is cut off', 'loses its disk', 'returns'] as const
-/** How it falls. */
+/** One way in which a host fails. */
 export type Fall = (typeof FALLS)[number]
 
-/** One machine that falls at one arrow of one kind of change. */
+/** The failure of one host at one arrow of one kind of reconfiguration. */
 export interface Death extends WatchedChange {
   readonly victim: Victim
   readonly arrow: Arrow
@@ -37,13 +38,10 @@ export interface Death extends WatchedChange {
   readonly fall: Fall
 }
 
-/**
- * A machine without which there would be fewer than minReplicas comes back after this long, and one
- * whose disk is lost.
- */
+/** A host returns after this long if the group would otherwise have fewer than minReplicas, or if its disk was lost. */
 const AWAY_MS = 700
 
-/** Every machine falls at every arrow of every kind of change. */
+/** The failures of every host at every arrow of every kind of reconfiguration. */
 export const DEATHS: readonly Death[] = KINDS.flatMap((kind) =>
   VICTIMS.flatMap((victim) =>
     ARROWS.filter((arrow) => !kind.without.includes(arrow)).flatMap((arrow) =>
@@ -55,8 +53,8 @@ export const DEATHS: readonly Death[] = KINDS.flatMap((kind) =>
 )
 
 /**
- * A failover has used up the one machine the group can do without: its old primary is dead, and no
- * further disk may be lost.
+ * A failover has already lost the one host that the group can spare. Its old primary is dead, and no further disk may
+ * be lost.
  */
 function falls({ name }: Kind, victim: Victim, fall: Fall): boolean {
   if (name === 'failover' && victim === 'oldPrimary') return fall === 'returns'
@@ -82,7 +80,10 @@ function death(kind: Kind, victim: Victim, arrow: Arrow, moment: Moment, fall: F
   return { ...told, victim, arrow, moment, fall }
 }
 
-/** Whether this is the moment: of the arrow that goes to the victim if one does, else of any. */
+/**
+ * Whether this is the moment to fail. It uses the arrow that goes to the victim if there is one, and otherwise any such
+ * arrow.
+ */
 function isMoment(
   change: Change,
   { seen, from, to, message }: Passing,

@@ -1,6 +1,5 @@
-// What else may happen to the arrows of a change: they are lost, come twice and late, or another
-// operator wants something else meanwhile; and the log that is being learned is cut where it is
-// read.
+// Other disturbances of a reconfiguration's arrows: they are lost, they arrive twice and late, or another operator
+// requests a different change meanwhile. Also, the log that a learner is reading is truncated.
 import type { NodeId } from '@coppice/protocol'
 import type { Plan } from '../../plan.js'
 import { ARROWS } from './arrows.js'
@@ -11,16 +10,16 @@ import { watchedChange } from './watched-change.js'
 import type { Change, WatchedChange } from './watched-change.js'
 import type { Fate, Passing } from './wire.js'
 
-/** One message that does not come as it should. */
+/** A reconfiguration in which one message is not delivered normally. */
 export interface Disturbance extends WatchedChange {
   readonly arrow: Arrow
-  /** Whatever the kind and the arrow. */
+  /** The name of the disturbance, independent of the kind of change and the arrow. */
   readonly disturbance: string
 }
 
-/** Within a change, after it, and after the next one. */
+/** Delays that end within the change, after it, and after the next one. */
 const LATE_MS = [30, 300, 1_500]
-/** Into a learner's work. */
+/** The times after the start of learning at which the source dies. */
 const SOURCE_DIES_MS = [0, 150, 400]
 
 /** Every arrow of every kind of change. */
@@ -38,8 +37,8 @@ function each(
 }
 
 /**
- * The learner's disk is slow, so that the log is cut behind snapshots before it has all of it; and
- * the next source has another snapshot.
+ * The learner's disk is slow, so the log is compacted before the learner has all of it. The next source has a different
+ * snapshot.
  */
 function logIsCutWhileLearned(kind: Kind, ms: number): Disturbance {
   const watch = ({ c, cast, arrows, happened }: Change): ((passing: Passing) => Fate) => {
@@ -63,7 +62,7 @@ function logIsCutWhileLearned(kind: Kind, ms: number): Disturbance {
 
 /** Every message of every kind of change is lost, late or repeated. */
 export const DISTURBANCES: readonly Disturbance[] = [
-  // The first copy to each machine, and the first answer of each.
+  // Loses the first copy to each host, and the first reply of each.
   ...each('is lost, and its answer', ({ arrows, happened }, arrow) => {
     const toldOf = new Set<NodeId>()
     const answers = new Set<NodeId>()
@@ -78,7 +77,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
       return 'lost'
     }
   }),
-  // Each copy and each answer, in whatever order, also at machines that were started again.
+  // Repeats each copy and each reply in any order, also to hosts that have restarted.
   ...each(
     'comes again, late',
     ({ arrows, happened }, arrow) =>
@@ -90,7 +89,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
       },
     { acrossRestarts: true, fifo: false },
   ),
-  // A hand-over and a reconfiguration are asked for while the first change is at that arrow.
+  // A handover and a reconfiguration are requested while the first change is at this arrow.
   ...each('meets another operator', ({ c, n, arrows, happened }, arrow) => {
     let asked = false
     return ({ message }) => {

@@ -1,15 +1,15 @@
-// The kinds of change whose arrows are watched: how each begins, who is who in it, and whom its
-// arrows reach.
+// The kinds of reconfiguration whose arrows are observed: how each one starts, the roles of its hosts, and which hosts
+// its arrows reach.
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
 import type { Arrow } from './arrows.js'
 import type { Change } from './watched-change.js'
 
 export const VICTIMS = ['controller', 'source', 'target', 'oldPrimary', 'newPrimary'] as const
-/** Who falls, by its part in the change. */
+/** The host that fails, named by its role in the change. */
 export type Victim = (typeof VICTIMS)[number]
 
-/** Machines by name; in a failover the next members are known from ENTER on. */
+/** The names of the participating hosts. In a failover, the next members are known only from ENTER on. */
 export interface Cast {
   /** Members of the epoch that ends, primary first. */
   readonly prev: readonly NodeId[]
@@ -24,7 +24,7 @@ export interface Cast {
 export interface Kind {
   readonly name: 'failover' | 'replace one' | 'replace all' | 'hand-over'
   readonly spares: number
-  /** Arrows that such a change does not have: a drained primary needs no SEAL. */
+  /** The arrows that this kind of change lacks. For example, a drained primary needs no SEAL. */
   readonly without: readonly Arrow[]
   next(c: Cluster, prev: readonly NodeId[]): readonly NodeId[]
   begin(c: Cluster, cast: Cast): void
@@ -61,14 +61,14 @@ export const KINDS: readonly Kind[] = [
   },
 ]
 
-/** The machine that a victim is now. */
+/** The host that currently has the victim's role. */
 export function victimOf(victim: Victim, { c, cast, arrows }: Change): NodeId | undefined {
   const next = arrows.next.length > 0 ? arrows.next : cast.next
   switch (victim) {
     case 'controller':
       return c.leader?.id
     case 'source':
-      // Who shipped last; before anything was shipped, who will ship to learners.
+      // The most recent source, or before any transfer the host that will be the learners' source.
       return arrows.source ?? cast.prev.at(-1)
     case 'target':
       return next.at(-1)
@@ -79,7 +79,7 @@ export function victimOf(victim: Victim, { c, cast, arrows }: Change): NodeId | 
   }
 }
 
-/** Whether an arrow of this change goes to that machine. */
+/** Whether an arrow of this change goes to that host. */
 export function reaches(arrow: Arrow, id: NodeId, { cast, arrows }: Change): boolean {
   const { prev } = cast
   const next = arrows.next.length > 0 ? arrows.next : cast.next

@@ -1,5 +1,5 @@
-// One change under load, watched arrow by arrow. The group must go on by itself before everything
-// heals: all members there, nothing being changed, writes acknowledged.
+// One reconfiguration under load, observed arrow by arrow. The group must recover automatically before the faults end:
+// all members are present, no change is in progress, and writes are acknowledged.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
@@ -16,26 +16,26 @@ import { WriteGap } from './write-gap.js'
 
 /** The first epoch runs by then. */
 const BEGIN_MS = 1_500
-/** Latest end of the faults; most runs have gone on long before. */
+/** The latest end of the faults. In most runs the group recovers long before. */
 const HEAL_MS = 16_000
-/** Everybody must have been there for so long. */
+/** All members must have been present for this long. */
 const CALM_MS = 250
 
-/** What a story sees of its change. */
+/** A reconfiguration as its scenario sees it. */
 export interface Change {
   readonly c: Cluster
   readonly n: Nemesis
   readonly kind: Kind
   readonly cast: Cast
   readonly arrows: Arrows
-  /** The story's own part is over: what remains is that the group goes on. */
+  /** Reports that the scenario has injected its fault. The group only has to recover now. */
   happened(): void
 }
 
 /** One change under load, disturbed in one way. */
 export interface WatchedChange extends Story {
   readonly kind: Kind['name']
-  /** Longest time without an acknowledged write in the run told last, ms. */
+  /** The longest time without an acknowledged write in the most recent run, in ms. */
   gapMs(): number
 }
 
@@ -83,7 +83,7 @@ export function watchedChange(
     silences: 0,
     clients: 4,
     keys: 3,
-    // Where there are no leases nobody gives one up.
+    // Undetected sleeps disable leases, and then no member would relinquish one.
     sleeps: 'none',
     params: NEW_GROUP_PARAMS,
     ...plan,
@@ -91,7 +91,7 @@ export function watchedChange(
   return { ...told, kind: kind.name, gapMs: () => gap?.longestMs ?? 0 }
 }
 
-/** Calls `act` once the group has gone on, and that lasted a while. */
+/** Calls `act` once the group has recovered and stayed healthy for a while. */
 function whenCalm(c: Cluster, act: () => void): void {
   let since = c.kernel.now
   const look = (): void => {

@@ -1,6 +1,6 @@
-// What servers say to each other, seen at three moments: about to leave, in flight, arrived (and
-// worked on). Who looks may kill a machine then and there: a sender that is dead has not sent, a
-// receiver that is dead may have made durable what it began to write, or not.
+// Exposes the messages between servers at three moments: about to be sent, in flight, and arrived and processed. The
+// observer may kill a host at that moment. A dead sender has not sent the message, and a dead receiver may or may not
+// have made its write durable.
 import type { Message, NodeId, Sender } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
 import type { NetworkNode } from '../../kernel/network.js'
@@ -14,12 +14,10 @@ export interface Passing {
   readonly message: Message
 }
 
-/**
- * What becomes of a message that is leaving: later copies arrive as well, after so many ms each.
- */
+/** The fate of an outgoing message: it is lost, or extra copies arrive after these delays in ms. */
 export type Fate = 'lost' | { readonly againAfterMs: readonly number[] } | undefined
 
-/** Shows every message between servers to `look`; its answer counts when the message is leaving. */
+/** Passes every message between servers to `look`. Its result applies only to a message that is being sent. */
 export function watchWire(c: Cluster, look: (passing: Passing) => Fate): void {
   const send = c.network.send.bind(c.network)
   c.network.send = (from: NetworkNode, to: NodeId, message: Message): void => {

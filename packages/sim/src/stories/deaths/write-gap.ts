@@ -11,12 +11,12 @@ export class WriteGap {
     c.workload!.onWritten = () => this.#note()
   }
 
-  /** Counts from now on. */
+  /** Starts the measurement. */
   start(): void {
     this.#since = this.#c.kernel.now
   }
 
-  /** Until now, or until everything healed. */
+  /** The longest gap so far, or until the faults ended. */
   get longestMs(): number {
     return this.#longestMs
   }
