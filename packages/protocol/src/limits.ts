@@ -58,7 +58,10 @@ export const MAX_IDEMPOTENCY_KEY_BYTES = 128
 export const MAX_IDEMPOTENCY_KEYS = 1_000_000
 /** Bytes of the keys and answers that a store remembers at one time. */
 export const MAX_IDEMPOTENCY_BYTES = 256 * MiB
-/** Largest stored text of a mergeable value, in bytes. It was 1 MiB before vkv/7. */
+/**
+ * Largest stored text of a mergeable value, in bytes. It was 1 MiB before vkv/7.
+ * @alias
+ */
 export const MAX_MERGED_BYTES = MAX_VALUE_BYTES
 /** The most values that one operation merges. */
 export const MAX_MERGES = 256

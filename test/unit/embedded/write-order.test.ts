@@ -98,7 +98,7 @@ test('deleteRange_ofSeveralEntries_endsBeforeTheNextWrite', async () => {
 
 test('put_refusedForAMergeableValue_isNotAppliedAfterALaterDelete', async () => {
   const { kv } = await (await started()).connect(TIMEOUT)
-  const type = listOf(text)
+  const type = listOf(text())
   const empty = storedText(type, [])
   await kv.merge([{ key: 'key', type: type.name, lca: { version: 0 }, incoming: { value: empty } }])
   const [put] = await Promise.allSettled([kv.put('key', 'plain'), kv.delete('key')])

@@ -1,9 +1,11 @@
 // Connections of a closed cluster: an operator on a machine of it, and programs with tokens.
 import { createHash } from 'node:crypto'
-import type { Caller, ClientToReplica, ReplicaToClient, Scope, TokenChange } from '@coppice/protocol'
+import type { Caller, ClientToReplica, ReplicaToClient, TokenChange } from '@coppice/protocol'
 import { packed } from './clerk.js'
 import { addOp, readOp } from './counter-machine.js'
 import type { Setup } from './setup.js'
+
+type Created = Extract<TokenChange, { kind: 'create' }>
 
 export const hashOf = (secret: string) => createHash('sha256').update(secret).digest('hex')
 export const shown = (secret: string): Caller => ({ kind: 'token', hash: secret === '' ? '' : hashOf(secret) })
@@ -47,7 +49,7 @@ export class User {
 
   /** A token `id` whose secret is its id, for everything unless `made` says less. */
   create(id: string, made: Made = {}, at = 'a') {
-    const all: Scope[] = ['read', 'write', 'lock']
+    const all: Created['scopes'] = ['read', 'write', 'lock']
     const usual = { kind: 'create', id, hash: hashOf(id), scopes: all, prefixes: [], ttlMs: null, uses: null } as const
     return this.tokens({ ...usual, prefixes: [], ...made }, at)
   }

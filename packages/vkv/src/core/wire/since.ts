@@ -10,5 +10,8 @@ export const SINCE_INCREMENTS = 6
 export const SINCE_ETCD = 7
 /** Merges by patches, with stamps, evolving types, values of 16 MiB and corrected rules for lists and texts. */
 export const SINCE_MERGE_PATCHES = 7
-/** The newest version that this program has. */
+/**
+ * The newest version that this program has.
+ * @alias
+ */
 export const NEWEST_VERSION = SINCE_ETCD
