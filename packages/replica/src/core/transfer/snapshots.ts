@@ -136,7 +136,7 @@ export class Snapshots {
     const s = this.#s
     const run = this.#running
     if (run === undefined || !run.captured || run.inFlight > 0) return
-    if (s.reloading) return // Its log was truncated or replaced.
+    if (s.reloading) return // The snapshot's log was truncated or replaced.
     if (s.commitIndex < run.index) return // usable only once commitIndex ≥ n
     // A snapshot that was started before a transfer waits for the transfer to end. Every commit checks again.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
