@@ -18,5 +18,6 @@ export type {
 export { command, defineMachine, query, type AnyMachine, type Connected, type Machine } from './define.js'
 export type { Inferred, InferredUpgrade, Synchronous, Widened } from './inference.js'
 export { ForbiddenError } from './shell/forbidden.js'
+export { guardCapturedFunctions } from './shell/guard.js'
 export { hostVersions } from './shell/host.js'
 export { skipEntry } from './skip.js'

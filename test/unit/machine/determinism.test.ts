@@ -1,5 +1,5 @@
 // A command has the same result on every host and after every snapshot, or it fails with an error that names the cause.
-import { command, defineMachine, query } from '@coppice/machine'
+import { command, defineMachine, guardCapturedFunctions, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { hosted } from './hosted.js'
@@ -67,6 +67,18 @@ test.each<[string, (s: Any) => unknown, string]>([
   const replica = running((s) => ((s.touched = true), code(s)))
   expect(replica.run()).toMatchObject({ kind: 'failed', message: expect.stringContaining(message) })
   expect(replica.state).toEqual({})
+})
+
+test('randomness_thatALibraryHasCaptured_isForbiddenOnAServer', () => {
+  guardCapturedFunctions()
+  const { random } = Math
+  expect(running(() => random()).run()).toMatchObject({ code: 'FORBIDDEN' })
+  expect(random()).toBeLessThan(1)
+})
+
+test('errors_ofCoppiceItself_haveCodes', () => {
+  expect(running((s) => void (s.run = () => 1)).run()).toMatchObject({ code: 'NOT_DATA' })
+  expect(running((s) => void Object.freeze(s)).run()).toMatchObject({ code: 'UNSUPPORTED_USE' })
 })
 
 test('buffersHolesAndNullPrototypes_afterASnapshot_areUnchanged', () => {

@@ -11,6 +11,11 @@ import { failedReply } from './wire.js'
 
 /** Errors with these names are programming errors, and are logged with their stack traces. */
 const MISTAKES: ReadonlySet<string> = new Set(['ForbiddenError', 'NoDataError'])
+/** The codes of Coppice's own errors that have no more specific one. Older log formats stored none. */
+const DEFAULT_CODES: ReadonlyMap<string, string> = new Map([
+  ['NoDataError', 'NOT_DATA'],
+  ['StateError', 'UNSUPPORTED_USE'],
+])
 /** Bounds the size of an abort, since every entry of a record may have one. */
 const MAX_ENGINE_MESSAGE_LENGTH = 150
 
@@ -38,6 +43,7 @@ export function failed(
 ): Outcome {
   const isLocal = guard.isEngineError(thrown)
   let failure = scope.isLegacy && index !== undefined ? legacyFailureOf(thrown) : failureOf(thrown, bytes)
+  if (!scope.isLegacy) failure = { ...failure, code: failure.code ?? DEFAULT_CODES.get(failure.name) }
   const isMistake = isLocal || MISTAKES.has(failure.name)
   if (!scope.isLegacy && (isMistake || failure.name === 'StateError') && !failure.message.includes(name.slice(0, 100)))
     failure = { ...failure, message: `${name.slice(0, 100)}: ${failure.message}` }

@@ -110,6 +110,21 @@ function writeGlobals(globals: Globals): void {
   globalThis.SyntaxError = globals.SyntaxError
 }
 
+let guardsCaptured = false
+
+/**
+ * Makes `Math.random` and `Date.now` throw in user code even if a library has saved them in a variable, as lodash does.
+ * It affects only modules that are loaded afterwards, so a server calls it before it loads a machine.
+ * @internal
+ */
+export function guardCapturedFunctions(): void {
+  if (guardsCaptured) return
+  guardsCaptured = true
+  const { random, now } = readGlobals()
+  Math.random = () => (running.scope?.isLegacy === false ? RESTRICTED.random() : random())
+  Date.now = () => (running.scope?.isLegacy === false ? RESTRICTED.now() : now())
+}
+
 const promises: Promise<unknown>[] = []
 
 function onPromise(promise: Promise<unknown>): void {

@@ -87,7 +87,11 @@ function run(task: () => void, { limitMs, usesWholeHeap, stage }: Budget): Overr
     const spentMs = cpuMs() - cpuBefore
     const grown = usedBytes() - used
     const isLast = attempt === MAX_ATTEMPTS
-    if (grown > 0.7 * allowed) return 'memory'
+    if (grown > 0.7 * allowed) {
+      // The allowance may have been small only because the heap was full of garbage.
+      if (isLast || allowed === MAX_TASK_BYTES || oldSpaceLimit() - liveBytes() < 1.25 * free) return 'memory'
+      continue
+    }
     if (isLast) return sliceMs < limit ? 'memory' : 'time'
     if (sliceMs < limit) bytesPerMs = Math.max(grown, 1) / Math.max(1, Math.min(spentMs, sliceMs * stretch))
     else if (stage() === 'storing' && limit === limitMs) limit *= STORING_FACTOR

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { hostVersions, type AnyDefinition, type AnyMachine } from '@coppice/machine'
+import { guardCapturedFunctions, hostVersions, type AnyDefinition, type AnyMachine } from '@coppice/machine'
 import type { MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
 import { CliError, EXIT } from '../base/exit.js'
@@ -31,6 +31,7 @@ export async function loadMachine(
 ): Promise<MakeMachine> {
   const directory = join(dataDir, 'machine')
   makeDirectory(directory)
+  guardCapturedFunctions()
   const newest = await withCompiler(() => loadNewest(file, directory, options)).catch((error: Error) => {
     throw new CliError(EXIT.usage, `--machine ${file}: ${error.message}`)
   })
