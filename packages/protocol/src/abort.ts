@@ -1,10 +1,10 @@
-// Listening to AbortSignals. A service has one signal for its end and gives it to whatever it
-// starts; Node warns of a leak when an eleventh listener is added. So this process adds one
-// listener to a signal, however many calls share it, and takes it away with the last.
+// Shared listeners for AbortSignals. A service often passes one shutdown signal to everything that it starts, and Node
+// warns of a leak at the eleventh listener. This module adds one listener per signal, however many calls share it, and
+// removes it with the last call.
 import type { AbortSignalLike } from './ports.js'
 
 interface Shared {
-  /** In the order in which they came. */
+  /** The listeners, in the order of registration. */
   readonly waiting: Set<{ readonly listener: () => void }>
   readonly onAbort: () => void
 }
@@ -35,7 +35,7 @@ function share(signal: AbortSignalLike): Shared {
   const onAbort = (): void => {
     sharedBySignal.delete(signal)
     signal.removeEventListener('abort', onAbort)
-    // One of them may end others.
+    // A listener may remove other listeners.
     for (const one of waiting) {
       waiting.delete(one)
       one.listener()

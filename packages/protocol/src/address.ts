@@ -1,6 +1,6 @@
-// HOST:PORT: as people write it, as it can be dialed, and which addresses lead nobody anywhere.
+// Parses and formats HOST:PORT, and detects addresses that other hosts cannot dial.
 
-/** A host and a port of it. An IPv6 host has no brackets here. */
+/** A host and a port. An IPv6 host has no brackets here. */
 export interface HostPort {
   readonly host: string
   readonly port: number
@@ -9,10 +9,7 @@ export interface HostPort {
 const HIGHEST_PORT = 65_535
 const HIGHEST_BYTE = 255
 
-/**
- * The parts of HOST:PORT; an IPv6 address may stand with or without its brackets. undefined: it is
- * no address.
- */
+/** Parses HOST:PORT, or returns undefined if it is invalid. The brackets of an IPv6 address are optional. */
 export function parseHostPort(text: string): HostPort | undefined {
   const found = /^(?:\[([^[\]]+)\]|([^[\]]+)):(\d{1,5})$/.exec(text)
   if (found === null) return undefined
@@ -29,13 +26,13 @@ export function textOfHostPort({ host, port }: HostPort): string {
 }
 
 /**
- * Whether who listens on `host` listens on all interfaces. Dialed, it leads each machine to itself.
+ * Whether `host` is a wildcard address. A listener on it uses all interfaces, and a host that dials it reaches itself.
  */
 export function isEveryInterface(host: string): boolean {
   return host === '0.0.0.0' || /^[0:]*::[0:]*$/.test(host)
 }
 
-/** Why other machines cannot dial an address; undefined: they may try. */
+/** The reason why other hosts cannot dial an address, or undefined if it may be reachable. */
 export function dialProblem(address: string): string | undefined {
   const at = parseHostPort(address)
   if (at === undefined) return `${JSON.stringify(address)} is not host:port`
@@ -47,7 +44,7 @@ export function dialProblem(address: string): string | undefined {
 }
 
 /**
- * What is wrong with the option `advertise` of a server, with what mends it.
+ * Validates a server's `advertise` option. Returns a message with the problem and its remedy, or undefined.
  * @internal
  */
 export function advertiseProblem(address: string): string | undefined {
@@ -60,7 +57,7 @@ function isGroupAddress(host: string): boolean {
   return /^(22[4-9]|23\d)(\.\d+){3}$|^255\.255\.255\.255$|^ff[\da-f]{2}:/i.test(host)
 }
 
-/** What a URL takes for a host: its last label is a number in an IPv4 address alone. */
+/** Whether a URL accepts this host. The last label may be a number only in an IPv4 address. */
 function isHostName(host: string): boolean {
   if (/[\s/@?#\\%<>^|"`{}]/.test(host)) return false
   const labels = host.split('.')
@@ -69,7 +66,7 @@ function isHostName(host: string): boolean {
 }
 
 /**
- * Eight groups, of which one row of zeros may be left out; the last two may be written as an IPv4
+ * An IPv6 address has eight groups. One run of zeros may be omitted, and the last two groups may be written as an IPv4
  * address.
  */
 function isIPv6(text: string): boolean {

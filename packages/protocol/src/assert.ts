@@ -1,14 +1,11 @@
 // Assertions that stay on in production: a broken invariant stops the process before it can spread.
 
-/**
- * A broken invariant: a defect here or in the store, never a user's mistake. The process that sees
- * it stops.
- */
+/** A broken invariant: a bug or corrupt stored data, never a user's mistake. The process that detects it exits. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError'
 }
 
-/** Throws an InvariantError unless `condition` holds. `what` says the invariant, in words. */
+/** Throws an InvariantError unless `condition` holds. `what` states the invariant. */
 export function assert(condition: boolean, what: string): asserts condition {
   if (!condition) throw new InvariantError(what)
 }

@@ -1,24 +1,23 @@
-// Hand-written binary layout: little-endian, 53-bit integers as two words, byte strings behind a
-// u32 length. A malformed input throws DecodeError at the place where it is seen; the connection it
-// came from is closed.
+// The binary encoding: little-endian, 53-bit integers as two words, byte strings prefixed by a u32 length. Malformed
+// input throws DecodeError where it is detected, and the connection that sent it is closed.
 import { MAX_MESSAGE_BYTES } from './limits.js'
 
-/** Bytes are not what they should be; whoever sent them is disconnected. */
+/** Thrown for malformed bytes. The peer that sent them is disconnected. */
 export class DecodeError extends Error {
   override readonly name = 'DecodeError'
 }
 
 const TWO_32 = 0x1_0000_0000
-/** No bytes, shared by all who need none. */
+/** A shared empty byte array. */
 export const EMPTY_BYTES = new Uint8Array(0)
 
-/** Four bytes at `at`. Throws DecodeError beyond the end. */
+/** Reads four bytes at `at`. Throws DecodeError beyond the end. */
 export function readU32(b: Uint8Array, at: number): number {
   if (at + 4 > b.length) throw new DecodeError('u32 beyond the end')
   return (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0
 }
 
-/** Into four bytes at `at`, which must be there. */
+/** Writes four bytes at `at`, without a bounds check. */
 export function writeU32(b: Uint8Array, at: number, value: number): void {
   b[at] = value
   b[at + 1] = value >>> 8
@@ -26,14 +25,14 @@ export function writeU32(b: Uint8Array, at: number, value: number): void {
   b[at + 3] = value >>> 24
 }
 
-/** An integer below 2^53 in eight bytes. */
+/** Reads an integer below 2^53 from eight bytes. */
 export function readU53(b: Uint8Array, at: number): number {
   const high = readU32(b, at + 4)
   if (high > 0x1f_ffff) throw new DecodeError('integer above 2^53')
   return high * TWO_32 + readU32(b, at)
 }
 
-/** Into eight bytes at `at`, which must be there. */
+/** Writes an integer below 2^53 into eight bytes at `at`, without a bounds check. */
 export function writeU53(b: Uint8Array, at: number, value: number): void {
   writeU32(b, at, value >>> 0)
   writeU32(b, at + 4, Math.floor(value / TWO_32))
@@ -48,10 +47,7 @@ export function copyRange(from: Uint8Array, start: number, end: number, to: Uint
   else to.set(start === 0 && end === from.length ? from : from.subarray(start, end), at)
 }
 
-/**
- * A growing output buffer. Reused by its owner; `take` copies out, `view` lends until the next
- * write.
- */
+/** A growing output buffer that its owner reuses. `take` returns a copy; `view` is valid until the next write. */
 export class Writer {
   buffer: Uint8Array
   length = 0
@@ -61,9 +57,7 @@ export class Writer {
   reset(): void {
     this.length = 0
   }
-  /**
-   * Makes room for `more` bytes and returns the offset at which they begin; the caller fills them.
-   */
+  /** Appends `more` bytes for the caller to fill, and returns their offset. */
   grow(more: number): number {
     const at = this.length
     const need = at + more
@@ -107,10 +101,7 @@ export class Writer {
   take(): Uint8Array {
     return this.buffer.slice(0, this.length)
   }
-  /**
-   * Gives the written bytes away with the buffer they are in, and begins an empty one of
-   * `capacity`: what is large is not copied.
-   */
+  /** Returns the written bytes without copying them, and continues with a new buffer of `capacity`. */
   giveAway(capacity: number): Uint8Array {
     const bytes = this.view()
     this.buffer = new Uint8Array(capacity)
@@ -129,7 +120,7 @@ export class Reader {
     this.at = at
     this.end = end
   }
-  /** Moves over `n` bytes and returns where they began. */
+  /** Skips `n` bytes and returns their offset. */
   skip(n: number): number {
     const at = this.at
     if (n < 0 || n > MAX_MESSAGE_BYTES || at + n > this.end) throw new DecodeError(`${n} bytes beyond the end`)

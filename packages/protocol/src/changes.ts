@@ -1,5 +1,4 @@
-// Changes as they lie in a replica's change log and travel to those who watch: one after the other,
-// each
+// The encoding of changes, in a replica's change log and in messages to watchers. Changes are concatenated, each as
 //
 //   u32 length of what follows · u53 index · u8 stream · u8 kind · u32 length of the topic · topic · payload
 import { DecodeError, readU32, readU53, writeU32, writeU53 } from './bytes.js'
@@ -9,17 +8,17 @@ import { MAX_TOPIC_BYTES } from './limits.js'
 /** Bytes of a change before its topic. */
 export const CHANGE_HEADER_BYTES = 4 + 8 + 1 + 1 + 4
 
-/** What an entry changed, as its machine put it. */
+/** One effect of a log entry, as the state machine describes it. */
 export interface Change {
-  /** The entry that made it; one entry may make several. */
+  /** The index of the entry that made the change. One entry may make several. */
   readonly index: Index
   /** 0–255, a family of topics. */
   readonly stream: number
-  /** 0–255, the machine's word for what happened. */
+  /** 0–255, the kind of change, as defined by the state machine. */
   readonly kind: number
   readonly topic: Uint8Array
   readonly payload: Uint8Array
-  /** Bytes of the watch's window that it takes until it is consumed. */
+  /** The bytes of the watch's window that the change occupies until it is consumed. */
   readonly size: number
 }
 
@@ -40,7 +39,7 @@ export function writeChangeHeader(
   writeU32(b, at + 14, topicBytes)
 }
 
-/** Where the change at `at` ends. */
+/** The end offset of the change at `at`. */
 export function changeEnd(b: Uint8Array, at: number): number {
   return at + 4 + readU32(b, at)
 }
@@ -48,11 +47,11 @@ export function changeEnd(b: Uint8Array, at: number): number {
 export function changeIndex(b: Uint8Array, at: number): Index {
   return readU53(b, at + 4)
 }
-/** Its stream. */
+/** The stream of the change at `at`. */
 export function changeStream(b: Uint8Array, at: number): number {
   return b[at + 12]!
 }
-/** Where its topic ends and its payload begins; it begins CHANGE_HEADER_BYTES after `at`. */
+/** The offset at which the topic ends and the payload begins. The topic begins CHANGE_HEADER_BYTES after `at`. */
 export function changeTopicEnd(b: Uint8Array, at: number): number {
   return at + CHANGE_HEADER_BYTES + readU32(b, at + 14)
 }
@@ -73,7 +72,10 @@ export function checkChanges(b: Uint8Array, start: number, end: number): void {
   }
 }
 
-/** The changes in [start, end) of `b`, which was checked; topics and payloads are views of it. */
+/**
+ * Decodes the changes in [start, end) of `b`, which must have passed `checkChanges`. Topics and payloads are views of
+ * `b`.
+ */
 export function readChanges(b: Uint8Array, start: number, end: number): Change[] {
   const changes: Change[] = []
   for (let at = start; at < end;) {

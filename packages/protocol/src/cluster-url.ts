@@ -1,5 +1,5 @@
-// Addresses as users write them: `coppice://host:port,host:port[/group][?ca=sha256:…]`, or the list
-// itself. Each mistake is named, and none of them shows what may be a secret.
+// Parses cluster addresses: `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of host:port. Errors name
+// the invalid part and never repeat text that may be a secret.
 import { parseHostPort, textOfHostPort } from './address.js'
 import { CoppiceError } from './errors.js'
 import { DEFAULT_GROUP, isName, type GroupName } from './ids.js'
@@ -10,20 +10,17 @@ const PROXY_SCHEME = 'coppice+wss://'
 const PROXY_PORT = 443
 const FORM = 'coppice://host:port,host:port/group?ca=sha256:…'
 
-/** What `coppice://host:port,host:port/group?ca=sha256:…#join-…` says. */
+/** The parts of `coppice://host:port,host:port/group?ca=sha256:…#join-…`. */
 export interface ClusterAddress {
   readonly configServers: readonly string[]
   readonly group: GroupName
-  /**
-   * Fingerprints of the cluster's CAs, `sha256:` and 64 hex digits each: it is reached by TLS. No
-   * such field: without.
-   */
+  /** Fingerprints of the cluster's CAs, each `sha256:` and 64 hex digits. If present, the client uses TLS. */
   readonly ca?: readonly string[]
   /** For an address that a server advertises, the one to dial instead: `?map=ADVERTISED=REACHABLE,…`. */
   readonly addressMap?: Readonly<Record<string, string>>
   /** The addresses are those of proxies that terminate TLS: `coppice+wss://host[:port]`. */
   readonly proxy?: true
-  /** The secret with which a machine joins, `join-…`. Clients have no use for it. */
+  /** The secret with which a host joins, `join-…`. Clients do not use it. */
   readonly join?: string
 }
 
@@ -55,7 +52,7 @@ export function parseAddresses(list: readonly string[]): readonly string[] {
   return [...new Set(addresses.map(dialable))]
 }
 
-/** `sha256:` and 64 lower-case digits; colons between digits may stand in the text. */
+/** Normalizes a fingerprint to `sha256:` and 64 lower-case hex digits. The input may have colons between the digits. */
 export function parseFingerprint(text: string): string {
   const [, digits = ''] = /^sha256:([\da-f:]*)$/.exec(text.trim().toLowerCase()) ?? []
   const hex = digits.replaceAll(':', '')
@@ -91,12 +88,12 @@ function joinSecret(text: string): string {
   throw wrong('the text after "#" is not a join secret, which starts with join-')
 }
 
-/** With the brackets that an IPv6 address may have been written without. */
+/** Validates an address, and adds the brackets of an IPv6 host if they are missing. */
 function dialable(address: string): string {
   refuseUser(address)
   const at = parseHostPort(address)
   if (at !== undefined && at.port !== 0) return textOfHostPort(at)
-  // What stands where a port belongs may be a password.
+  // Text in the position of the port may be a password.
   const shown = /^.*:\d*$/.test(address) ? address : address.replace(/:.*$/s, ':…')
   throw wrong(`${quoted(shown)} is not host:port`)
 }

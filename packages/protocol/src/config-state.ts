@@ -1,5 +1,5 @@
-// The value of a group's Paxos register (PROTOCOL 1): the whole of what the config service knows
-// about the group.
+// The value of a group's Paxos register (PROTOCOL 1), which is everything that the config service stores about the
+// group.
 import { z } from 'zod'
 import { MAX_MEMBERS, MAX_ZONE_CHARS } from './limits.js'
 import { paramsSchema } from './params.js'
@@ -14,7 +14,7 @@ export const serverSchema = z.strictObject({
   storeId: z.string().min(1).max(64),
   /** host:port of its WebSocket server. */
   address: z.string().min(1).max(255),
-  /** Where it stands: a data centre, a rack. */
+  /** The server's zone, such as a data centre or a rack. */
   zone: z.string().max(MAX_ZONE_CHARS).optional(),
 })
 /** A replica server that registered: member, spare or learner. */
@@ -24,13 +24,13 @@ export type ServerEntry = z.infer<typeof serverSchema>
 export const configServerSchema = z.strictObject({
   id: nodeIdSchema,
   /**
-   * Store that may vote under this id; a server with the id and another store has lost its memory
-   * and does not count.
+   * The only store that may vote under this id. A server with this id and another store has lost its data and has no
+   * vote.
    */
   storeId: z.string().min(1).max(64),
   address: z.string().min(1).max(255),
 })
-/** A config server with a vote, under the store it answered with. */
+/** A voting config server, with the id of its store. */
 export type ConfigServerEntry = z.infer<typeof configServerSchema>
 /** A change of the config servers, as an operator asks for it: add, then remove. */
 export const configServerChangeSchema = z.strictObject({
@@ -40,22 +40,22 @@ export const configServerChangeSchema = z.strictObject({
 /** A change of the config servers, as an operator asks for it: add, then remove. */
 export type ConfigServerChange = z.infer<typeof configServerChangeSchema>
 
-/** Why an epoch was begun. */
+/** The reason for which an epoch was started. */
 export const causeSchema = z.enum(['bootstrap', 'failover', 'restore', 'operator', 'leave', 'affinity'])
-/** Why an epoch was begun. */
+/** The reason for which an epoch was started. */
 export type Cause = z.infer<typeof causeSchema>
 
 export const catchUpSchema = z.strictObject({
   id: nodeIdSchema,
   how: z.enum(['none', 'delta', 'full']),
-  /** Shipped to it, before the seal and after. */
+  /** The bytes transferred to the member, before and after the seal. */
   bytes: index,
-  /** How long that took, ms. */
+  /** The duration of the transfer, in ms. */
   ms: z.number().min(0).default(0),
-  /** Those of `bytes` that LEARN shipped while the old epoch ran. */
+  /** The part of `bytes` that LEARN transferred while the old epoch was running. */
   learnedBytes: index.default(0),
 })
-/** How one member came to the start of an epoch. Times are by the leader's clock. */
+/** How one member caught up to the start of an epoch. Times are by the leader's clock. */
 export type CatchUp = z.infer<typeof catchUpSchema>
 
 export const epochSummarySchema = z.strictObject({
@@ -63,22 +63,22 @@ export const epochSummarySchema = z.strictObject({
   members: z.array(nodeIdSchema),
   start: index,
   cause: causeSchema,
-  /** Plain words: who asked or which member was found failed. */
+  /** A message that names the requester or the failed member. */
   detail: z.string().max(500),
   catchUp: z.array(catchUpSchema),
   /**
-   * From when the epoch before admitted (after a drain) or could commit nothing more until the
-   * primary of this one could admit, by the leader's clock, ms. null: not known yet, or never,
-   * because the leader or the epoch ended before.
+   * The write pause in ms, by the leader's clock: from when the previous epoch stopped admitting (after a drain) or
+   * committing, until this epoch's primary could admit writes. null if it is not known yet, or if the leader or the
+   * epoch ended first.
    */
   writePauseMs: z.number().min(0).nullable(),
   /**
-   * The part of it in which no member held a lease: from the last member of the old epoch that gave
-   * up its own until the first new grant.
+   * The part of the pause in which no member held a lease: from the last relinquished lease of the old epoch until the
+   * first new grant.
    */
   readPauseMs: z.number().min(0).nullable().default(null),
 })
-/** One line of `coppice epochs`. The newest 64 are kept in the register, of more than 64 groups fewer. */
+/** One line of `coppice epochs`. The register keeps the newest 64, or fewer in a cluster of more than 64 groups. */
 export type EpochSummary = z.infer<typeof epochSummarySchema>
 
 export const adminResultSchema = z.strictObject({
@@ -109,8 +109,8 @@ export const configStateSchema = z.strictObject({
   wanted: z.number().int().min(1).max(MAX_MEMBERS),
   servers: z.array(serverSchema),
   /**
-   * In `main` the config servers whose votes count for every group (P6); in other groups a copy of
-   * that, for their replicas and clerks.
+   * In `main`, the config servers that vote for every group (P6). In other groups, a copy of that list for their
+   * replicas and clerks.
    */
   configServers: z.array(configServerSchema),
   /**
@@ -125,7 +125,7 @@ export const configStateSchema = z.strictObject({
 /** The value of a group's register: all that the config service knows of the group. */
 export type ConfigState = z.infer<typeof configStateSchema>
 
-/** What replicas and clerks need of it, carried by grants, activations and config answers. */
+/** The part of a register that replicas and clerks need. Grants, activations and config answers carry it. */
 export const configurationSchema = z.strictObject({
   clusterId: z.string().min(1).max(64),
   group: nodeIdSchema,
@@ -138,10 +138,10 @@ export const configurationSchema = z.strictObject({
   configServers: z.array(configServerSchema),
   params: paramsSchema,
 })
-/** What replicas and clerks need of it, carried by grants, activations and config answers. */
+/** The part of a register that replicas and clerks need. Grants, activations and config answers carry it. */
 export type Configuration = z.infer<typeof configurationSchema>
 
-/** The part of a register's value that others are told. */
+/** Extracts the configuration from a register's value. */
 export function configurationOf(s: ConfigState): Configuration {
   const { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params } = s
   return { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params }

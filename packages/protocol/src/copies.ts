@@ -1,9 +1,8 @@
-// Copies of byte strings, also of Buffers, whose own `slice` shares their memory. V8 keeps an array of
-// more than 64 bytes outside its heap, which costs far more than its bytes, so small ones share slabs as
-// Node's Buffers do.
+// Copies byte strings, including Buffers, whose own `slice` shares memory. V8 allocates arrays of more than 64 bytes
+// outside its heap, which is expensive, so small copies share slabs as Node's Buffers do.
 import { copyRange } from './bytes.js'
 
-/** V8 keeps arrays up to this inside its heap: they are cheap. */
+/** V8 allocates arrays up to this size in its heap, which is cheap. */
 const IN_HEAP_BYTES = 64
 const SHARED_BYTES = 1024
 const SLAB_BYTES = 8 * 1024
@@ -11,7 +10,7 @@ const SLAB_BYTES = 8 * 1024
 let slab = new ArrayBuffer(SLAB_BYTES)
 let free = 0
 
-/** A copy of all of it. */
+/** A copy of `bytes`. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   return copyOfRange(bytes, 0, bytes.length)
 }
@@ -30,7 +29,7 @@ function shared(n: number): Uint8Array {
     free = 0
   }
   const bytes = new Uint8Array(slab, free, n)
-  // Views of numbers may be put on it: they want to begin at a multiple of eight.
+  // Align to eight bytes, so that numeric typed arrays can be created over the copy.
   free += (n + 7) & ~7
   return bytes
 }

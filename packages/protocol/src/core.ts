@@ -16,45 +16,39 @@ export type ConnectionId = number
 export interface Core<Input, Effect> {
   step(now: Millis, input: Input): readonly Effect[]
   /**
-   * The driver gives a `tick` input once `now` reaches this; Infinity: no need. Read again after
-   * every step.
+   * The time at which the driver must give a `tick` input; Infinity for never. The driver reads it after every step.
    */
   readonly wakeAt: Millis
 }
 
-/** A server with the store it has: the same id with another store has lost its memory. */
+/** A server and its store. The same id with another store means that the server has lost its data. */
 export interface ServerStore {
   readonly id: NodeId
   readonly storeId: StoreId
 }
 
-/** The sender of a message between servers, as its link's hello proved it. */
+/** The sender of a message between servers, as established by the link's handshake. */
 export interface Sender extends ServerStore {
-  /**
-   * Version of the protocol that both ends speak: what since.ts names under a later one does not
-   * pass.
-   */
+  /** The link's negotiated protocol version. Anything that since.ts lists under a later version is not transmitted. */
   readonly version: number
-  /** Where it is reached, as it says; one of the first release does not say it. */
+  /** The address that the sender advertises. Servers of 0.1.0 do not send it. */
   readonly address?: string
 }
 
-/** Inputs that every core knows; `M` is what servers say to it, `C` what clients say. */
+/** The inputs of every core. `M` is the type of messages from servers, `C` of those from clients. */
 export type CommonInput<M, C> =
   /** From the driver: `wakeAt` was reached. */
   | { readonly kind: 'tick' }
   /** From another server. */
   | { readonly kind: 'message'; readonly from: Sender; readonly message: M }
-  /**
-   * From a client connection (a clerk or the command). `version`: of the protocol, as in `Sender`.
-   */
+  /** From a client connection (a clerk or the CLI). `version` is the protocol version, as in `Sender`. */
   | { readonly kind: 'client'; readonly connection: ConnectionId; readonly version: number; readonly message: C }
   /**
-   * Who is at the other end of a client connection: before its first message, and when that changes.
-   * Without it: anybody.
+   * Identifies the caller on a client connection, before its first message and whenever that changes. The default is
+   * `anybody`.
    */
   | { readonly kind: 'caller'; readonly connection: ConnectionId; readonly caller: Caller }
-  /** A client connection is gone; what is owed to it is dropped. */
+  /** A client connection has closed. Its pending replies are dropped. */
   | { readonly kind: 'clientGone'; readonly connection: ConnectionId }
   /**
    * The `write` effect with this token is durable. Completions come in the order of the effects
@@ -62,7 +56,7 @@ export type CommonInput<M, C> =
    */
   | { readonly kind: 'written'; readonly token: number }
 
-/** Effects that every core knows; `M` goes to servers, `C` to clients, `W` to the disk. */
+/** The effects of every core. `M` goes to servers, `C` to clients, `W` to the disk. */
 export type CommonEffect<M, C, W> =
   /** To another server, by the link to it; lost when there is none. Never fails, never blocks. */
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: M }
@@ -73,14 +67,9 @@ export type CommonEffect<M, C, W> =
    * token.
    */
   | { readonly kind: 'write'; readonly token: number; readonly writes: readonly W[] }
-  /**
-   * Where a server can be reached from now on; `dial`: connect now, before there is anything to
-   * say.
-   */
+  /** Sets the address of a server. With `dial`, the driver connects now instead of at the first message. */
   | { readonly kind: 'address'; readonly id: NodeId; readonly address: string; readonly dial?: true }
   /** A fact for the log and the metrics; `name` is from the list in events.ts. */
   | { readonly kind: 'event'; readonly name: EventName; readonly fields: Readonly<Record<string, unknown>> }
-  /**
-   * Stop this process: an invariant is broken or the store cannot be trusted. It never limps on.
-   */
+  /** Stops the process, because an invariant is broken or the store cannot be trusted. */
   | { readonly kind: 'halt'; readonly reason: string }

@@ -1,16 +1,15 @@
-// Durations as people write them: a number of milliseconds, or text such as '250ms', '10 s',
-// '1.5m', '1h', '90d', '250'.
+// Parses durations: a number of milliseconds, or a string such as '250ms', '10 s', '1.5m', '1h', '90d' or '250'.
 import type { Millis } from './ids.js'
 
-/** Milliseconds, or text with a unit: '500ms', '10s', '2m', '1h', '90d'. */
+/** Milliseconds, or a string with a unit: '500ms', '10s', '2m', '1h', '90d'. */
 export type Duration = number | string
 
 const WRITTEN = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)?$/
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /**
- * Milliseconds, or undefined for what is no duration, whatever its type says. Text without a unit
- * is milliseconds. Zero is a duration: each option says itself whether it can be zero.
+ * Returns milliseconds, or undefined if the value is not a valid duration; its type is checked at run time. A string
+ * without a unit is milliseconds. Zero is valid here, and each option decides whether to accept it.
  * @internal
  */
 export function parseDuration(duration: Duration): Millis | undefined {
@@ -19,7 +18,7 @@ export function parseDuration(duration: Duration): Millis | undefined {
   return match === null ? undefined : Number(match[1]) * UNIT_MS[match[2] ?? 'ms']!
 }
 
-/** The same for what cannot be zero. */
+/** Parses a duration that must be above zero. Returns milliseconds, or undefined if it is invalid. */
 export function positiveDuration(duration: Duration): Millis | undefined {
   const ms = parseDuration(duration)
   return ms !== undefined && ms > 0 ? ms : undefined

@@ -1,23 +1,25 @@
-// Durations counted in buckets: they cost the same however many there are. Pure.
+// A histogram of durations, whose size does not depend on the number of samples. Pure.
 import type { Millis } from './ids.js'
 
-/** Upper ends of the buckets, ms; one more takes what is longer. Each is twice the one before. */
+/**
+ * The upper bounds of the buckets, in ms. Each is twice the previous one, and an extra bucket counts longer durations.
+ */
 export const DURATION_BOUNDS_MS: readonly Millis[] = Array.from({ length: 16 }, (_, i) => 2 ** (i - 2))
 
-/** Durations as they are told: how many, their sum, and how many in each bucket. */
+/** A snapshot of a histogram: the number of samples, their sum, and the count in each bucket. */
 export interface CountedDurations {
   readonly count: number
   readonly sumMs: Millis
   readonly buckets: readonly number[]
 }
 
-/** Counts durations. */
+/** A histogram of durations. */
 export class Durations {
   #count = 0
   #sumMs = 0
   readonly #buckets = new Float64Array(DURATION_BOUNDS_MS.length + 1)
 
-  /** `times` things have taken `ms` each. */
+  /** Records `times` samples of `ms` each. */
   add(ms: Millis, times = 1): void {
     let i = 0
     while (i < DURATION_BOUNDS_MS.length && ms > DURATION_BOUNDS_MS[i]!) i++

@@ -3,41 +3,38 @@
 import type { ClerkId, Epoch, Index, RequestId } from './ids.js'
 
 /**
- * What became of the operation: it did not and will not happen, it happened, or nobody here can
- * tell.
+ * Whether the operation took effect. `not-applied`: it did not and never will. `applied`: it did. `unknown`: the client
+ * cannot tell yet.
  */
 export type Outcome = 'not-applied' | 'applied' | 'unknown'
 
-/** What went wrong. */
+/** The kind of a failure. See docs/errors.md. */
 export type ErrorCode =
   | 'TIMEOUT' // the call's deadline passed
-  | 'ABORTED' // its signal was aborted (name is AbortError)
+  | 'ABORTED' // the call's signal was aborted (name is AbortError)
   | 'UNAVAILABLE' // no server could be reached, or no quorum
-  | 'SESSION_EXPIRED' // the clerk was removed by the cluster; open a new one
-  | 'OVERLOADED' // refused for load; retryable
-  | 'NO_SPACE' // what needs room is refused: disks or memory of the servers are nearly full; deletes pass
+  | 'SESSION_EXPIRED' // the cluster has removed the client session; the next call registers a new one
+  | 'OVERLOADED' // rejected because of overload; retry later
+  | 'NO_SPACE' // the servers' disks or memory are nearly full; deletes are still accepted
   | 'TOO_LARGE' // key, value or operation above its limit
-  | 'INVALID_ARGUMENT' // refused before it was sent, or by validation
-  | 'INVALID_VALUE' // a value is not what its codec or schema asks for
+  | 'INVALID_ARGUMENT' // rejected by the client or by the server's validation
+  | 'INVALID_VALUE' // a value does not match its codec or schema
   | 'WRONG_CLUSTER' // the server belongs to another cluster or group
-  | 'PROTOCOL_VERSION' // the server speaks another version
+  | 'PROTOCOL_VERSION' // the server uses an incompatible protocol version
   | 'CLOSED' // the client was closed
-  | 'UNAUTHORIZED' // the cluster is closed, and the token is missing, over, or does not allow this
-  | 'FENCED' // a lock's fence is stale
+  | 'UNAUTHORIZED' // the cluster is secured, and the token is missing, expired, revoked or insufficient
+  | 'FENCED' // a lock's fencing token is stale
   | 'LOCK_LOST' // the lock expired or was released
   | 'LOCK_BUSY' // not acquired within `wait`
-  | 'SESSION_ENDED' // a session of the store expired, was closed or revoked; what was bound to it is gone
+  | 'SESSION_ENDED' // a session expired, was closed or was revoked; its keys and locks are gone
   | 'IDEMPOTENCY_CONFLICT' // this idempotency key belongs to another operation
-  | 'LIMIT_REACHED' // the store holds as many of these as it may
-  | 'COMPACTED' // a watch or a read of the past wants what is kept no more; see CompactedError
-  | 'CONFLICT' // what is asked contradicts the state: of the cluster, or of a key with a mergeable value
+  | 'LIMIT_REACHED' // the store has reached its limit for this kind of object
+  | 'COMPACTED' // a watch or a point-in-time read needs compacted history; see CompactedError
+  | 'CONFLICT' // the request conflicts with the state of the cluster or of a mergeable key
   | 'NOT_FOUND'
   | 'INTERNAL'
 
-/**
- * What a CoppiceError is made of; what is left out is not retryable, was never sent, and has no
- * epoch, ids or cause.
- */
+/** The fields of a CoppiceError. By default it is not retryable, has 0 attempts, and has no epoch, ids or cause. */
 export interface ErrorDetails {
   readonly code: ErrorCode
   readonly outcome: Outcome
@@ -51,12 +48,12 @@ export interface ErrorDetails {
   readonly unsupported?: boolean | undefined
 }
 
-/** A process may have loaded several copies of this file: as a module and as CommonJS, or of two packages. */
+/** A process may have loaded several copies of this file: as an ES module and as CommonJS, or from two packages. */
 const MARK = Symbol.for('@coppice/protocol: CoppiceError')
 
 /**
- * Every failure of the SDK. Expected outcomes (a failed comparison, a missing key) are values,
- * never this.
+ * The error of every failure in the SDK. Expected results, such as a failed comparison or a missing key, are returned
+ * as values.
  */
 export class CoppiceError extends Error {
   readonly code: ErrorCode
@@ -90,7 +87,7 @@ export class CoppiceError extends Error {
     return true
   }
 
-  /** `instanceof` knows the errors of all copies. */
+  /** Makes `instanceof` recognize errors from every loaded copy of this class. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     if (this !== CoppiceError) return Function.prototype[Symbol.hasInstance].call(this, value)
     return typeof value === 'object' && value !== null && MARK in value
@@ -115,15 +112,15 @@ export function isPermanent(error: unknown): error is CoppiceError {
 }
 
 /**
- * What is wanted lies too far back. A watch has a gap: changes it wanted were dropped before it could be
- * told of them. Read the state again and watch from its index; from `floor` on everything is there. A
- * read of the past: the store can be read as it was after entry `floor`, and after each later one.
+ * The requested history has been compacted. For a watch, changes were dropped before they could be delivered: read the
+ * state again and watch from its index. All changes from `floor` on are available. For a point-in-time read, the store
+ * can be read as of entry `floor` or any later one.
  */
 export class CompactedError extends CoppiceError {
-  /** The first index from which on all changes are kept. */
+  /** The lowest index from which all changes are kept. */
   readonly floor: Index
 
-  /** `wanted`: the index from which on changes are; or the message, for what is no watch. */
+  /** `wanted` is the first index that a watch requested, or the error message for any other call. */
   constructor(wanted: Index | string, floor: Index) {
     const message =
       typeof wanted === 'string'

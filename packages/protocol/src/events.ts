@@ -56,5 +56,5 @@ export const EVENT_NAMES = [
   'timerFailed',
   'groupEnded',
 ] as const
-/** One of them. */
+/** The name of an event that a server logs. */
 export type EventName = (typeof EVENT_NAMES)[number]

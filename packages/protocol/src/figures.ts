@@ -1,74 +1,73 @@
-// What servers count about themselves: plain numbers, for metrics and the page. What is named by a
-// word (a cause, a member, an outcome) has a fixed set of words or those that an operator gave;
-// never keys. Counters go on for as long as the process.
+// The stats of servers, for metrics and the status page. Labels (a cause, a member, an outcome) come from a fixed set
+// or from an operator, and are never keys. Counters last for the life of the process.
 import type { Cause } from './config-state.js'
 import type { CountedDurations } from './durations.js'
 import type { Epoch, GroupName, Index, Millis, NodeId } from './ids.js'
 import type { MemoryRoom, RefusalReason } from './messages/index.js'
 
-/** What a client asks of a replica. */
+/** The kind of a client's call to a replica. */
 export type CallKind = 'write' | 'read' | 'register'
-/** How that ended: answered, or refused for this reason. Clients try most refusals again. */
+/** The result of a call: `ok`, or the reason for its rejection. Clients retry most rejections. */
 export type CallOutcome = 'ok' | RefusalReason
 
-/** What a replica counts, and how it stands. */
+/** The counters and gauges of a replica. */
 export interface ReplicaFigures {
-  /** 1: it belongs to the group's epoch, as far as it knows; 0: it stands in reserve. */
+  /** 1 if the replica believes that it is a member of the current epoch; 0 for a spare. */
   readonly isMember: 0 | 1
-  /** 1: it is the primary. */
+  /** 1 if the replica is the primary. */
   readonly isPrimary: 0 | 1
-  /** 1: it is the primary, or has heard from one lately. */
+  /** 1 if the replica is the primary or has recently received a message from one. */
   readonly hasPrimary: 0 | 1
   readonly epoch: Epoch
   readonly nextIndex: Index
   readonly commitIndex: Index
   readonly durableIndex: Index
-  /** Left of its lease, ms; 0: it has none. */
+  /** The remaining time of the replica's lease, in ms; 0 without a lease. */
   readonly leaseMs: Millis
-  /** Bytes of its log, and of the newest copy of its state on disk. */
+  /** The size of the log and of the newest snapshot on disk, in bytes. */
   readonly logBytes: number
   readonly stateBytes: number
-  /** What is left on the disk of its data directory, beside the next snapshot. */
+  /** Free bytes on the data directory's disk, less the space for the next snapshot. */
   readonly freeDiskBytes: number
-  /** Of what its memory may be; undefined: the system does not tell. */
+  /** The memory limit and the free part of it; undefined if the system does not report them. */
   readonly memory?: MemoryRoom | undefined
-  /** 1: its group has told it to take nothing that needs room. */
+  /** 1 if the group currently rejects writes that need free space. */
   readonly refusesForRoom: 0 | 1
-  /** Calls by what was asked and how it ended. */
+  /** The number of calls, by kind and outcome. */
   readonly calls: Readonly<Record<CallKind, Readonly<Partial<Record<CallOutcome, number>>>>>
-  /** Commands of the machine's timers that have failed while it was the primary. */
+  /** The number of the state machine's timer commands that failed while this replica was the primary. */
   readonly failedTimers: number
-  /** Operations and queries taken, by the machine's names for them. */
+  /** The number of accepted operations and queries, by the state machine's names for them. */
   readonly operations: Readonly<Record<string, number>>
-  /** From the arrival of a write until all members have it; of a read until its answer left. */
+  /** Latencies: of a write from its arrival until all members have it, and of a read until its reply is sent. */
   readonly writes: CountedDurations
   readonly reads: CountedDurations
-  /** What durable writes to its log take. */
+  /** The latency of durable writes to the log. */
   readonly fsyncs: CountedDurations
-  /** How long the oldest write waits for some member; only the primary knows. */
+  /** The age of the oldest uncommitted write, in ms. Only the primary knows it. */
   readonly uncommittedMs: Millis
-  /** Entries that each other member lacks on its disk; only the primary knows. */
+  /** The number of entries that each other member lacks on its disk. Only the primary knows it. */
   readonly lag: Readonly<Record<NodeId, number>>
   readonly watchers: number
-  /** Those that have not taken what there is for them. */
+  /** The number of watchers with undelivered events. */
   readonly slowWatchers: number
-  /** Clerks that the group remembers. */
+  /** The number of client sessions that the group remembers. */
   readonly clerks: number
-  /** What the state holds, by the machine's own words: keys, locks, sessions. */
+  /** The number of objects in the state, by the state machine's names for them: keys, locks, sessions. */
   readonly holds: Readonly<Record<string, number>>
 }
 
 /** How the config service sees a group. */
 export interface GroupFigures {
   readonly epoch: Epoch
-  /** How many members it should have. */
+  /** The number of members that the group should have. */
   readonly wanted: number
-  /** Members that are heard, and those that are silent. */
+  /** The numbers of responsive and of unresponsive members. */
   readonly serving: number
   readonly silent: number
-  /** Servers in reserve that are heard. */
+  /** The number of responsive spares. */
   readonly spares: number
-  /** 1: its primary says that it leads. */
+  /** 1 if the group's primary reports that it is leading. */
   readonly hasPrimary: 0 | 1
 }
 
@@ -95,28 +94,28 @@ export interface Liveness {
   readonly groups: Readonly<Record<GroupName, GroupLiveness>>
 }
 
-/** What a config server counts, and how it stands. */
+/** The counters and gauges of a config server. */
 export interface ConfigFigures {
   readonly isLeader: 0 | 1
-  /** 1: it leads, or has heard a leader lately. */
+  /** 1 if this server is the leader or has recently received a message from one. */
   readonly hasLeader: 0 | 1
-  /** What durable writes to its register take. */
+  /** The latency of durable writes to the register. */
   readonly fsyncs: CountedDurations
-  /** Only the leader knows them. */
+  /** The stats of each group. Only the leader knows them. */
   readonly groups: Readonly<Record<GroupName, GroupFigures>>
   /** Groups that were removed, whose names are not used again. Only the leader knows them. */
   readonly endedGroups: readonly GroupName[]
-  /** Why no server may join a second group now; absent: it may. Only the leader knows it. */
+  /** The reason why no server may join a second group now, if there is one. Only the leader knows it. */
   readonly noSecondGroup?: string
   /** Present only on the leader. */
   readonly liveness?: Liveness
 }
 
-/** What became of epochs while this server led the config service. */
+/** Stats of the reconfigurations that took place while this server was the config leader. */
 export interface EpochFigures {
-  /** Epochs begun, by their cause. */
+  /** The number of epochs started, by cause. */
   readonly changes: Readonly<Record<Cause, number>>
-  /** How long nobody could write, and read by a lease: one for each epoch. */
+  /** The time for which writes, and lease reads, were unavailable. One sample per epoch. */
   readonly writePauses: CountedDurations
   readonly readPauses: CountedDurations
 }

@@ -1,5 +1,5 @@
-// What a server is told of a further group that it shall host, and what it answers when somebody asks
-// which ones it has: by HTTP, and in its data directory.
+// The specification of an additional group that a server hosts, as exchanged over HTTP and stored in the data
+// directory.
 import { z } from 'zod'
 import { nodeIdSchema } from './config-state.js'
 import type { GroupName } from './ids.js'
@@ -8,49 +8,49 @@ import { MAX_MEMBERS } from './limits.js'
 const MAX_PATH_LENGTH = 4_000
 
 const specFields = {
-  /** File of the machine, as somebody named it; absent: the server's own kind. */
+  /** The state machine's module, as the operator named it. Default: the server's own kind of state machine. */
   machine: z.string().min(1).max(MAX_PATH_LENGTH).optional(),
-  /** Members that the group shall have when it is formed. */
+  /** The number of members with which the group is formed. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
 }
-/** A later version may have written more. */
+/** Not strict, because a later version may have written more fields. */
 const specSchema = z.object({ format: z.literal(1), ...specFields })
 const hostSchema = z.strictObject({
   group: nodeIdSchema,
   ...specFields,
-  /** It is only to say whether it can. */
+  /** True: only check whether the server could host the group. */
   check: z.boolean().optional(),
 })
 const dropSchema = z.strictObject({ group: nodeIdSchema })
 
-/** What a server was told of a group. */
+/** The specification of a hosted group. */
 export type GroupSpec = Omit<z.infer<typeof specSchema>, 'format'>
-/** A group that a server shall host. */
+/** A request to host a group. */
 export type GroupToHost = z.infer<typeof hostSchema>
 /** A group that a server hosts. */
 export interface GroupHere extends GroupSpec {
   readonly group: GroupName
-  /** Why it does not run now; absent: it does. */
+  /** The reason why the group is not running; absent if it is. */
   readonly problem?: string | undefined
 }
 
-/** As it is kept on the disk. */
+/** Serializes a specification for the data directory. */
 export function textOfGroupSpec(spec: GroupSpec): string {
   return `${JSON.stringify({ format: 1, ...spec }, undefined, 2)}\n`
 }
 
-/** Throws an Error that says what is wrong with the text. */
+/** Parses a stored specification. Throws an Error that describes invalid input. */
 export function groupSpecIn(text: string): GroupSpec {
   const { format: _, ...spec } = parsed(specSchema, text)
   return spec
 }
 
-/** Throws an Error that says what is wrong with the text. */
+/** Parses a request to host a group. Throws an Error that describes invalid input. */
 export function groupToHostIn(text: string): GroupToHost {
   return parsed(hostSchema, text)
 }
 
-/** Throws an Error that says what is wrong with the text. */
+/** Parses a request to drop a group. Throws an Error that describes invalid input. */
 export function groupToDropIn(text: string): GroupName {
   return parsed(dropSchema, text).group
 }

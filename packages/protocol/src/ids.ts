@@ -26,20 +26,22 @@ export type RequestId = number
 /** Milliseconds of one process's monotonic clock. Two processes' values are never compared. */
 export type Millis = number
 
-/** The group of whoever names none. */
+/** The group that is used when none is named. */
 export const DEFAULT_GROUP: GroupName = 'main'
 
 const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
 
-/** Between the id of a server's first store and the rest of the id of a further one. */
+/** Separates the id of a server's first store from the suffix in the id of an additional store. */
 const WITHIN = '.'
 
-/** Id of the store of a further group on a server, whose first store is `first`. `own`: random. */
+/** The store id of an additional group on the server whose first store is `first`. `own` is a random suffix. */
 export function storeIdWithin(first: StoreId, own: string): StoreId {
   return `${first}${WITHIN}${own}`
 }
 
-/** The first store of the server that has this one: by it two stores are known to be of one server. */
+/**
+ * The id of the first store of the server that has this store. Two stores with the same result are on the same server.
+ */
 export function firstStoreOf(storeId: StoreId): StoreId {
   const end = storeId.indexOf(WITHIN)
   return end < 0 ? storeId : storeId.slice(0, end)

@@ -4,36 +4,36 @@ const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * Version of the wire protocol that every hello names first: released ends refuse any other. All
- * ends speak it.
+ * The base version of the wire protocol, which every handshake names first. Released peers reject any other, and all
+ * peers support it.
  */
 export const PROTOCOL_VERSION = 3
 /**
- * Highest version of the wire protocol that this end speaks: a further field of its hello. since.ts
- * says what each brought.
+ * The highest wire version that this release supports, sent in an additional field of the handshake. since.ts lists
+ * what each version added.
  */
 export const NEWEST_PROTOCOL = 8
-/** From this version on an end knows that a group may change the version of its machine. */
+/** The first wire version whose peers know that a group may switch its state machine version. */
 export const VERSIONS_PROTOCOL = 4
-/** The first whose servers may host several groups and speak for each of them over one link. */
+/** The first wire version whose servers can host several groups and multiplex them over one link. */
 export const GROUPS_PROTOCOL = 7
 /** The first version whose servers send a code wherever a client has to make a decision. */
 export const CODES_PROTOCOL = 8
-/** The first whose clients know what is answered to a put over a mergeable value. */
+/** The first wire version whose clients understand the reply to a put on a mergeable key. */
 export const MERGES_PROTOCOL = 5
 
-/** Groups of a cluster; those that have ended count, because no name is used again. */
+/** The most groups in a cluster. Removed groups count, because names are never reused. */
 export const MAX_GROUPS = 1_024
-/** Members of a configuration at the most. */
+/** The most members in a configuration. */
 export const MAX_MEMBERS = 15
-/** Characters of the name of a zone. */
+/** The longest zone name, in characters. */
 export const MAX_ZONE_CHARS = 64
 
-/** Prefixes that one token may be bound to. */
+/** The most prefixes of one token. */
 export const MAX_TOKEN_PREFIXES = 64
-/** Tokens of a group at one time, revoked ones included that are still remembered. */
+/** The most tokens in a group, including revoked ones that are still remembered. */
 export const MAX_TOKENS = 10_000
-/** Characters of the prefixes of all of them: so their list fits into one message. */
+/** The most characters in the prefixes of all tokens of a group, so that their list fits into one message. */
 export const MAX_TOKEN_PREFIX_CHARS = 4 * MiB
 
 /** Largest key of the key-value store, in bytes. */
@@ -42,21 +42,19 @@ export const MAX_KEY_BYTES = KiB
 export const MAX_VALUE_BYTES = 16 * MiB
 /** Longest ttl of a key, a session or an idempotency key, ms: ten years. */
 export const MAX_TTL_MS = 10 * 365 * 24 * 3_600_000
-/** Sessions of a store at one time. */
+/** The most concurrent sessions in a key-value store. */
 export const MAX_SESSIONS = 100_000
-/** Keys bound to one session: they end together, in one entry. */
+/** The most keys bound to one session. They expire together, in one entry. */
 export const MAX_SESSION_KEYS = 4_096
-/** Sessions that one operation keeps alive. */
+/** The most sessions that one operation keeps alive. */
 export const MAX_KEPT_ALIVE = 1_024
-/** Bytes of a session's name. */
+/** The longest session name, in bytes. */
 export const MAX_SESSION_NAME_BYTES = 128
-/** Bytes of an idempotency key. */
+/** The longest idempotency key, in bytes. */
 export const MAX_IDEMPOTENCY_KEY_BYTES = 128
-/**
- * Idempotency keys that a store remembers at one time, and the bytes of these and their answers.
- */
+/** The most idempotency keys that a key-value store remembers at one time. */
 export const MAX_IDEMPOTENCY_KEYS = 1_000_000
-/** Bytes of the keys and answers that a store remembers at one time. */
+/** The most bytes of idempotency keys and their replies that a key-value store remembers at one time. */
 export const MAX_IDEMPOTENCY_BYTES = 256 * MiB
 /**
  * Largest stored text of a mergeable value, in bytes. It was 1 MiB before vkv/7.
@@ -90,14 +88,13 @@ export const BULK_WINDOW_BYTES = 4 * FRAGMENT_BYTES
 export const MAX_SEND_QUEUE_BYTES = 256 * MiB
 
 /**
- * Bytes of a large operation that a working link or disk takes in a millisecond at the least: what
- * it may take longer than a small one.
+ * The lowest assumed throughput of a healthy link or disk, in bytes per ms. Timeouts for large operations are extended
+ * by it.
  */
 export const SLOWEST_BYTES_PER_MS = (4 * MiB) / 1_000
 
 /**
- * Bytes of a snapshot that a replica rebuilds its state from in a millisecond at the least; it says
- * nothing meanwhile.
+ * The lowest assumed rate at which a replica loads a snapshot, in bytes per ms. The replica sends nothing meanwhile.
  */
 export const LOADED_BYTES_PER_MS = (16 * MiB) / 1_000
 
@@ -106,20 +103,20 @@ export const LOADED_BYTES_PER_MS = (16 * MiB) / 1_000
  * overloaded.
  */
 export const MAX_UNCOMMITTED_OPERATIONS = 65_536
-/** Bytes of the same; an operation larger than this goes alone. */
+/** The most bytes of uncommitted operations at a primary. A larger operation is admitted alone. */
 export const MAX_UNCOMMITTED_BYTES = 64 * MiB
 /**
  * A record is closed when its operations reach this many bytes; a larger operation makes a record
  * of its own.
  */
 export const MAX_RECORD_BYTES = MiB
-/** Entries in one record at the most. */
+/** The most entries in one record. */
 export const MAX_RECORD_ENTRIES = 8_192
-/** Bytes of records a backup buffers out of order; what is above is dropped and resent. */
+/** The most bytes of out-of-order records that a backup buffers. Any excess is dropped and retransmitted. */
 export const MAX_OUT_OF_ORDER_BYTES = 128 * MiB
 /**
- * Operations above the end of its log that a backup takes: all that a primary may have under way,
- * and the record that passes the bound.
+ * The most operations beyond the end of its log that a backup accepts: all that a primary may have in flight, plus the
+ * record that exceeds that limit.
  */
 export const MAX_OUT_OF_ORDER_OPERATIONS = MAX_UNCOMMITTED_OPERATIONS + MAX_RECORD_ENTRIES
 
@@ -135,52 +132,53 @@ export const MAX_RUN_REQUESTS = 1_024
  */
 export const BULK_OPERATION_BYTES = 64 * KiB
 
-/** Bytes of one piece of a snapshot, at the most, unless one value makes it longer. */
+/** The largest snapshot chunk, in bytes, unless a single value makes it longer. */
 export const CHUNK_BYTES = 256 * KiB
 /**
- * Bytes of one piece of log that is shipped: one at a time is under way, so it must be worth the
- * way to and fro.
+ * The size of a log chunk in a transfer, in bytes. Only one is in flight at a time, so it must be worth a round trip.
  */
 export const LOG_PIECE_BYTES = MiB
 /**
- * Bytes of a snapshot that a target has asked for and not received: enough for a link on which each
- * answer takes its time (R6).
+ * The most snapshot bytes that a target has requested and not yet received. Enough to fill a link with high latency
+ * (R6).
  */
 export const TRANSFER_WINDOW_BYTES = 4 * MiB
 /**
- * Bytes of a snapshot on their way to the target's disk above which no more are asked for: what one
- * commit holds up the log for.
+ * A target requests no more snapshot chunks while this many bytes wait for its disk. This bounds how long one commit
+ * delays the log.
  */
 export const TRANSFER_WRITING_BYTES = 2 * MiB
-/** Log bytes kept behind the newest snapshot for members that return. */
+/** Bytes of log that are kept before the newest snapshot, so that returning members can catch up. */
 export const MIN_LOG_BYTES_KEPT = 64 * MiB
 /** Log bytes after which a new snapshot is begun. */
 export const SNAPSHOT_EVERY_BYTES = 128 * MiB
 /**
- * Free bytes on the data directory's disk below which a replica takes nothing that needs room. The
- * rest is for deletes, and for the snapshot that lets the log be cut.
+ * Below this many free bytes on the data directory's disk, a replica rejects writes that need space. The reserve is for
+ * deletes, and for the snapshot that allows the log to be truncated.
  */
 export const FREE_DISK_WATERMARK_BYTES = 256 * MiB
-/** The same for memory, … */
+/** Below this many bytes of free memory, a replica rejects writes that need space. See also FREE_MEMORY_PART. */
 export const FREE_MEMORY_WATERMARK_BYTES = 256 * MiB
-/** … or this part of what a server may use, where that is less. */
+/**
+ * The memory watermark as a fraction of the server's limit. It applies if it is lower than FREE_MEMORY_WATERMARK_BYTES.
+ */
 export const FREE_MEMORY_PART = 1 / 8
 
 /** Admin results the configuration remembers, so that a repeated request gets its answer again. */
 export const MAX_ADMIN_RESULTS = 64
-/** Reads a replica holds while it waits for their commit. */
+/** The most bytes of reads that a replica holds while they wait for a commit. */
 export const MAX_WAITING_READ_BYTES = 64 * MiB
-/** Number of the same. */
+/** The most reads that a replica holds while they wait for a commit. */
 export const MAX_WAITING_READS = 65_536
 /** Bytes of one page of a range answer. */
 export const MAX_PAGE_BYTES = MiB
 
 /**
- * Bytes of memory for the newest changes, kept for those who watch; the same at all replicas, for
- * it is part of their state.
+ * The memory for recent changes that are kept for watchers, in bytes. It is the same at all replicas, because the
+ * change log is part of their state.
  */
 export const CHANGE_LOG_BYTES = 40 * MiB
-/** Bytes of memory in which a replica of the store remembers what keys were before. */
+/** The memory in which a replica of the key-value store keeps earlier values of keys, in bytes. */
 export const HISTORY_BYTES = 128 * MiB
 /** The default history of a group that uses the etcd API. A compaction shrinks it back towards HISTORY_BYTES. */
 export const ETCD_HISTORY_BYTES = 512 * MiB
@@ -198,34 +196,32 @@ export const MAX_ETCD_READ_BYTES = 4 * MiB
 export const MAX_ETCD_WRITE_REPLY_BYTES = 24 * MiB
 /** A page of etcd watch events ends with the event that exceeds this size. */
 export const MAX_ETCD_EVENT_PAGE_BYTES = 256 * KiB
-/** Bytes of one chunk of it. A change above FRAGMENT_BYTES has a chunk of its own. */
+/** The size of one chunk of the change log, in bytes. A change above FRAGMENT_BYTES has a chunk of its own. */
 export const CHANGE_CHUNK_BYTES = 256 * KiB
-/** Entries whose deeds a machine remembers as hashes, for members to compare. */
+/** The number of recent entries whose effects a state machine remembers as hashes, for members to compare. */
 export const DEEDS_KEPT = 16_384
-/** Entries that are compared by one sum, ... */
+/** The number of entries that one checksum covers. */
 export const DEED_BLOCK = 256
-/** ... and sums of one message: of a group that writes more, the newest entries are compared. */
+/** The most checksums in one message. If a group writes more, only the newest entries are compared. */
 export const MAX_DEED_BLOCKS = 32
 
 /** Largest topic of a change. */
 export const MAX_TOPIC_BYTES = 4 * KiB
-/** Watches of one connection. */
+/** The most watches on one connection. */
 export const MAX_WATCHES_PER_CONNECTION = 10_000
-/** Watches of all connections of a replica. */
+/** The most watches on all connections of a replica. */
 export const MAX_WATCHES = 100_000
-/**
- * Bytes a watcher lets be under way to it before it has consumed any; one larger change goes alone.
- */
+/** The default flow control window of a watch, in bytes. A larger change is sent alone. */
 export const WATCH_WINDOW_BYTES = MiB
 /** Largest window that a replica grants. */
 export const MAX_WATCH_WINDOW_BYTES = 16 * MiB
 /** Changes to one watcher are sent in messages of about this size. */
 export const WATCH_BATCH_BYTES = 64 * KiB
-/** Consumed bytes are told to the replica in portions of at most this. */
+/** The largest number of consumed bytes that a clerk accumulates before it returns them as credit. */
 export const WATCH_CREDIT_BYTES = 32 * KiB
 /**
- * Bytes under way to all watchers of a replica; above, each has no more than one portion of credit
- * and a message under way.
+ * Above this many bytes in flight to all watchers of a replica, each is limited to one portion of credit plus one
+ * message.
  */
 export const MAX_WATCH_BYTES_UNDER_WAY = 64 * MiB
 

@@ -7,7 +7,7 @@ export type LineageEntry = readonly [epoch: Epoch, start: Index]
 /** Epochs of a log, ascending, each with the index at which it begins. */
 export type Lineage = readonly LineageEntry[]
 
-/** The log of a state that was restored from a backup has so many indexes for itself, above all before it. */
+/** The size of the index range that a restored log gets for itself, above all earlier indexes. */
 export const INDEXES_OF_A_LIFE = 2 ** 44
 
 /** Lineage of a freshly formatted store: the genesis entry 0 belongs to epoch 0. */

@@ -1,10 +1,10 @@
-// What a server says of itself when nobody can tell whether the caller may know more (PROTOCOL 10).
+// The status that a server returns when the caller's token cannot be checked (PROTOCOL 10).
 import type { ProcessStatus } from './messages/control.js'
 import { NEWEST_PROTOCOL } from './limits.js'
 import { DEFAULT_GROUP } from './ids.js'
 
 /**
- * A status that says nothing; servers that have no log say their own with it.
+ * An empty status. Servers without a log also use it as the base of their own.
  * @internal
  */
 export const NO_STATUS: ProcessStatus = {

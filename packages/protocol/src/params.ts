@@ -6,11 +6,11 @@ import { z } from 'zod'
 /** Whether, and how reluctantly, the primary follows the zone that most writes come from. */
 export const affinitySchema = z.strictObject({
   mode: z.enum(['off', 'auto']),
-  /** For so long a zone must have the most writes before it gets the primary, ms. */
+  /** The time for which a zone must have the most writes before it gets the primary, in ms. */
   windowMs: z.number().positive(),
-  /** From one such hand-over to the next at the least, ms. */
+  /** The minimum time between two such handovers, in ms. */
   pauseMs: z.number().positive(),
-  /** For so long the primary that an operator chose stays where it is, ms. */
+  /** The time for which a primary that an operator chose is not moved, in ms. */
   operatorMs: z.number().positive(),
 })
 export type Affinity = z.infer<typeof affinitySchema>
@@ -22,11 +22,14 @@ export const paramsSchema = z.strictObject({
   drift: z.number().min(0).max(0.2),
   /** D: how long the granter counts a lease, ms. */
   leaseMs: z.number().positive(),
-  /** A replica asks for a new lease every so often, ms (± 20 %). */
+  /** The interval at which a replica renews its lease, in ms (± 20 %). */
   renewMs: z.number().positive(),
   /** T_fail: silence, or a stuck disk, after which a member is replaced, ms. */
   failMs: z.number().positive(),
-  /** Longest wait for seal answers of members not known dead, ms. */
+  /**
+   * The longest wait for seal replies from members that are not known to be dead, in ms. Members of the next epoch get
+   * `failMs` (PROTOCOL 2.3).
+   */
   sealWaitMs: z.number().positive(),
   /** Whether reads may rely on leases; without it every read pings or goes through the log. */
   leaseReads: z.boolean(),
@@ -36,12 +39,10 @@ export const paramsSchema = z.strictObject({
   clerkTtlMs: z.number().positive(),
   affinity: affinitySchema.default(DEFAULT_AFFINITY),
 })
-/**
- * Timing of a group, the same at all its servers; `paramsProblem` says what cannot work together.
- */
+/** The timing parameters of a group, the same at all its servers. `paramsProblem` validates them. */
 export type Params = z.infer<typeof paramsSchema>
 
-/** Timing by default; new groups get shorter leases, see `paramsOfNewGroup`. */
+/** The default timing. New groups get shorter leases; see `paramsOfNewGroup`. */
 export const DEFAULT_PARAMS: Params = {
   drift: 0.05,
   leaseMs: 800,
@@ -54,10 +55,15 @@ export const DEFAULT_PARAMS: Params = {
   affinity: DEFAULT_AFFINITY,
 }
 
-/** Timing of a new group whose operator says nothing: what a dead member was granted is waited for. */
+/**
+ * The default timing of a new group. Its leases are short, because a failover waits for a dead member's lease to
+ * expire.
+ */
 export const NEW_GROUP_PARAMS: Params = { ...DEFAULT_PARAMS, leaseMs: 450, renewMs: 150 }
 
-/** Timing of a new group of which its operator says this much. What does not go with short leases gets the longer ones. */
+/**
+ * The timing of a new group with these overrides. If they do not fit the short leases, the longer defaults are used.
+ */
 export function paramsOfNewGroup(given: Partial<Params> = {}): Params {
   const params = { ...NEW_GROUP_PARAMS, ...given }
   return paramsProblem(params) === undefined ? params : { ...DEFAULT_PARAMS, ...given }
@@ -79,12 +85,12 @@ export function paramsProblem(p: Params): string | undefined {
 /** Timing of the config service's own election (P5); the same on every config server. */
 export const electionSchema = z.strictObject({
   heartbeatMs: z.number().positive(),
-  /** Without a confirmed round for so long a leader steps down, ms. */
+  /** A leader steps down after this long without a confirmed round, in ms. */
   stepDownMs: z.number().positive(),
   /** Randomised election timeout: between this and twice this, ms. */
   timeoutMs: z.number().positive(),
 })
 /** Timing of the config service's own election (P5); the same on every config server. */
 export type ElectionParams = z.infer<typeof electionSchema>
-/** Timing of the config service's election by default. */
+/** The default timing of the config service's leader election. */
 export const DEFAULT_ELECTION: ElectionParams = { heartbeatMs: 100, stepDownMs: 700, timeoutMs: 700 }

@@ -1,18 +1,18 @@
-// What portable client code (clerk, locks, cache, bank) needs from its surroundings. Production
-// provides real sockets and clocks, the simulator simulated ones.
+// The I/O dependencies of portable client code (clerk, locks, cache, bank). Production provides real sockets and
+// clocks, and the simulator simulated ones.
 import type { Millis } from './ids.js'
 
 /** Monotonic time and timers. */
 export interface Clock {
   /**
-   * Milliseconds that have passed for sure (fractions allowed): monotonic, and what the machine has
-   * slept as far as it can tell. What must not end too early counts with this.
+   * A monotonic lower bound of elapsed time, in ms (fractions allowed), including any sleep of the host that it can
+   * confirm. Use it for anything that must not expire early.
    */
   now(): Millis
   /**
-   * The latest that `now` can be, as the machine's clocks tell when they are compared at this call.
-   * What must not be believed for too long (a lease, a lock) counts with this, from the sending of
-   * what confirmed it. Without it `now` is taken, and a machine's sleep goes unseen.
+   * An upper bound of `now`, from comparing the host's clocks during this call. Use it for anything that must not be
+   * trusted too long (a lease, a lock), counting from when the confirmed request was sent. If it is absent, `now` is
+   * used, and a sleep of the host goes undetected.
    */
   latest?(): Millis
   /**
@@ -21,13 +21,13 @@ export interface Clock {
    */
   readonly doubtMs?: Millis
   /**
-   * Calls `run` soon after a clock has jumped; the answer ends that. Timers are late by what the
-   * machine slept.
+   * Calls `run` soon after a clock has jumped, and returns a function that unsubscribes. Timers are late by the time
+   * that the host slept.
    */
   onJump?(run: () => void): () => void
   /**
-   * Calls `run` once after `delayMs`; the answer cancels it. Timers never keep the process alive by
-   * themselves.
+   * Calls `run` once after `delayMs`, and returns a function that cancels the timer. Timers never keep the process
+   * alive.
    */
   after(delayMs: number, run: () => void): () => void
   /**
@@ -72,21 +72,21 @@ export interface ClientLink<Out, In> {
   /** Bytes accepted by `send` and not yet handed to the kernel: what backpressure looks at. */
   readonly queuedBytes: number
   /**
-   * Bytes received so far, pieces of unfinished messages included: how a large answer on its way
-   * differs from silence. Optional.
+   * Bytes received so far, including fragments of unfinished messages. Distinguishes a large reply in transit from
+   * silence. Optional.
    */
   readonly receivedBytes?: number
   readonly open: boolean
   /**
-   * Version of the protocol that both ends speak, once it is open: what since.ts names under a
-   * later one does not pass.
+   * The negotiated protocol version, once the link is open. Anything that since.ts lists under a later version is not
+   * transmitted.
    */
   readonly version: number
   onOpen: (() => void) | undefined
   onMessage: ((message: In) => void) | undefined
   /**
-   * Called once. `reason` is plain words; `refusal` is the code with which the server's hello
-   * refused us, if it did.
+   * Called once. `reason` is a message for people; `refusal` is the code with which the server rejected the handshake,
+   * if it did.
    */
   onClose: ((reason: string, refusal?: string) => void) | undefined
   close(): void

@@ -1,17 +1,17 @@
-// Which numbers of a growing sequence have arrived (PROTOCOL 5 R1, 6): all below a low-water mark,
-// and ranges above it. Numbers in order move the mark; early ones wait above it, inside a window;
-// the rest are holes. (Ignite's partition counters.)
+// Tracks which numbers of a growing sequence have arrived (PROTOCOL 5 R1, 6): all below a low-water mark, and ranges
+// above it. Numbers in order advance the mark, and early ones are kept as ranges within a window. The design follows
+// Ignite's partition counters.
 import { assert } from './assert.js'
 
 /** [from, to): exclusive end. */
 export type Range = readonly [from: number, to: number]
 
 /**
- * Which numbers of a growing sequence are here: all below a mark, and ranges above it. What comes
- * in order costs two comparisons.
+ * Tracks which numbers of a growing sequence have arrived: all below a low-water mark, and ranges above it. An in-order
+ * addition costs two comparisons.
  */
 export class RangeCounter {
-  /** All numbers below are here. */
+  /** The low-water mark: all numbers below it have arrived. */
   low: number
   /** from, to, from, to, …: ascending, above `low`, none touching the next. */
   readonly #above: number[] = []
@@ -25,12 +25,12 @@ export class RangeCounter {
     this.#window = window
   }
 
-  /** No hole: nothing is here above the mark. */
+  /** Whether there are no gaps, which means no ranges above the mark. */
   get whole(): boolean {
     return this.#above.length === 0
   }
 
-  /** Takes [from, to). Answers whether all of it is here now and something of it was not before. */
+  /** Adds [from, to). Returns true if the range was accepted and contained a new number. */
   add(from: number, to: number): boolean {
     if (from > this.low) return this.#addAbove(from, to)
     if (to <= this.low) return false
@@ -39,14 +39,14 @@ export class RangeCounter {
     return true
   }
 
-  /** Whether all of [from, to) is here. */
+  /** Whether all of [from, to) has arrived. */
   has(from: number, to: number): boolean {
     if (to <= this.low) return true
     const at = this.#reaching(to)
     return at < this.#above.length && this.#above[at]! <= Math.max(from, this.low)
   }
 
-  /** What is here above the mark, ascending; at most `max` ranges, the lowest. */
+  /** The lowest `max` ranges above the mark, ascending. */
   ranges(max = Infinity): Range[] {
     const ranges: Range[] = []
     for (let i = 0; i < this.#above.length && ranges.length < max; i += 2)
@@ -54,7 +54,7 @@ export class RangeCounter {
     return ranges
   }
 
-  /** What is missing below `end`, ascending. */
+  /** The missing ranges below `end`, ascending. */
   holes(end: number): Range[] {
     const holes: Range[] = []
     let from = this.low
@@ -77,7 +77,7 @@ export class RangeCounter {
     assert(from < to, 'a range is not empty')
     if (to - this.low > this.#window) return false
     const above = this.#above
-    // Most of what is early comes behind everything that is here.
+    // An early range usually comes after all existing ranges.
     const at = above.length > 0 && above[above.length - 1]! < from ? above.length : this.#reaching(from)
     let end = at
     while (end < above.length && above[end]! <= to) end += 2
@@ -91,7 +91,7 @@ export class RangeCounter {
     return true
   }
 
-  /** The mark has moved: ranges that it reached are below it now. */
+  /** Merges the ranges that the advanced mark has reached. */
   #absorb(): void {
     const above = this.#above
     let n = 0
@@ -102,7 +102,7 @@ export class RangeCounter {
     if (n > 0) above.splice(0, n)
   }
 
-  /** Where the first range lies that ends at or behind `number`. */
+  /** The position of the first range that ends at or after `number`. */
   #reaching(number: number): number {
     let low = 0
     let high = this.#above.length / 2

@@ -3,7 +3,7 @@
 //
 //   u32 length of what follows · u32 crc32 of what follows it · u32 epoch · u53 firstIndex · u32 entries · u53 elapsedMs · runs …
 //
-// Only whole records are appended, shipped or cut, and an epoch starts at a record boundary; so
+// Only whole records are appended, shipped or truncated, and an epoch starts at a record boundary; so
 // every prefix that two logs share ends at a record boundary. A run is what one sender put into one
 // frame; its bytes are copied from that frame unchanged:
 //
@@ -13,15 +13,15 @@
 //   u8 4 (touch)    · u32 n · n × u53 clerkId                                         one entry
 //   u8 5 (barrier)                                                                    one entry; changes nothing
 //   u8 6 (expire)   · u32 n · n × u53 clerkId                                         one entry; the primary found them idle by log time
-//   u8 7 (tick)                                                                       one entry; the machine learns the log's time
-//   u8 8 (switch)   · u32 bytes · name of a version                                   one entry; the group goes by that version from here on
+//   u8 7 (tick)                                                                       one entry; the state machine learns the log's time
+//   u8 8 (switch)   · u32 bytes · name of a version                                   one entry; the group uses that version from here on
 //   u8 9 (tokens)   · u32 bytes · change of the tokens, JSON                          one entry, the first of its record; since log format 3
-//   u8 10 (bind)    · u53 clerkId · u53 token                                         one entry; what the clerk asks is that token's, 0: nobody's; since log format 3
+//   u8 10 (bind)    · u53 clerkId · u53 token                                         one entry; binds the clerk to that token, 0 for none; since log format 3
 //   u8 11 (abort)   · u53 index · u32 bytes · bytes                                   no entry; a command of this record fails by the primary's decision; since log format 5
 //
-// Released programs know the kinds up to 7. A switch comes once all members know it
-// (version-switch.ts), and names what records may hold from then on: a newer kind belongs to a
-// newer log format (versions.ts), and is written only where that is in force.
+// Release 0.1.0 knows the kinds up to 7. A switch is written once all members support its version
+// (version-switch.ts), and determines what later records may contain: a newer kind belongs to a
+// newer log format (versions.ts), and is written only after the group has switched to that format.
 import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from './bytes.js'
 import type { ClerkId, Epoch, Index, Millis, RequestId } from './ids.js'
 
@@ -31,21 +31,24 @@ export const RUN_REQUESTS = 1
 export const RUN_REGISTER = 2
 /** Kind of a run: requests that will not be sent again. */
 export const RUN_SKIP = 3
-/** Kind of a run: clerks that were read for are not idle. */
+/** Kind of a run: keeps these clerks from expiring. */
 export const RUN_TOUCH = 4
 /** Kind of a run: an entry that changes nothing. */
 export const RUN_BARRIER = 5
 /** Kind of a run: idle clerks are removed. */
 export const RUN_EXPIRE = 6
-/** Kind of a run: the machine learns the log's time. */
+/** Kind of a run: the state machine learns the log's time. */
 export const RUN_TICK = 7
 
-/** Kind of a run: the group goes by another version from here on. */
+/** Kind of a run: the group uses another version from here on. */
 export const RUN_SWITCH = 8
 
-/** Kind of a run: the tokens change. It is the first of its record, so that nobody overlooks it. */
+/**
+ * Kind of a run: a token change. It is the first run of its record, so that a receiver sees it without parsing the
+ * rest.
+ */
 export const RUN_TOKENS = 9
-/** Kind of a run: whose a clerk is. */
+/** Kind of a run: binds a clerk to a token. */
 export const RUN_BIND = 10
 /** Kind of a run: the primary has aborted a command of this record. The run takes no index. */
 export const RUN_ABORT = 11
@@ -82,7 +85,7 @@ export function sealRecord(record: Uint8Array, header: RecordHeader, crc32: Crc3
   writeU32(record, 4, crc32(record, CRC_FROM, record.length))
 }
 
-/** Reads and checks a record's header. Throws DecodeError when it is cut or its CRC is wrong. */
+/** Reads and checks a record's header. Throws DecodeError if the record is truncated or its checksum is wrong. */
 export function openRecord(record: Uint8Array, crc32: Crc32): RecordHeader {
   if (record.length < RECORD_HEADER_BYTES) throw new DecodeError('record shorter than its header')
   if (readU32(record, 0) !== record.length - 4) throw new DecodeError('record length differs from its bytes')

@@ -1,12 +1,11 @@
-// Whether a server has room for what is written: on its disk, and in its memory, where the state
-// lives.
+// Decides whether a server has free space for writes, on its disk and in its memory, which holds the state.
 import type { Millis } from './ids.js'
 import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from './limits.js'
 import type { MemoryRoom } from './messages/control.js'
 
 const MiB = 1024 * 1024
 
-/** What a server has left. */
+/** The free disk space and memory of a server. */
 export interface Room {
   readonly freeDiskBytes: number
   /** Undefined: not known. */
@@ -19,15 +18,15 @@ export function memoryWatermark({ limitBytes }: MemoryRoom): number {
 }
 
 /**
- * How much is left, as a multiple of what must be: below 1 a server takes nothing that needs room.
- * What is shortest counts.
+ * The free space of the scarcer resource, as a multiple of its watermark. Below 1, a server rejects writes that need
+ * space.
  */
 export function roomOf({ freeDiskBytes, memory }: Room): number {
   const disk = freeDiskBytes / FREE_DISK_WATERMARK_BYTES
   return memory === undefined ? disk : Math.min(disk, memory.freeBytes / memoryWatermark(memory))
 }
 
-/** What a server is short of, in words that follow its name; undefined: it has room. */
+/** Describes a server's shortage, as a phrase to follow its name. Undefined if there is none. */
 export function shortageOf(room: Room): string | undefined {
   const { freeDiskBytes, memory } = room
   if (freeDiskBytes < FREE_DISK_WATERMARK_BYTES) return `has only ${Math.floor(freeDiskBytes / MiB)} MiB of disk left`
@@ -35,18 +34,18 @@ export function shortageOf(room: Room): string | undefined {
   return `has only ${Math.floor(memory.freeBytes / MiB)} MiB of memory left`
 }
 
-/** How much was free at one moment. */
+/** A sample of free space. */
 export interface RoomSample {
   readonly at: Millis
   readonly freeBytes: number
 }
 
-/** Whoever looks at less knows too little of how things go. */
+/** Fewer samples do not show a reliable trend. */
 const MIN_SAMPLES = 6
 
 /**
- * When nothing will be left, in ms after the newest sample, if it goes on as the samples do: by the
- * line that lies nearest to all of them. Undefined: it does not get less, or there are too few.
+ * The time after the newest sample at which no space will be left, in ms, by linear regression. Undefined if free space
+ * is not shrinking or there are too few samples.
  */
 export function fullIn(samples: readonly RoomSample[]): Millis | undefined {
   const newest = samples.at(-1)

@@ -1,9 +1,8 @@
-// Secrets in texts that people see: an error or a log may repeat what somebody typed, but no token
-// and no password in it.
+// Redacts secrets. An error or a log line may repeat a user's input, but never a token or a password in it.
 
-/** `cop_…` and `join-…` as servers give them out, also when some characters are missing. */
+/** Matches `cop_…` and `join-…` secrets, even if some characters are missing. */
 const TOKEN = /(cop_|join-)[\w-]{20,}/g
-/** What stands before the last @ behind a scheme, whatever a password has in it. */
+/** Matches everything between a scheme and the last @, whatever characters a password contains. */
 const USER = /([a-z][a-z0-9+.-]*:\/\/)\S*@/gi
 
 /**

@@ -1,5 +1,5 @@
-// Random numbers that repeat from their seed (sfc32): a core's jitter, and everything that the
-// simulator draws. Nothing that must be hard to guess comes from here.
+// A seeded random number generator (sfc32), for the jitter of cores and for the simulator. It is not cryptographically
+// secure.
 
 /** A stream of random numbers that is the same for the same seed. */
 export class SeededRandom {

@@ -1,28 +1,27 @@
-// What is new on the wire, by the version of the protocol that brought it. Ends of different
-// versions meet: each link speaks the lower version of its two ends, and a released end refuses a
-// field or a kind that it does not know. So what is new is left out towards it.
+// Lists what each wire version added. A link uses the lower version of its two peers, and a released peer rejects
+// fields and kinds that it does not know, so newer parts are omitted from messages to it.
 //
-// To add a field to a control message: make it optional in its schema, and name it in NEWS under
-// the newest version. It is left out
-//   where the other end does not know it, so what the receiver does without it must be right too.
-// To add a kind of message: define it, and name it in NEWS as `unknown`. It is not sent where the
-// other end does not know it. To add a word to an enum (a reason, a cause): give NEWS a function
-// that says it in an older word, or leaves its field out. The layout of a data message never
-// changes: a new layout is a new kind byte, chosen by the codec when the new field is there. Cores
-// that must know whom they speak with see it: `Sender.version`, `version` of a client's input,
-// `ClientLink.version`.
+// To add a field to a control message, make it optional in its schema and list it in NEWS under the newest version. The
+// receiver must also behave correctly without it.
+// To add a kind of message, define it and list it in NEWS as `unknown`. It is not sent to older peers.
+// To add a value to an enum (a reason, a cause), give NEWS a function that maps it to an older value or omits its
+// field.
+// The layout of a data message never changes. A new layout gets a new kind byte, which the codec chooses when the new
+// field is present.
+//
+// Cores can read the peer's version from `Sender.version`, the `version` of a client input, or `ClientLink.version`.
 import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from './limits.js'
 import type { Message } from './messages/index.js'
 
 /**
- * A message in the words of the version before: itself when nothing in it is new, undefined when
- * there are no words for it.
+ * Converts a message to the previous version. Returns the same object if nothing in it is new, and undefined if that
+ * version cannot express it.
  */
 type Older<M extends Message> = (message: M) => M | undefined
-/** What one version brought, by the kind of message. */
+/** The additions of one wire version, by kind of message. */
 export type News = { readonly [K in Message['kind']]?: Older<Extract<Message, { readonly kind: K }>> }
 
-/** The one table of what is new on the wire, by the version that brought it. */
+/** The additions of every wire version. */
 const NEWS: Readonly<Record<number, News>> = {
   4: {
     statusAnswer: without('status.protocol', 'status.freeDiskBytes'),
@@ -44,7 +43,7 @@ const NEWS: Readonly<Record<number, News>> = {
     askAccess: unknown,
     access: unknown,
     refused: (message) => (message.reason === 'denied' ? { ...message, reason: 'invalid' } : message),
-    // Elsewhere it is refused as well, until its call ends.
+    // An older client retries at other replicas, which also reject it, until the watch fails.
     watchEnd: (message) => (message.reason === 'denied' ? { ...message, reason: 'overloaded' } : message),
   },
   6: {
@@ -52,22 +51,22 @@ const NEWS: Readonly<Record<number, News>> = {
     report: without('memory'),
     grant: without('noSpace'),
     answer: without('noSpace'),
-    // It tries again until its call ends; there may be room by then.
+    // An older client retries until its timeout, by which time space may be free.
     refused: (message) => (message.reason === 'noSpace' ? { ...message, reason: 'overloaded' } : message),
   },
   7: {
     statusAnswer: without('status.machine'),
-    // Its calls wait until they time out.
+    // The calls of an older client wait until they time out.
     config: without('ended'),
-    // Its group gets as many members as the config servers were started with.
-    // Nobody rests before all config servers know groups beside the first one of a process.
+    // With an older config server, the group gets the number of members that the config servers were started with. No
+    // group quiesces until all config servers support additional groups.
     report: without('wanted', 'rests'),
-    // It goes on asking, and is refused.
+    // An older replica keeps reporting, and is rejected.
     answer: without('ended'),
     // Nothing is compared with older members.
     deeds: unknown,
     otherDeeds: unknown,
-    // Without the word it would ask for something else.
+    // Without the field, the request would ask for something else.
     admin: (message) => (message.remove === true ? undefined : message),
   },
   8: {
@@ -88,9 +87,8 @@ const NEWS: Readonly<Record<number, News>> = {
 }
 
 /**
- * The message as an end that speaks `version` knows it: without what later versions brought. The
- * same object when nothing was to be left out; undefined when that end does not know it at all:
- * then it is not sent.
+ * Converts a message for a peer of wire `version` by omitting later additions. Returns the same object if nothing is
+ * omitted, and undefined if the peer does not know the message, which is then not sent.
  */
 export function asKnownBy(message: Message, version: number, news = NEWS): Message | undefined {
   let known: Message | undefined = message
@@ -102,21 +100,20 @@ export function asKnownBy(message: Message, version: number, news = NEWS): Messa
 }
 
 /**
- * The version that two ends speak with each other, by what each says in its hello; an end that says
- * nothing speaks the first.
+ * The version that a link uses, given the versions in both handshakes. A peer that names none uses the base version.
  */
 export function commonVersion(own: number, theirs: number | undefined): number {
   return Math.min(own, theirs ?? PROTOCOL_VERSION)
 }
 
-/** For NEWS: a kind of message that older ends do not know. */
+/** For NEWS: marks a kind of message that older peers do not know. */
 export function unknown(): undefined {
   return undefined
 }
 
 /**
- * For NEWS: fields that older ends do not know, each by its way from the message:
- * 'status.protocol'. Of a list: that of each element.
+ * For NEWS: omits fields that older peers do not know, each given by its path, such as 'status.protocol'. A path
+ * through an array applies to every element.
  */
 export function without<M extends Message>(...fields: readonly string[]): Older<M> {
   const ways = fields.map((field) => field.split('.'))

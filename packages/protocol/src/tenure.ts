@@ -1,45 +1,44 @@
-// For how long one may believe in what others keep for a while: a replica in its lease (PROTOCOL
-// 3), a client in its locks, sessions and cached values (PROTOCOL 9). It counts from the sending of
-// what was confirmed, by the latest that it can be now, whatever this machine did meanwhile.
+// The holder's deadline for a time-limited grant: a replica's lease (PROTOCOL 3), or a client's locks, sessions and
+// cached values (PROTOCOL 9). The time counts from when the confirmed request was sent, by the upper bound of the
+// clock, so it is safe even if the host has slept.
 import type { Millis } from './ids.js'
 import type { Clock } from './ports.js'
 
-/** The latest time is told to the millisecond, and a jump of less than one more goes unseen. */
+/** `Clock.latest` has a resolution of one millisecond, and a jump of less than one more goes undetected. */
 const UNSEEN_MS = 2
 
 /**
- * The latest that it can be now. Others than tenures, and what is compared with them, count with
- * `clock.now()`; the two are never mixed.
+ * An upper bound of the current time. Use it only for tenures and for times that are compared with them. Everything
+ * else uses `clock.now()`, and the two are never mixed.
  */
 export function latestOf(clock: Clock): Millis {
   return clock.latest === undefined ? clock.now() : clock.latest()
 }
 
 /**
- * The end of what was confirmed by the answer to something sent at `sentAt`, and holds for so long
- * from its arrival.
+ * The time until which to trust a grant that was requested at `sentAt` and lasts `forMs` from the request's arrival.
  */
 export function trustedUntil(sentAt: Millis, forMs: Millis): Millis {
   return sentAt + forMs - UNSEEN_MS
 }
 
-/** Something that holds until a time, unless it is confirmed again before. */
+/** A grant that expires at a deadline unless it is renewed. */
 export class Tenure {
   #until: Millis = -Infinity
 
-  /** It ends then, as far as is known. */
+  /** The current deadline. */
   get until(): Millis {
     return this.#until
   }
 
-  /** What was sent at `sentAt` has prolonged it. Answers that come out of order shorten nothing. */
+  /** Records a renewal that was requested at `sentAt`. Replies that arrive out of order never shorten the tenure. */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#until = Math.max(this.#until, trustedUntil(sentAt, forMs))
   }
 
   /**
-   * Whether it surely holds; `latest`: the latest that it can be now, read after what depends on
-   * it.
+   * Whether the grant is certainly still valid. `latest` is the upper bound of the time, read after the work that
+   * depends on the grant.
    */
   holds(latest: Millis): boolean {
     return latest < this.#until

@@ -1,5 +1,5 @@
-// What clerks and replicas say about requests and reads (PROTOCOL 4, 6): each encoder beside its
-// decoder. Operations and replies are not copied when they are read: they are ranges of the frame.
+// Encoders and decoders of the request and read messages between clerks and replicas (PROTOCOL 4, 6). Decoded
+// operations and replies are ranges of the frame, not copies.
 import { DecodeError, type Reader, Writer } from '../bytes.js'
 import { MAX_OPERATION_BYTES, MAX_RUN_REQUESTS } from '../limits.js'
 import type { RefusalReason } from '../messages/data.js'

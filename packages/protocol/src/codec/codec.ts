@@ -1,5 +1,5 @@
-// Bytes <-> messages. One byte says the kind; control messages follow as JSON, data messages in
-// fixed layouts. Decoded data messages are views of the received bytes.
+// Encodes and decodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed
+// layouts. Decoded data messages are views of the received bytes.
 import { DecodeError, EMPTY_BYTES, Reader } from '../bytes.js'
 import type { AppendMessage, ChangesMessage } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
@@ -75,9 +75,8 @@ import {
 } from './kinds.js'
 
 /**
- * Whether whoever gets this message works on its bytes before it returns, or copies them where they
- * are no more than FRAGMENT_BYTES. All others, and values that an app keeps, may be views of the
- * received bytes for as long as they like.
+ * Whether the receiver of this message either processes its bytes synchronously or, up to FRAGMENT_BYTES, copies them.
+ * All other messages, and values that an application keeps, may remain views of the received bytes indefinitely.
  */
 export function isUsedAtOnce(bytes: Uint8Array): boolean {
   switch (bytes[0]) {
@@ -94,13 +93,10 @@ export function isUsedAtOnce(bytes: Uint8Array): boolean {
   }
 }
 
-/**
- * Messages that end in bytes which are large and are there already: records of the log, pieces of a
- * snapshot, changes.
- */
+/** Messages that end in a large, already encoded payload: log records, snapshot chunks or changes. */
 export type BulkMessage = AppendMessage | LogChunkMessage | SnapshotChunkMessage | ChangesMessage
 
-/** The bytes in which a message ends that may be a large one; undefined: it is none of those. */
+/** The trailing payload of a bulk message, or undefined for any other message. */
 export function tailOf(message: Message): Uint8Array | undefined {
   switch (message.kind) {
     case 'append':
@@ -117,8 +113,8 @@ export function tailOf(message: Message): Uint8Array | undefined {
 }
 
 /**
- * What precedes the tail in the encoded message: a large tail is sent behind it as it is, for a
- * copy of it would hold up everything.
+ * Encodes a bulk message without its tail. A large tail is sent after the head as it is, because copying it would block
+ * the event loop.
  */
 export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   switch (message.kind) {

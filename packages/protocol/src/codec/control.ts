@@ -1,4 +1,4 @@
-// Control messages: JSON behind the first byte, checked by zod at the receiver.
+// Control messages are JSON after the first byte. The receiver validates them with zod.
 import { z } from 'zod'
 import { DecodeError } from '../bytes.js'
 import {
@@ -15,11 +15,11 @@ import type { Message } from '../messages/index.js'
 import type { TextPort } from '../ports.js'
 import { KIND_CONTROL } from './kinds.js'
 
-/** The two ends of a link; it decides which messages are known on it. */
+/** The roles of a link's two ends, which determine the messages that are valid on it. */
 export type LinkKind = 'config-config' | 'replica-config' | 'replica-replica' | 'client-config' | 'client-replica'
 
-// Control schemas by link; the receiver accepts either direction's messages and its core refuses
-// what is not for it.
+// The control schemas by link. The receiver decodes messages of either direction, and its core rejects those that are
+// not meant for it.
 const CONTROL: Record<LinkKind, z.ZodType> = {
   'config-config': configToConfigSchema,
   'replica-config': z.union([replicaToConfigSchema, configToReplicaSchema]),

@@ -1,6 +1,5 @@
-// The first byte of a message says its kind. 1–3 are the run kinds of record.ts: requests, register
-// and skip travel in the layout they have in a record. A layout never changes: a new one gets a new
-// kind.
+// The first byte of a message is its kind. 1–3 are the run kinds of record.ts: requests, register and skip have the
+// same layout on the wire as in a record. A layout never changes; a new layout gets a new kind.
 export const KIND_CONTROL = 0
 export const KIND_READS = 16
 export const KIND_REPLIES = 17
@@ -19,9 +18,9 @@ export const KIND_APPEND_ACK = 33
 export const KIND_COMMIT = 34
 export const KIND_PING = 35
 export const KIND_PONG = 36
-/** A commit that says the time, too. */
+/** A commit that also carries the time. */
 export const KIND_COMMIT_AT = 37
 export const KIND_LOG_CHUNK = 48
 export const KIND_SNAPSHOT_CHUNK = 49
-/** The same with a version, since protocol 4. */
+/** A snapshot chunk that also carries a version. Since protocol 4. */
 export const KIND_VERSIONED_SNAPSHOT_CHUNK = 50

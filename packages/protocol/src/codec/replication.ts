@@ -1,5 +1,4 @@
-// What the members of an epoch say to each other about the log (PROTOCOL 4, 5): each encoder beside
-// its decoder.
+// Encoders and decoders of the replication messages between the members of an epoch (PROTOCOL 4, 5).
 import { type Reader, Writer } from '../bytes.js'
 import type { Message } from '../messages/index.js'
 import { KIND_APPEND, KIND_APPEND_ACK, KIND_COMMIT, KIND_COMMIT_AT, KIND_PING, KIND_PONG } from './kinds.js'

@@ -1,5 +1,4 @@
-// Pieces of logs and snapshots on their way to another replica (PROTOCOL 5): each encoder beside
-// its decoder.
+// Encoders and decoders of the log and snapshot chunks of a state transfer (PROTOCOL 5).
 import { type Reader, Writer } from '../bytes.js'
 import type { LineageEntry } from '../lineage.js'
 import type { Message } from '../messages/index.js'

@@ -1,4 +1,4 @@
-// What clerks and replicas say about watches: each encoder beside its decoder.
+// Encoders and decoders of the watch messages between clerks and replicas.
 import { DecodeError, type Reader, Writer } from '../bytes.js'
 import { checkChanges } from '../changes.js'
 import { MAX_TOPIC_BYTES, MAX_WATCH_WINDOW_BYTES } from '../limits.js'

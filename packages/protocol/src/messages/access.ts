@@ -1,11 +1,11 @@
-// Who may do what in a closed cluster (PROTOCOL 10): tokens as the group's state has them, how they
-// are changed, and how config servers, which keep none, ask for them.
+// Authorization in a secured cluster (PROTOCOL 10): access tokens in the group's state, their changes, and the messages
+// by which config servers, which store no tokens, have them checked.
 import { z } from 'zod'
 import type { GroupName } from '../ids.js'
 import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../limits.js'
 import { group, index, text } from './fields.js'
 
-/** Public name of a token: its secret is never said to anybody but its owner. */
+/** The public name of a token. Only the token's owner ever sees its secret. */
 const tokenId = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,63}$/)
 /** SHA-256 of a secret, as hex. */
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
@@ -17,29 +17,29 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/)
 export const SCOPES = ['read', 'write', 'lock', 'admin', 'join', 'metrics'] as const
 const scope = z.enum(SCOPES)
 const scopes = z.array(scope).min(1).max(SCOPES.length)
-/** What a token may be for. */
+/** A permission that a token can grant. */
 export type Scope = (typeof SCOPES)[number]
 const prefixes = z.array(z.string().min(1).max(MAX_KEY_BYTES)).max(MAX_TOKEN_PREFIXES)
 
 const tokenSchema = z.strictObject({
   id: tokenId,
   scopes,
-  /** What its keys and names begin with; none: all. */
+  /** The allowed prefixes of keys and names; empty for no restriction. */
   prefixes,
-  /** By the log's time; null: never. */
+  /** The remaining lifetime by the log's time; null if the token never expires. */
   expiresInMs: index.nullable(),
-  /** How often it may be used yet; null: always. */
+  /** The number of remaining uses; null for unlimited. */
   usesLeft: index.nullable(),
-  /** One, or two between a rotation and the next. */
+  /** The number of valid secrets: one, or two after a rotation. */
   secrets: index,
   revoked: z.boolean(),
 })
 /** A token as it is listed. */
 export type TokenInfo = z.infer<typeof tokenSchema>
 
-/** What a change of the tokens must look like. */
+/** The zod schema of a `TokenChange`. */
 export const tokenChangeSchema = z.discriminatedUnion('kind', [
-  /** Said again with the same words it is the same token. */
+  /** Idempotent: a retry with the same fields yields the same token. */
   z.strictObject({
     kind: z.literal('create'),
     id: tokenId,
@@ -53,11 +53,14 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     ttlMs: index.min(1).nullable(),
     uses: index.min(1).nullable(),
   }),
-  /** One more secret; of those before only the newest goes on. */
+  /** Adds a secret. Only the newest of the earlier secrets stays valid. */
   z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash }),
-  /** Once it is answered, nobody serves the token any more. */
+  /** Once this is answered, no server accepts the token. */
   z.strictObject({ kind: z.literal('revoke'), id: tokenId }),
-  /** By servers: takes one use of the token with this secret. `use`: its own name, so that it counts once. */
+  /**
+   * Sent by servers: consumes one use of the token with this secret. `use` identifies the request, so that it counts
+   * once.
+   */
   z.strictObject({ kind: z.literal('use'), hash, use: z.string().min(1).max(64) }),
 ])
 /** A change of the tokens of a group. */
@@ -65,8 +68,8 @@ export type TokenChange = z.infer<typeof tokenChangeSchema>
 
 // ---- client -> primary
 /**
- * `change` null: only the list is wanted. Needs the scope `admin`, or a server's certificate; a
- * `use` needs the latter. Said again after a lost answer it changes nothing more. Since protocol 5.
+ * With `change` null, only lists the tokens. Needs the scope `admin` or a server's certificate; a `use` needs the
+ * certificate. A retry after a lost answer changes nothing. Since protocol 5.
  */
 export const tokensRequest = z.strictObject({
   kind: z.literal('tokens'),
@@ -76,25 +79,25 @@ export const tokensRequest = z.strictObject({
 export const tokensAnswer = z.strictObject({
   kind: z.literal('tokensAnswer'),
   requestId: index,
-  /** null: this server does not lead, or cannot show that it still does. */
+  /** null if this server is not the primary, or cannot prove that it still is. */
   result: z
     .strictObject({
       ok: z.boolean(),
-      /** When not ok: why, in plain words. Another try helps only where they say so. */
+      /** The reason, if not ok. A retry helps only if the message says so. */
       message: text,
-      /** Of a change only the token that it is about. */
+      /** All tokens, or for a change only the affected one. */
       tokens: z.array(tokenSchema),
-      /** Of a `use`: which one it was of all uses in this group, from 1 on; otherwise 0. */
+      /** For a `use`, its number among all uses in this group, starting at 1. Otherwise 0. */
       ordinal: index,
     })
     .nullable(),
 })
 
-/** Why somebody is refused. */
+/** The reasons for which access can be denied. */
 export const DENIALS = ['missing', 'unknown', 'expired', 'revoked', 'scope', 'prefix'] as const
-/** Why somebody is refused. */
+/** The reason for which access was denied. */
 export type Denial = (typeof DENIALS)[number]
-/** What is said to a client that brought no token. */
+/** The message for a client that presented no token. */
 export const NO_TOKEN =
   'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
@@ -105,39 +108,38 @@ export const denied = z.strictObject({
   kind: z.literal('denied'),
   requestId: index,
   why: z.enum(DENIALS),
-  /** In plain words, with the scope it needs. */
+  /** A message that names the required scope. */
   message: text,
 })
 
 // ---- config server or spare -> member, and back. Since protocol 5.
 /**
- * A client showed this secret: may it do what needs this scope, now? A member answers as it answers
- * a read: by a lease that is valid after the question came, or a round of pings.
+ * Asks whether the secret with this hash currently grants this scope. A member answers as it answers a read: under a
+ * lease that is valid after the request arrived, or after a ping round.
  */
 export const askAccess = z.strictObject({
   kind: z.literal('askAccess'),
   group,
   question: index,
   hash: z.union([hash, z.literal('')]),
-  /** null: any. */
+  /** null for any scope. */
   scope: z.enum(SCOPES).nullable(),
 })
 export const access = z.strictObject({
   kind: z.literal('access'),
   group,
   question: index,
-  /** undecided: this replica cannot tell now; another one may. */
+  /** `undecided`: this replica cannot decide now, but another one may. */
   verdict: z.enum(['allowed', 'denied', 'undecided']),
   why: z.enum(DENIALS).nullable(),
   message: text,
 })
 
 /**
- * Who is at the other end of a client's connection, as its host made sure. `anybody`: nobody is
- * asked; `lacks`: why a closed cluster would refuse. `server`: a certificate of a server of this
- * cluster, which an operator on its machine shows too. `token`: SHA-256 of the secret that came with
- * the hello; '': none came. `group`: the one it said it belongs to, whose tokens count; absent: the
- * default one.
+ * The authenticated caller on a client connection. `anybody`: no authentication is required; `lacks` is the reason why
+ * a secured cluster would reject this client. `server`: presented the certificate of a server of this cluster, as an
+ * operator on that server's host also does. `token`: `hash` is the SHA-256 of the secret in the handshake, or '' if
+ * there was none; `group` is the group whose tokens apply, by default `main`.
  */
 export type Caller =
   | { readonly kind: 'anybody'; readonly lacks?: 'tls' | 'token' }

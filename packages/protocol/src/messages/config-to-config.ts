@@ -1,30 +1,24 @@
-// What config servers say to each other (PROTOCOL 1). One ballot spans the registers of all groups; each
-// group has its own accepted value.
+// Messages between config servers (PROTOCOL 1). One ballot spans the registers of all groups; each group has its own
+// accepted value.
 import { z } from 'zod'
 import { configServerSchema, configStateSchema } from '../config-state.js'
 import { group, index, nobodyOrNode } from './fields.js'
 
 /** (round, nodeId): ordered by round, then by nodeId. {0, ''} is below every real ballot. */
 export const ballotSchema = z.strictObject({ round: index, node: z.string().max(64) })
-/** An attempt at the register, ordered by round, then by node. */
+/** A Paxos ballot, ordered by round, then by node. */
 export type Ballot = z.infer<typeof ballotSchema>
 
-/** What an acceptor holds of one group's register. */
+/** An acceptor's accepted value of one group's register. */
 export const acceptedSchema = z.strictObject({ ballot: ballotSchema, version: index, value: configStateSchema })
-/** What an acceptor holds of one group's register. */
+/** An acceptor's accepted value of one group's register. */
 export type Accepted = z.infer<typeof acceptedSchema>
 
-/**
- * Where a candidate's newest accepted value of `main` stands, and whose votes it says count; null:
- * it accepted none.
- */
+/** The ballot, version and voters of a candidate's newest accepted value of `main`; null if it has accepted none. */
 const standing = z
   .strictObject({ ballot: ballotSchema, version: index, configServers: z.array(configServerSchema) })
   .nullable()
-/**
- * Where a candidate's newest accepted value of `main` stands, and whose votes it says count; null:
- * it accepted none.
- */
+/** The ballot, version and voters of a candidate's newest accepted value of `main`; null if it has accepted none. */
 export type Standing = z.infer<typeof standing>
 const preVote = z.strictObject({ kind: z.literal('preVote'), round: index, standing })
 const preVoteReply = z.strictObject({ kind: z.literal('preVoteReply'), round: index, granted: z.boolean() })
@@ -69,16 +63,13 @@ const confirmed = z.strictObject({
   missing: z.array(group),
 })
 /**
- * A leader that goes away asks one that holds all that is chosen to stand at once, without waiting
- * until the leader is missed (P5).
+ * A departing leader asks an up-to-date server to start an election at once, without waiting for the election timeout
+ * (P5).
  */
 const stand = z.strictObject({ kind: z.literal('stand'), ballot: ballotSchema })
-/** A server without a vote asks what is chosen; `known`: the versions it has. */
+/** A non-voting server requests the chosen values. `known` lists the versions that it has. */
 const askChosen = z.strictObject({ kind: z.literal('askChosen'), known: z.array(z.tuple([group, index])) })
-/**
- * Values that are chosen, to a server without a vote: it learns that it was removed, or what it
- * joins.
- */
+/** The chosen values, for a non-voting server, which learns from them that it was removed or what it is joining. */
 const chosen = z.strictObject({
   kind: z.literal('chosen'),
   leader: nobodyOrNode,
@@ -98,5 +89,5 @@ export const configToConfigSchema = z.discriminatedUnion('kind', [
   askChosen,
   chosen,
 ])
-/** What config servers say to each other (PROTOCOL 1). */
+/** A message between config servers (PROTOCOL 1). */
 export type ConfigToConfig = z.infer<typeof configToConfigSchema>

@@ -1,12 +1,10 @@
-// What config servers say to replicas (PROTOCOL 2, 3): leases, and the steps of an attempt at an epoch.
+// Messages from config servers to replicas (PROTOCOL 2, 3): leases, and the steps of a reconfiguration.
 import { z } from 'zod'
 import { configurationSchema, serverSchema } from '../config-state.js'
 import { askAccess } from './access.js'
 import { group, index, lineage, nobodyOrNode, tag, text } from './fields.js'
 
-/**
- * Why a group takes nothing that needs room, in plain words; not there: it does. Since protocol 6.
- */
+/** If present, the group rejects writes that need free space, for this reason. Since protocol 6. */
 const noSpace = text.optional()
 /** L2: the lease asked for by `nonce` is granted. */
 const grant = z.strictObject({
@@ -17,7 +15,7 @@ const grant = z.strictObject({
   configuration: configurationSchema,
   noSpace,
 })
-/** Answer to a report that grants nothing: who leads, and what is chosen. */
+/** The reply to a report that grants no lease. It names the leader and the chosen configuration. */
 const answer = z.strictObject({
   kind: z.literal('answer'),
   group,
@@ -26,7 +24,7 @@ const answer = z.strictObject({
   leader: nobodyOrNode,
   configuration: configurationSchema.nullable(),
   noSpace,
-  /** The group was removed: whoever hosts it beside another one puts its data aside. */
+  /** The group was removed. A server that hosts it as an additional group moves its data aside. */
   ended: z.literal(true).optional(),
 })
 /** Activation pushed at once (PROTOCOL 2.7). */
@@ -36,7 +34,7 @@ const learn = z.strictObject({
   kind: z.literal('learn'),
   group,
   attempt: tag,
-  /** The epoch that runs meanwhile, whose committed prefix is learned. */
+  /** The currently running epoch, whose committed prefix is copied. */
   epoch: index,
   source: serverSchema,
 })
@@ -59,8 +57,7 @@ const enter = z.strictObject({
   members: z.array(serverSchema),
   params: configurationSchema.shape.params,
   /**
-   * The log's time and true time, each at the least, as the members of `prev` vouch for them
-   * together. Since protocol 4.
+   * Lower bounds of the log's time and of true time, as the members of `prev` jointly confirm them. Since protocol 4.
    */
   time: z.strictObject({ elapsedMs: index, wordMs: index, earliestMs: index }).optional(),
 })
@@ -77,8 +74,8 @@ const announce = z.strictObject({
   members: z.array(serverSchema),
 })
 /**
- * Planned changes only: the primary of `prev` admits no more and names the primary of `epoch`,
- * which holds what comes until it leads.
+ * Planned changes only: the primary of `prev` stops admitting writes and redirects to the primary of `epoch`, which
+ * holds requests until it leads.
  */
 const drain = z.strictObject({
   kind: z.literal('drain'),
@@ -87,11 +84,10 @@ const drain = z.strictObject({
   prev: index,
   members: z.array(serverSchema),
 })
-/** The attempt at `epoch` was given up: admit again, hold nothing. */
+/** The attempt at `epoch` was abandoned: admit writes again and stop holding requests. */
 const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index })
 /**
- * To a server that said it is leaving: the group goes on without it, or cannot; there is nothing to
- * wait for.
+ * Allows a leaving server to exit: the group either continues without it or cannot, so there is nothing to wait for.
  */
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
 export const configToReplicaSchema = z.discriminatedUnion('kind', [
@@ -108,5 +104,5 @@ export const configToReplicaSchema = z.discriminatedUnion('kind', [
   mayLeave,
   askAccess,
 ])
-/** What config servers say to replicas (PROTOCOL 2, 3). */
+/** A message from a config server to a replica (PROTOCOL 2, 3). */
 export type ConfigToReplica = z.infer<typeof configToReplicaSchema>

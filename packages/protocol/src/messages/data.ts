@@ -1,6 +1,5 @@
-// Data-plane messages: what clerks, primary and backups exchange for operations and reads (PROTOCOL
-// 4–6). Hand-encoded by codec/; a batch travels as a byte range and is decoded once, by whoever
-// works on its operations.
+// Data-plane messages, which clerks, the primary and backups exchange for operations and reads (PROTOCOL 4–6). They are
+// encoded by codec/. A batch travels as a byte range and is decoded once, by the code that processes its operations.
 import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../ids.js'
 
 /** count × (u32 length · operation) inside `buffer` at [start, end). A view of a received frame: valid for one step only. */
@@ -10,18 +9,12 @@ export interface Ops {
   readonly end: number
 }
 
-/**
- * The same operations in bytes of their own, for whoever keeps them beyond the step they were lent
- * for.
- */
+/** Copies the operations, for a receiver that keeps them beyond the current step. */
 export function ownOps({ buffer, start, end }: Ops): Ops {
   return { buffer: buffer.slice(start, end), start: 0, end: end - start }
 }
 
-/**
- * Clerk → primary: a run of consecutive requests of one clerk. `epoch`: the configuration the clerk
- * believes in.
- */
+/** Clerk → primary: a run of consecutive requests of one client session. */
 export interface RequestsMessage {
   readonly kind: 'requests'
   readonly clerkId: ClerkId
@@ -33,14 +26,14 @@ export interface RequestsMessage {
   /** Requests after one that the clerk has to repeat are refused with `wait` (rule O3). Since protocol 8. */
   readonly ordered?: true | undefined
 }
-/** Clerk → primary: make me a clerkId. The same nonce gets the same id. */
+/** Clerk → primary: requests a clerkId. The same nonce gets the same id. */
 export interface RegisterMessage {
   readonly kind: 'register'
   readonly nonce: Uint8Array
 }
 /**
- * Clerk → primary: these ids will not be sent again; what executed answers, the rest becomes a
- * no-op. Inclusive range.
+ * Clerk → primary: the ids in this inclusive range will not be sent again. Executed requests are answered, and the rest
+ * become no-ops.
  */
 export interface SkipMessage {
   readonly kind: 'skip'
@@ -59,19 +52,18 @@ export interface ReadsMessage {
    */
   readonly minEpoch: Epoch
   readonly minIndex: Index
-  /** 1: stale answers allowed (no lease, no commit wait). */
+  /** True: stale answers are allowed, so the replica needs no lease. */
   readonly stale: boolean
   readonly count: number
   readonly ops: Ops
 }
 /**
- * Clerk → any replica of the epoch: tell me of every change of `stream` whose topic is `topic`
- * (exact) or begins with it, in order, once it is committed. A watchId that is used already is
- * begun anew.
+ * Clerk → any replica of the epoch: subscribes to the committed changes of `stream` whose topic equals `topic` (if
+ * `exact`) or starts with it, in order. A watchId that is already in use restarts that watch.
  */
 export interface WatchMessage {
   readonly kind: 'watch'
-  /** The clerk's name for it on this connection. */
+  /** The clerk's id for the watch on this connection. */
   readonly watchId: number
   readonly stream: number
   readonly exact: boolean
@@ -81,27 +73,27 @@ export interface WatchMessage {
   /** Bytes that may be sent before more credit comes. */
   readonly credit: number
 }
-/** Clerk → replica: nothing more of this watch. */
+/** Clerk → replica: cancels a watch. */
 export interface UnwatchMessage {
   readonly kind: 'unwatch'
   readonly watchId: number
 }
-/** Clerk → replica: so many bytes of its changes were consumed. */
+/** Clerk → replica: this many bytes of the watch's changes were consumed. */
 export interface CreditMessage {
   readonly kind: 'credit'
   readonly watchId: number
   readonly bytes: number
 }
-/** What a clerk says to a replica on the data path. */
+/** A data-plane message from a clerk to a replica. */
 export type ClerkToReplica =
   RequestsMessage | RegisterMessage | SkipMessage | ReadsMessage | WatchMessage | UnwatchMessage | CreditMessage
 
-/** What became of one request in `replies`. */
-export const REPLY_OK = 0 // executed; the bytes are the machine's reply
-/** Of one request in `replies`: a Skip reached it first: not applied, and never will be. */
-export const REPLY_SKIPPED = 1 // a Skip reached it first: not applied, and never will be
-/** Of one request in `replies`: executed, but its reply was too large to keep. */
-export const REPLY_FORGOTTEN = 2 // executed, but its reply was too large to keep (applied)
+/** Status of a request in `replies`: executed. */
+export const REPLY_OK = 0 // the bytes are the state machine's reply
+/** Status of a request in `replies`: a Skip arrived first, so it was not applied and never will be. */
+export const REPLY_SKIPPED = 1
+/** Status of a request in `replies`: executed, but its reply was too large to store. */
+export const REPLY_FORGOTTEN = 2
 
 /** Replica → clerk: replies of consecutive requests: count × (u8 status · u32 length · bytes). */
 export interface RepliesMessage {
@@ -126,22 +118,22 @@ export interface RegisteredMessage {
 }
 
 /**
- * Why a request, a read or a registration was not accepted. Nothing of it was or will be executed
- * because of this frame.
+ * The reason why a request, a read or a registration was rejected. The rejected frame causes no execution, now or
+ * later.
  */
 export type RefusalReason =
-  | 'moved' // not the primary of an active epoch; `primary` and `epoch` say who is, as far as known
+  | 'moved' // not the primary of an active epoch; `primary` and `epoch` name it, if known
   | 'outOfOrder' // `expected` is the next requestId this clerk must send
-  | 'stale' // requestId < firstIncomplete as the cluster knows it: the clerk itself said it is complete
+  | 'stale' // requestId < firstIncomplete: the clerk itself has reported the request complete
   | 'window' // beyond firstIncomplete + W
-  | 'overloaded' // too much in flight, or another member with room is about to lead; try again later
+  | 'overloaded' // too much in flight, or a member with free space is about to lead; retry later
   | 'sessionExpired' // unknown clerk
   | 'behind' // this replica has not reached minEpoch / minIndex, or the clerk's own firstIncomplete
-  | 'retry' // the epoch ended, or the lease did, while the read waited
+  | 'retry' // the epoch or the lease ended while the read waited
   | 'invalid' // the operation or query failed validation; `message` says why
   | 'tooLarge'
   | 'denied' // the token does not allow it; `message` says why. Since protocol 5
-  | 'noSpace' // it needs room, and the group has none; `message` says where. Since protocol 6
+  | 'noSpace' // the group lacks free space; `message` says where. Since protocol 6
   | 'unsupported' // as `invalid`, but only until the group runs a newer state machine version. Since protocol 8
   | 'wait' // send it again once all requests below `expected` are answered. Only for ordered requests
 /** Replica → clerk: the requests from `firstId` on (count of them) were refused. */
@@ -153,9 +145,9 @@ export interface RefusedMessage {
   /** First refused requestId or readId. */
   readonly firstId: number
   /**
-   * For denied requests and skips: all of the frame when the token is over or this is another
-   * token's clerk; then nothing of the clerk is taken any more, skips neither. 1 with `expected`
-   * above 0 when only this operation is not allowed: as with `invalid`, its number wants a skip.
+   * For denied requests and skips: the whole frame if the token is no longer valid or the session belongs to another
+   * token; the session's later requests and skips are then rejected too. 1, with `expected` above 0, if only this
+   * operation is not allowed; as with `invalid`, its id needs a skip.
    */
   readonly count: number
   readonly reason: RefusalReason
@@ -173,14 +165,14 @@ export interface ReadRepliesMessage {
   readonly epoch: Epoch
   /** Index below which everything these answers depend on lies. */
   readonly minIndex: Index
-  /** For stale reads: how long ago this replica last knew itself current, ms; 0 otherwise. */
+  /** For stale reads, the time in ms since this replica last knew that it was up to date. Otherwise 0. */
   readonly ageMs: number
   readonly replies: Ops
 }
 /**
- * Replica → clerk: changes of a watch, in the layout of changes.ts. All of its changes below `next`
- * are told by now; of entry `next` itself those in this message are the first ones. Without
- * changes: it has caught up with all that is committed.
+ * Replica → clerk: changes of a watch, in the layout of changes.ts. All changes below `next` have now been sent, and
+ * any changes of entry `next` in this message are its first ones. A message without changes means that the watch has
+ * caught up with the commit index.
  */
 export interface ChangesMessage {
   readonly kind: 'changes'
@@ -189,13 +181,13 @@ export interface ChangesMessage {
   readonly next: Index
   readonly changes: Ops
 }
-/** Why a replica tells a watch nothing more. */
+/** The reason why a replica has ended a watch. */
 export type WatchEndReason =
-  | 'compacted' // what it wants next is kept no more; `floor` says from where on everything is
-  | 'moved' // this replica is no part of the group any more, or cannot tell: go on at another one
+  | 'compacted' // the next change is no longer kept; all changes from `floor` on are
+  | 'moved' // this replica has left the group or cannot confirm its membership; resume elsewhere
   | 'overloaded' // too many watches here
-  | 'denied' // the token does not allow it, or does no longer. Since protocol 5
-/** Replica → clerk: this watch is over here. */
+  | 'denied' // the token does not, or no longer, allow the watch. Since protocol 5
+/** Replica → clerk: this replica has ended the watch. */
 export interface WatchEndMessage {
   readonly kind: 'watchEnd'
   readonly watchId: number
@@ -204,7 +196,7 @@ export interface WatchEndMessage {
   /** For compacted; otherwise 0. */
   readonly floor: Index
 }
-/** What a clerk hears from a replica on the data path. */
+/** A data-plane message from a replica to a clerk. */
 export type ReplicaToClerk =
   RepliesMessage | RegisteredMessage | RefusedMessage | ReadRepliesMessage | ChangesMessage | WatchEndMessage
 
@@ -235,7 +227,7 @@ export interface CommitMessage {
   readonly commitIndex: Index
   /** The primary's nextIndex: a backup that has less asks for resend by its ack. */
   readonly nextIndex: Index
-  /** The log's time, and true time at the least, when this left. Since protocol 4. */
+  /** The log's time and a lower bound of true time when the message was sent. Since protocol 4. */
   readonly time?: { readonly elapsedMs: Millis; readonly earliestMs: Millis }
 }
 /**
@@ -254,5 +246,5 @@ export interface PongMessage {
   readonly round: number
   readonly ok: boolean
 }
-/** What primary and backups say to each other for operations and reads (PROTOCOL 4, 5). */
+/** A data-plane message between the primary and a backup (PROTOCOL 4, 5). */
 export type ReplicaToReplicaData = AppendMessage | AppendAckMessage | CommitMessage | PingMessage | PongMessage

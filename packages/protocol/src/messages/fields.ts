@@ -6,17 +6,17 @@ export const index = z.number().int().min(0)
 export const text = z.string().max(2000)
 export const tag = z.string().max(64)
 export const group = nodeIdSchema
-/** A server; '': nobody. */
+/** A server's id, or '' for none. */
 export const nobodyOrNode = z.union([nodeIdSchema, z.literal('')])
-/** Versions of machine and log that a program has, oldest first. */
+/** The state machine and log versions that a program supports, oldest first. */
 export const versions = z.array(tag).max(256)
 /** One element for each epoch that wrote something, over the whole life of a group. */
 export const lineage = z.array(z.tuple([index, index])).max(100_000)
-/** What a server may use, and what of that is free. */
+/** A server's memory limit and the free part of it. */
 export const memory = z.strictObject({ freeBytes: index, limitBytes: index })
-/** The memory of a server: what it may use, and what of that is free. */
+/** A server's memory limit and the free part of it, in bytes. */
 export type MemoryRoom = z.infer<typeof memory>
-/** When its disk and its memory will be full, if they go on to fill up; not there: they do not. */
+/** The projected time until the disk and the memory are full. A field is absent if usage is not growing. */
 export const fullIn = z.strictObject({ diskMs: index.optional(), memoryMs: index.optional() })
-/** When the disk and the memory of a server will be full. */
+/** The projected time until a server's disk and memory are full, in ms. */
 export type FullIn = z.infer<typeof fullIn>

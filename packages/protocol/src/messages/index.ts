@@ -1,4 +1,4 @@
-// The unions of messages by link: who may say what to whom.
+// The unions of messages, by sender and receiver.
 import type {
   ClientToConfig,
   ClientToReplicaControl,
@@ -18,19 +18,19 @@ export type { Caller, Denial, Scope, TokenChange, TokenInfo } from './access.js'
 export * from './data.js'
 export * from './transfer.js'
 
-/** What a config server hears from other servers, and what it says to them. */
+/** A message that a config server receives from another server. */
 export type ToConfigServer = ConfigToConfig | ReplicaToConfig
-/** What a config server says to other servers. */
+/** A message that a config server sends to another server. */
 export type FromConfigServer = ConfigToConfig | ConfigToReplica
-/** What a replica hears from other servers, and what it says to them. */
+/** A message between replicas. */
 export type ReplicaToReplica = ReplicaToReplicaData | ReplicaToReplicaControl | TransferMessage
-/** What a replica hears from other servers. */
+/** A message that a replica receives from another server. */
 export type ToReplicaServer = ConfigToReplica | ReplicaToReplica
-/** What a replica says to other servers. */
+/** A message that a replica sends to another server. */
 export type FromReplicaServer = ReplicaToConfig | ReplicaToReplica
-/** What clients say to a replica, and hear from it. */
+/** A message from a client to a replica. */
 export type ClientToReplica = ClerkToReplica | ClientToReplicaControl
-/** What clients hear from a replica. */
+/** A message from a replica to a client. */
 export type ReplicaToClient = ReplicaToClerk | ReplicaToClientControl
 /** Any message of the system. */
 export type Message =

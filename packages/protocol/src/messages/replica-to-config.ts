@@ -1,4 +1,4 @@
-// What replicas say to config servers (PROTOCOL 2, 3): reports, and answers in an attempt at an epoch.
+// Messages from replicas to config servers (PROTOCOL 2, 3): reports, and replies to the steps of a reconfiguration.
 import { z } from 'zod'
 import { nodeIdSchema, serverSchema } from '../config-state.js'
 import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../limits.js'
@@ -8,20 +8,21 @@ import { group, index, lineage, memory, tag, text, versions } from './fields.js'
 /** Why a member asks to be replaced, or to have another replaced. */
 const trouble = z.strictObject({
   kind: z.enum(['fsync', 'uncommitted']),
-  /** For how long, ms. */
+  /** The duration of the problem, in ms. */
   sinceMs: z.number(),
   /** Members whose acks are missing (the reporter itself for its own fsync). */
   waitingFor: z.array(nodeIdSchema),
 })
 /**
- * Where an ENTER that followed `epoch` made this store cut its log: what it held above is no loss.
+ * The index at which an ENTER after `epoch` made this store truncate its log. Entries above it do not count as lost.
  */
 const cut = z.strictObject({ epoch: index, at: index })
 /**
- * Operations of clerks of one zone that the primary admitted since it leads; zones of members only.
+ * The number of operations from one zone that the primary has admitted since it began to lead. Only for zones of
+ * members.
  */
 const zoneWrites = z.strictObject({ zone: z.string().min(1).max(MAX_ZONE_CHARS), operations: index })
-/** Operations of clerks of one zone that the primary admitted since it leads. */
+/** The number of operations from one zone that the primary has admitted since it began to lead. */
 export type ZoneWrites = z.infer<typeof zoneWrites>
 /**
  * Registration, heartbeat and lease request in one; sent every renewMs to the config leader (to all
@@ -41,7 +42,7 @@ export const reportSchema = z.strictObject({
   cannotLead: z.boolean(),
   /** Whether this incarnation has learned the activation of its epoch. */
   activated: z.boolean(),
-  /** Its claim of `epoch` is durable: it admits operations. Told at once. */
+  /** The replica's claim of `epoch` is durable, and it admits operations. Reported immediately. */
   leading: z.boolean(),
   nextIndex: index,
   durableIndex: index,
@@ -50,34 +51,26 @@ export const reportSchema = z.strictObject({
   base: index,
   cut: cut.optional(),
   digest: tag,
-  /**
-   * All versions that its program has, where there are several; `digest` is the one its state goes
-   * by.
-   */
+  /** All versions that the program supports, if there are several. `digest` is the one that the state uses. */
   versions: versions.optional(),
   /** Non-empty: grant me a lease for `epoch` (L1). */
   nonce: tag,
   trouble: trouble.optional(),
-  /**
-   * Its process is about to end: the group should go on without it, now rather than after T_fail.
-   */
+  /** The process is about to exit, so the group should continue without it now rather than after T_fail. */
   leaving: z.literal(true).optional(),
-  /**
-   * Nothing happens in its group: it reports next when something does. Since protocol 7, by groups beside
-   * the first one of their process.
-   */
+  /** The group is quiescent, and the next report comes when it wakes. Only for additional groups. Since protocol 7. */
   rests: z.literal(true).optional(),
   /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
   idle: z.literal(true).optional(),
-  /** Told by a primary now and then, while it should follow its writers. */
+  /** Writes by zone, which a primary reports periodically while affinity is on. */
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
-  /** What is left for what is written, beside the next snapshot. */
+  /** Free disk space for writes, less the space for the next snapshot. */
   freeDiskBytes: index,
   /** Since protocol 6, where it is known. */
   memory: memory.optional(),
-  /** What a small durable write takes on its disk; said since protocol 4, once it is known. */
+  /** The latency of a small durable write, in ms, once it is known. Since protocol 4. */
   diskMs: z.number().min(0).optional(),
-  /** How many members its group shall have when it is formed. Since protocol 7, where somebody said it. */
+  /** The number of members with which the group is to be formed, if specified. Since protocol 7. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
 })
 /** Registration, heartbeat and lease request of a replica in one. */
@@ -85,33 +78,34 @@ export type Report = z.infer<typeof reportSchema>
 /** The log's time at a sealed member, when it answered. */
 const logTime = z.strictObject({
   /**
-   * Epoch of the last primary it heard of; where a later one has entries, the rest says nothing.
+   * The epoch of the last primary that this member received a message from. If a later epoch has entries, the other
+   * fields are meaningless.
    */
   epoch: index,
-  /** The log's time, at the least, by the clock of its process. */
+  /** A lower bound of the log's time, by the clock of this process. */
   sureMs: index,
   /**
-   * The newest word that counts from: what was said later, in entries that this member lacks, may
-   * make it less.
+   * The primary's latest statement of the time, from which `sureMs` counts. Later statements, in entries that this
+   * member lacks, may lower the bound.
    */
   sureWordMs: index,
   /**
-   * The same with what the machine's clocks say of the time before its process began: several
-   * members must agree.
+   * Like `sureMs`, but including what the host's clocks measured before this process started. Several members must
+   * agree on it.
    */
   keptMs: index,
   keptWordMs: index,
-  /** True time, at the least: somebody may have been told so. */
+  /** A lower bound of true time, which may already have been returned to a client. */
   earliestMs: index,
 })
-/** What a sealed member says of the log's time. */
+/** A sealed member's report of the log's time. */
 export type MemberTime = z.infer<typeof logTime>
 const sealReply = z.strictObject({
   kind: z.literal('sealReply'),
   group,
   epoch: index, // r, as asked
   ok: z.boolean(),
-  /** When not ok, in plain words; amnesia, older, or another attempt got further. */
+  /** The reason, if not ok: lost data, an older epoch, or another attempt that got further. */
   reason: text,
   ownEpoch: index,
   sealedFor: index,
@@ -140,7 +134,7 @@ const enterReply = z.strictObject({
   epoch: index,
   checkpointId: tag,
   ok: z.boolean(),
-  /** `busy`: installing, ask again. Otherwise a refusal in plain words. */
+  /** `busy`: still installing, so ask again. Otherwise `reason` explains the rejection. */
   busy: z.boolean(),
   reason: text,
   how: z.enum(['none', 'delta', 'full']),
@@ -149,10 +143,7 @@ const enterReply = z.strictObject({
   nonce: tag,
 })
 const relinquished = z.strictObject({ kind: z.literal('relinquished'), group, epoch: index })
-/**
- * Answer to drain: nothing is in flight here and nothing more is admitted, so that all seal at the
- * same next.
- */
+/** The reply to drain: nothing is in flight and nothing more is admitted, so all members seal at the same nextIndex. */
 const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index, nextIndex: index })
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,
@@ -163,5 +154,5 @@ export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   drained,
   access,
 ])
-/** What replicas say to config servers. */
+/** A message from a replica to a config server. */
 export type ReplicaToConfig = z.infer<typeof replicaToConfigSchema>

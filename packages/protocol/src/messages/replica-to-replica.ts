@@ -1,5 +1,5 @@
-// What replicas say to each other beside records: requests of a transfer (PROTOCOL 5), whose answers with bytes
-// are in transfer.ts, and what compares their states (I9).
+// Control messages between replicas: the requests of a state transfer (PROTOCOL 5), whose replies are in transfer.ts,
+// and the comparison of states (I9).
 import { z } from 'zod'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../limits.js'
 import { access, askAccess } from './access.js'
@@ -31,25 +31,25 @@ const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),
   group,
   token: index,
-  /** onItsWay: asked for again, while the answer is still being read or sent. */
+  /** `onItsWay`: a repeated request whose answer is still being read or sent. */
   reason: z.enum(['compacted', 'mismatch', 'noSnapshot', 'notServing', 'onItsWay']),
 })
 /**
  * The primary takes the hash of its state at this index; a member that gets there takes its own.
  */
 const hashAt = z.strictObject({ kind: z.literal('hashAt'), group, epoch: index, index })
-/** What the machine of the primary has done at these entries: a sum for each block of them. */
+/** Checksums of the effects of these entries at the primary, one for each block. */
 const deeds = z.strictObject({
   kind: z.literal('deeds'),
   group,
   epoch: index,
-  /** How it makes hashes; others are not compared. */
+  /** The hash format. Hashes of different formats are not compared. */
   format: index,
   from: index,
   to: index,
   sums: z.array(index).max(MAX_DEED_BLOCKS),
 })
-/** The machine of a member has done something else: a hash for each entry from `from` on. */
+/** A member's checksum differs from the primary's. Carries a hash for each entry from `from` on. */
 const otherDeeds = z.strictObject({
   kind: z.literal('otherDeeds'),
   group,
@@ -57,7 +57,7 @@ const otherDeeds = z.strictObject({
   from: index,
   hashes: z.array(index).max(DEED_BLOCK),
 })
-/** A member's machine has done the same as the primary's, up to `to`. */
+/** A member's checksums match the primary's up to `to`. */
 const sameDeeds = z.strictObject({ kind: z.literal('sameDeeds'), group, epoch: index, to: index })
 /** The primary tells a member that its state differs since `index`. `rebuild` is true if a majority has outvoted it. */
 const diverged = z.strictObject({

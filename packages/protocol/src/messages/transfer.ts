@@ -24,12 +24,12 @@ export interface SnapshotChunkMessage {
   readonly chunks: number
   readonly totalBytes: number
   /**
-   * By which the group goes at `index`. Not said by and to released servers: their groups never
-   * changed it.
+   * The version that the group uses at `index`. Not exchanged with servers before protocol 4, whose groups never
+   * switched versions.
    */
   readonly version?: string
   readonly crc: number
   readonly bytes: Uint8Array
 }
-/** What carries a transfer's bytes. */
+/** A message that carries the data of a state transfer. */
 export type TransferMessage = LogChunkMessage | SnapshotChunkMessage

@@ -1,4 +1,4 @@
-// What clients and servers say to each other beside operations and reads, and their answers.
+// Control messages between clients and servers: everything except operations, reads and watches.
 import { z } from 'zod'
 import {
   adminResultSchema,
@@ -20,8 +20,7 @@ export const processStatusSchema = z.strictObject({
   role: z.enum(['configsvc', 'leader', 'primary', 'backup', 'spare']),
   pid: index,
   /**
-   * Since its process started, ms: after a restart it is less than before, also where pids are
-   * alike (containers).
+   * The time since the process started, in ms. It reveals a restart even if the pid stays the same, as in containers.
    */
   uptimeMs: index,
   address: z.string(),
@@ -29,39 +28,37 @@ export const processStatusSchema = z.strictObject({
   nextIndex: index,
   commitIndex: index,
   durableIndex: index,
-  /** `none`, or the milliseconds it still holds. */
+  /** The remaining time of the lease in ms, or `none`. */
   lease: z.union([z.literal('none'), z.number()]),
   sealedFor: index,
   /**
-   * First index its log can ship, and the bytes from there on; what a copy of its state and the log
-   * behind it would ship.
+   * The first index that the log can ship, the bytes of log from there on, and the bytes of a full transfer (snapshot
+   * and later log).
    */
   base: index,
   logBytes: index,
   fullBytes: index,
-  /** Plain words about anything an operator should know; '' when all is well. */
+  /** A message about anything that an operator should know; '' if all is well. */
   note: text,
   /** The same with a code for each part; read them with `conditionsOf`. Since protocol 8. */
   conditions: z
     .array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional(), index: index.optional() }))
     .optional(),
   version: z.string(),
-  /**
-   * Highest version of the wire protocol that it speaks; released servers before 4 do not say it.
-   */
+  /** The highest wire version that the server supports. Since protocol 4. */
   protocol: index.optional(),
-  /** Room on the disk of its data directory; a replica says it since protocol 4. */
+  /** Free bytes on the data directory's disk. Sent by replicas since protocol 4. */
   freeDiskBytes: index.optional(),
-  /** Clients connected now that a closed cluster would refuse. Since protocol 5. */
+  /** The number of connected clients that a secured cluster would reject. Since protocol 5. */
   lacking: index.optional(),
   /** Since protocol 6, where it is known. */
   memory: memory.optional(),
   /** Since protocol 6. */
   fullIn: fullIn.optional(),
-  /** The version of the machine that its group goes by: a replica says it since protocol 7. */
+  /** The state machine version that the group uses. Sent by replicas since protocol 7. */
   machine: tag.optional(),
 })
-/** How one server is: a line of `coppice status`. */
+/** The status of one server: a line of `coppice status`. */
 export type ProcessStatus = z.infer<typeof processStatusSchema>
 const statusAnswer = z.strictObject({ kind: z.literal('statusAnswer'), requestId: index, status: processStatusSchema })
 
@@ -70,10 +67,7 @@ const statusAnswer = z.strictObject({ kind: z.literal('statusAnswer'), requestId
  * one, and all members take theirs there.
  */
 const hashRequest = z.strictObject({ kind: z.literal('hash'), requestId: index, index })
-/**
- * `index`: of what is said. Of a hash that was begun it is said again and again until the hash is
- * `done`.
- */
+/** `index` is that of the hash. The client polls with it until the state is `done`. */
 const hashAnswer = z.strictObject({
   kind: z.literal('hashAnswer'),
   requestId: index,
@@ -83,17 +77,17 @@ const hashAnswer = z.strictObject({
   hash: z.string(),
 })
 
-/** What time is it? The primary knows. Since protocol 4. */
+/** Asks the primary for the current time. Since protocol 4. */
 const timeRequest = z.strictObject({ kind: z.literal('time'), requestId: index })
 const timeAnswer = z.strictObject({
   kind: z.literal('timeAnswer'),
   requestId: index,
-  /** null: this server does not lead, or cannot show that it still does. */
+  /** null if this server is not the primary, or cannot prove that it still is. */
   range: z
     .strictObject({
-      /** True time since 1970: no earlier than this. */
+      /** A lower bound of true time, in ms since 1970. */
       earliestMs: index,
-      /** And no later; null: nothing vouches for that. */
+      /** An upper bound of true time; null if the clock error has no configured bound. */
       latestMs: index.nullable(),
     })
     .nullable(),
@@ -123,21 +117,16 @@ const admin = z.strictObject({
   /** Unique name of this request across retries. */
   adminId: tag,
   group,
-  /**
-   * Members of the next epoch, primary first; of a hand-over only its primary, the members stay.
-   */
+  /** The members of the next epoch, primary first. For a handover, only the new primary. */
   to: z.array(nodeIdSchema).max(MAX_MEMBERS),
   handover: z.literal(true).optional(),
-  /**
-   * Instead of a change of members, with `to` empty: whether the primary follows its writers from
-   * now on.
-   */
+  /** Sets the affinity mode instead of changing members. `to` must be empty. */
   affinity: affinitySchema.shape.mode.optional(),
-  /** Instead of all that: the group ends, and its name is free again. Since protocol 7. */
+  /** Removes the group instead of changing members. Its name is never reused. Since protocol 7. */
   remove: z.literal(true).optional(),
   /**
-   * Instead of all that: these replicas are lost and leave the register. If one is a member, the request only starts an
-   * epoch without them, and a second request unregisters them. Since protocol 8.
+   * Unregisters these lost replicas instead of changing members. If one is a member, the request only starts an epoch
+   * without them, and a second request unregisters them. Since protocol 8.
    */
   unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
 })
@@ -162,7 +151,7 @@ export const clientToConfigSchema = z.discriminatedUnion('kind', [
   admin,
   changeConfigServers,
 ])
-/** What clients ask a config server. */
+/** A message from a client to a config server. */
 export type ClientToConfig = z.infer<typeof clientToConfigSchema>
 export const configToClientSchema = z.discriminatedUnion('kind', [
   statusAnswer,
@@ -171,12 +160,9 @@ export const configToClientSchema = z.discriminatedUnion('kind', [
   adminAnswer,
   denied,
 ])
-/** What it answers. */
+/** A message from a config server to a client. */
 export type ConfigToClient = z.infer<typeof configToClientSchema>
-/**
- * Where the client at the other end of this connection stands; said when it opens and whenever an
- * epoch begins. Needs no answer.
- */
+/** The client's zone. Sent when the connection opens and whenever an epoch starts. There is no reply. */
 const clientZone = z.strictObject({ kind: z.literal('zone'), zone: z.string().min(1).max(MAX_ZONE_CHARS) })
 export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
   statusRequest,
@@ -186,7 +172,7 @@ export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
   timeRequest,
   tokensRequest,
 ])
-/** What clients say to a replica beside operations and reads. */
+/** A control message from a client to a replica. */
 export type ClientToReplicaControl = z.infer<typeof clientToReplicaControlSchema>
 /**
  * Primary → its clerks: members of the epoch that is being prepared, so that links to them are open
@@ -202,5 +188,5 @@ export const replicaToClientControlSchema = z.discriminatedUnion('kind', [
   tokensAnswer,
   denied,
 ])
-/** What it says to them beside replies. */
+/** A control message from a replica to a client. */
 export type ReplicaToClientControl = z.infer<typeof replicaToClientControlSchema>

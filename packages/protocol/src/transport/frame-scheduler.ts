@@ -1,6 +1,6 @@
-// Decides in which order the frames of one connection leave. Large messages leave in fragments, one
-// message after the other and only while the socket has room. A small message overtakes them (rule R6),
-// unless one of them belongs to its own ordered stream (rule O1).
+// Decides in which order the frames of one connection are sent. Large messages are sent in fragments, one message at a
+// time and subject to the socket's backpressure. A small message overtakes them (rule R6), unless one of them belongs
+// to its own ordered stream (rule O1).
 import { assert } from '../assert.js'
 import { NO_STREAM, streamOf } from '../codec/streams.js'
 import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.js'
@@ -59,7 +59,7 @@ export class FrameScheduler {
     this.waitingBytes += message.length
   }
 
-  /** Sends fragments for as long as the socket has room. */
+  /** Sends fragments until the socket's window is full. */
   pump(): void {
     const { fragmentBytes, windowBytes } = this.#framing
     for (let next = this.#large[0]; next !== undefined; next = this.#large[0]) {
@@ -95,7 +95,7 @@ export class FrameScheduler {
     if (this.#lastByStream.get(large.stream) === large) this.#lastByStream.delete(large.stream)
     for (const follower of large.followers) {
       this.waitingBytes -= follower.length
-      // Followers may fill the window, so the next fragment needs to hear when they are gone.
+      // Followers may fill the window, so the next fragment needs a callback when they have drained.
       this.#sink.send(follower, this.#onTaken)
     }
   }
