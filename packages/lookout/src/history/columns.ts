@@ -10,7 +10,7 @@ interface Column {
 }
 
 /** The quantile of the write latency that is sampled. */
-const P99 = 0.99
+const P99_QUANTILE = 0.99
 
 const OF_FIGURES: readonly Column[] = [
   { name: 'epoch', thinning: 'newest', value: ({ epoch }) => epoch },
@@ -35,7 +35,7 @@ export function rowOf(atMs: number, now: ReplicaFigures, before: ReplicaFigures 
 /** The upper bound of the bucket that contains the p99 of the samples since `before`; 0 when there were none. */
 function slowest(now: CountedDurations, before: CountedDurations | undefined): number {
   const since = now.buckets.map((count, i) => count - (before?.buckets[i] ?? 0))
-  let left = (now.count - (before?.count ?? 0)) * P99
+  let left = (now.count - (before?.count ?? 0)) * P99_QUANTILE
   if (left <= 0) return 0
   const bucket = since.findIndex((count) => (left -= count) <= 0)
   return DURATION_BOUNDS_MS[bucket] ?? DURATION_BOUNDS_MS.at(-1)! * 2
