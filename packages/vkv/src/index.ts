@@ -1,7 +1,7 @@
 // @coppice/vkv: the key-value store over real sockets. Loads no server code and no lmdb.
 // The reference gives `Symbol.asyncDispose` to users whose own TypeScript settings do not name it.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { connectClerk, openClerk, type ClusterUrl, type ConnectOptions } from '@coppice/clerk'
+import { checkConnectOptions, connectClerk, openClerk, type ClusterUrl, type ConnectOptions } from '@coppice/clerk'
 import { holdProcess, nodeText, processName, type Dial } from '@coppice/runtime'
 import type { Kv } from './client/kv/kv.js'
 import type { HeldLock, LockOptions } from './client/locks/lock.js'
@@ -180,7 +180,11 @@ export function openOrUse(
   options?: DbOptions,
 ): { readonly db: Db; readonly close: () => Promise<void> } {
   // An app may have installed this package twice.
-  if (typeof source === 'object' && 'kv' in source) return { db: source, close: () => Promise.resolve() }
+  if (typeof source === 'object' && 'kv' in source) {
+    // Adapters pass on every option that they do not know, so a misspelt `prefix` arrives here.
+    checkConnectOptions(options ?? {})
+    return { db: source, close: () => Promise.resolve() }
+  }
   const db = open(source, options)
   return { db, close: () => db.close() }
 }

@@ -22,6 +22,7 @@ test('open_wrongAddress_isRefusedAtOnce', () => {
 
 test('openOrUse_closesOnlyWhatItOpened', async () => {
   const db = open(cluster.url)
+  expect(() => openOrUse(db, { prefx: 'a' } as never)).toThrow('prefx')
   const lent = openOrUse(db)
   expect(lent.db).toBe(db)
   await lent.close()

@@ -84,8 +84,11 @@ export interface ConnectOptions {
   readonly signal?: AbortSignalLike | undefined
 }
 
-/** Throws INVALID_ARGUMENT naming each wrong field. */
-export function checkOptions(options: ConnectOptions): void {
+/**
+ * Throws INVALID_ARGUMENT naming each wrong field.
+ * @internal
+ */
+export function checkConnectOptions(options: ConnectOptions): void {
   const parsed = optionsSchema.safeParse(options)
   if (parsed.success) return
   const message = `connect options: ${z.prettifyError(parsed.error)}`

@@ -9,7 +9,7 @@ import {
 } from '@coppice/protocol'
 import { certificatesIn, environment, proxyDial, Routes, secureDial, type Dial } from '@coppice/runtime'
 import { refusedCall } from '../client/calls/failures.js'
-import { type ConnectOptions, checkOptions } from './options.js'
+import { type ConnectOptions, checkConnectOptions } from './options.js'
 
 /**
  * `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of addresses of config servers. With `ca`, the
@@ -35,7 +35,7 @@ export function targetOf(
   dial: Dial | undefined,
   env: Readonly<Record<string, string | undefined>> = environment(),
 ): Target {
-  checkOptions(options)
+  checkConnectOptions(options)
   const named = env['COPPICE_URL'] === '' ? undefined : env['COPPICE_URL']
   const meant = url ?? named
   if (meant === undefined) throw wrong('no cluster is specified: pass its URL, or set COPPICE_URL')
@@ -46,7 +46,7 @@ export function targetOf(
     throw wrong('this URL is a join line for "coppice join"; for a client, remove "#" and everything after it')
   // COPPICE_TOKEN belongs to the cluster of COPPICE_URL and must not be sent to any other.
   const token = options.token ?? (meant === named ? env['COPPICE_TOKEN'] : undefined)
-  if (token !== options.token) checkOptions({ token })
+  if (token !== options.token) checkConnectOptions({ token })
   const proxy = options.proxy ?? address.proxy ?? false
   const addressMap =
     options.addressMap === undefined ? address.addressMap : parseAddressMap(Object.entries(options.addressMap))
