@@ -1,4 +1,5 @@
 // What commands ask of the outside world: done by workers, under one key, whoever dies meanwhile.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
@@ -72,7 +73,9 @@ test('handleEffects_afterAGapOfTheirWatch_areDone', async () => {
   await calls.order()
   await expect.poll(() => mails).toBe(1)
   await cluster.partition(['worker'], ['client', 'r1', 'r2', 'r3', 'c1'])
-  // More than the log of changes holds.
+  // A short partition only delays frames, and the watch misses nothing. Links close after six silent beats of 500 ms.
+  for (let beat = 0; beat < 9; beat++) await sleep(500)
+  // More than the change log holds.
   for (let i = 0; i < 7; i++) await calls.print()
   await cluster.heal()
   await expect.poll(() => errors).toContainEqual(expect.objectContaining({ code: 'COMPACTED' }))
