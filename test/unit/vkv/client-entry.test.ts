@@ -39,7 +39,7 @@ function loaded(entry: string): { files: Set<string>; modules: Set<string> } {
 
 test('clientEntry_imports_noLmdbAndNoServerCode', () => {
   const { files, modules } = loaded(join(packages, 'vkv/src/index.ts'))
-  expect([...modules]).toContain('ws')
+  expect([...modules]).toContain('#ws')
   for (const name of ['lmdb', 'pino', 'msgpackr', 'commander']) expect([...modules]).not.toContain(name)
   expect([...files].filter((file) => /server|packages\/(replica|configsvc|sim|cli)\//.test(file))).toEqual([])
   expect([...files].every((file) => existsSync(file))).toBe(true)
