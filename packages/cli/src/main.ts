@@ -5,7 +5,7 @@ import { run } from './run.js'
 
 onLostReader()
 process.exitCode = await run(process.argv)
-// Output that nobody takes would keep a process alive that was told to end.
+// Unread output would keep an interrupted process alive.
 if (process.exitCode === EXIT.interrupted) {
   await flushed()
   process.exit()

@@ -13,19 +13,19 @@ export function rootCommand(): Command {
       .description('A linearizable, exactly-once, self-healing key-value store and the tools around it')
       .version(version)
       .option('-o, --output <format>', 'table or json')
-      .option('--timeout <duration>', 'of each call, retries included: 500ms, 10s, 2m')
+      .option('--timeout <duration>', 'timeout of each call, including retries: 500ms, 10s, 2m')
       .option(
         '--config <addresses>',
         "the cluster's URL, or its config servers HOST:PORT,… (default: the cluster whose server is in --data)",
       )
       .option('--data <dir>', 'data directory of the dev cluster or of the server (default: ./coppice-data)')
-      .option('--group <name>', 'replicated state machine (default: main)')
+      .option('--group <name>', 'the group (replicated state machine) to use (default: main)')
       .option(
         '--zone <name>',
-        'where this process stands: a client reads at a replica there, a replica is registered there',
+        'zone of this process: a client reads from a replica in it, and a replica registers in it',
       )
-      .option('--token <text>', 'presented to every server; better in a file, or as COPPICE_TOKEN')
-      .option('--token-file <file>', 'whose first line is the token; - reads stdin')
+      .option('--token <text>', 'access token; prefer --token-file or COPPICE_TOKEN, because other users can see arguments')
+      .option('--token-file <file>', 'read the access token from the first line of this file; - reads stdin')
       .addHelpText(
         'after',
         `
@@ -33,7 +33,7 @@ Settings come from flags, then COPPICE_OUTPUT, COPPICE_TIMEOUT, COPPICE_CONFIG (
 COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. Data goes to stdout, everything else to stderr.
 
 Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quorum, 6 outcome unknown, 7 auth,
-8 import or export left files out, 130 interrupted.
+8 incomplete (something was left out), 130 interrupted.
 
 Examples:
   coppice dev                                        a cluster on this machine, until Ctrl-C
@@ -46,7 +46,7 @@ Examples:
       // Global options may come before or after the subcommand.
       .configureHelp({ showGlobalOptions: true })
       .configureOutput({ outputError: (text, write) => write(paint('red', withoutSecrets(text), process.stderr)) })
-      // Commander would exit by itself, with the code 1 for a usage error.
+      // Commander would otherwise exit the process, with code 1 for a usage error.
       .exitOverride()
   )
 }

@@ -1,10 +1,10 @@
-// A dashboard for Grafana, over the metrics of any cluster: it asks which one.
+// The Grafana dashboard. It works for any cluster, which the user selects with a variable.
 import { OF, ROWS, type Panel } from './panels.js'
 
 const SOURCE = { type: 'prometheus', uid: '${datasource}' } as const
 const COLUMNS = 24
 
-/** The dashboard, to be imported as it is. */
+/** Returns the dashboard in the JSON form that Grafana imports. */
 export function dashboard(): object {
   return {
     title: 'Coppice',
@@ -64,7 +64,7 @@ function drawn({ title, unit, now: single, queries }: Panel, id: number, gridPos
   }))
   const common = { id, title, gridPos, datasource: SOURCE, targets, fieldConfig: { defaults: { unit }, overrides: [] } }
   if (single !== true) return { ...common, type: 'timeseries' }
-  // Who leads is the name of the series.
+  // The id of the primary is the name of the series.
   const options = { textMode: title === 'Primary' ? 'name' : 'value', reduceOptions: { calcs: ['lastNotNull'] } }
   return { ...common, type: 'stat', options }
 }

@@ -1,5 +1,5 @@
 // The panels of the Grafana dashboard.
-/** Series of the group that is chosen, and of its cluster. */
+/** Label selectors for the selected group and for its cluster. */
 export const OF = '{cluster="$cluster",group="$group"}'
 const CLUSTER = '{cluster="$cluster"}'
 
@@ -11,7 +11,7 @@ interface Query {
 export interface Panel {
   readonly title: string
   readonly unit: string
-  /** One number, not a line. */
+  /** Shows the current value instead of a time series. */
   readonly now?: true
   readonly queries: readonly Query[]
 }

@@ -1,4 +1,4 @@
-// Rules as the file that Prometheus reads.
+// Formats alert rules as a Prometheus rules file.
 import type { AlertRule } from './rules.js'
 
 /** The file as an object. Prometheus also reads it as JSON. */

@@ -39,7 +39,7 @@ const GROUP = 'Group {{ $labels.group }}'
 
 interface Timing {
   readonly failS: number
-  /** A failover is over within this time. */
+  /** A failover completes within this time. */
   readonly failoverS: number
   /** A member that restarts, or its replacement, has caught up within this time. */
   readonly returnS: number
@@ -70,7 +70,7 @@ function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
     rule('CoppiceNoPrimary', 'critical', `${failoverS}s`, {
       expr: [
         `max ${BY_GROUP} (coppice_has_primary) < 1`,
-        // A primary that waits in vain for its members commits nothing.
+        // A primary that waits for a failed member commits nothing.
         `max ${BY_GROUP} (coppice_uncommitted_seconds) > ${failS * 3}`,
         // An idle group has no write that could wait.
         `max ${BY_GROUP} (coppice_members{state="silent"}) > 0`,
@@ -165,7 +165,7 @@ function resourceRules({ failS, failoverS }: Timing): AlertRule[] {
 function backupRules(): AlertRule[] {
   const age = `min ${BY_GROUP} (coppice_backup_age_seconds)`
   const overdue = `${age} > on (cluster) group_left () 2 * max by (cluster) (coppice_backup_interval_seconds) + 600`
-  // Without a schedule on the replicas, their backups are expected daily.
+  // If the replicas have no backup schedule, backups are expected daily.
   const old = `${age} > ${BACKUP_HOURS * 3_600} unless on (cluster) coppice_backup_interval_seconds`
   return [
     rule('CoppiceBackupFailing', 'warning', '0s', {

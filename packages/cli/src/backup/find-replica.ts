@@ -8,7 +8,10 @@ import type { Settings } from '../base/settings.js'
 /** Busy servers answer slowly, and a backup can wait. */
 export const ASK_TIMEOUT_MS = 10_000
 
-/** Those of `addresses` that have data of the group, best first. `prefer` goes first if it is a current member. */
+/**
+ * Returns the addresses whose replicas have data of the group, best first. `prefer` goes first if it is a current
+ * member.
+ */
 export function rankReplicas(
   settings: Settings,
   addresses: readonly string[],

@@ -10,7 +10,7 @@ import { credentialsIn } from '../host/own-credentials.js'
 /** `ca` is empty for a cluster without TLS. `authority` is absent if this host does not have the current CA. */
 export async function localAuthority(settings: Settings): Promise<Pick<BackupManifest, 'ca' | 'authority'>> {
   const data = resolve(settings.data)
-  // The default directory says nothing about a cluster that is named by its address.
+  // The default directory is unrelated to a cluster that is selected by its address.
   const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(data) : undefined
   const ca = [...(settings.ca ?? credentials?.rootFingerprints ?? [])]
   if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }

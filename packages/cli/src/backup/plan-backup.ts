@@ -66,7 +66,8 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
   }
 
   const first = await sourceOf(settings.group, view?.state)
-  // Only a config leader lists the groups, and only for a token of `main`. Otherwise the replicas say what they host.
+  // Only a config leader lists the groups, and only for a token of `main`. Otherwise the replicas report the groups
+  // that they host.
   const listed = view === undefined ? undefined : await groupsEver(settings, view).catch(() => undefined)
   const hostedByAll = async (): Promise<Set<GroupName>> => {
     // The replica that supplies the first group must answer. The others may be down.

@@ -66,8 +66,8 @@ async function open({ identity }: Settings, path: string, onRead: () => void): P
 }
 
 /**
- * Each replica writes into its own subdirectory. A replica that was cut off goes on writing files with new names and
- * old content, so the files are compared by their index and not by their time.
+ * Each replica writes into its own subdirectory. A partitioned replica keeps writing files with new names and old
+ * content, so the files are compared by their index and not by their time.
  */
 async function newestIn(settings: Settings, dir: string): Promise<string> {
   const paths = await newestBackupsBelow(dir, settings.group)

@@ -10,7 +10,7 @@ import { withBackups, type OpenedBackup } from './read-backups.js'
 /** The replica that receives the data. */
 export interface RestoreTarget {
   readonly id: string
-  /** Its data directory. */
+  /** The replica's data directory. */
   readonly directory: string
   /** The group that the replica is started for. Default: the first group of the file. */
   readonly group?: string

@@ -1,13 +1,13 @@
-// Arguments whose bytes are no UTF-8 reach Node as U+FFFD, so that two different keys would become
-// one. Where the system keeps the bytes they are looked at again.
+// Rejects arguments that are not valid UTF-8. Node decodes their invalid bytes as U+FFFD, so two different keys could
+// become one. The check reads the original bytes where the operating system provides them.
 import { readFileSync } from 'node:fs'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 
 const COMMAND_LINE = '/proc/self/cmdline'
 
 /**
- * Throws a usage error that names an argument which is no UTF-8. `file`: the arguments as they were
- * given, each ended by a zero byte.
+ * Throws a usage error that names an argument that is not valid UTF-8. `file` holds the original arguments, each
+ * terminated by a zero byte.
  */
 export function checkArguments(argv: readonly string[], file = COMMAND_LINE): void {
   if (!argv.some((argument) => argument.includes('\ufffd'))) return
@@ -15,7 +15,7 @@ export function checkArguments(argv: readonly string[], file = COMMAND_LINE): vo
   try {
     given = readFileSync(file, 'latin1').split('\0')
   } catch {
-    // Not every system has it. Then the text counts as it came.
+    // Not every system has this file. The arguments are then accepted as Node decoded them.
     return
   }
   const wrong = given.find((argument) => {

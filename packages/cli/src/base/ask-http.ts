@@ -1,4 +1,4 @@
-// One HTTP request to a server's port, by TLS where its cluster has certificates.
+// Sends one HTTP request to a server's port, over TLS if the cluster has certificates.
 import type { IncomingMessage } from 'node:http'
 import {
   askHttp as askOver,
@@ -16,38 +16,40 @@ import { routeTo, type Reach } from './http-route.js'
 
 export { textOf, type HttpAnswer } from '@coppice/runtime'
 
-/** How a server is reached, and what is shown to it. */
+/** The connection options and credentials for an HTTP request. */
 export interface HttpWay {
-  /** Whom the command believes; undefined: it comes without TLS. */
+  /** The CAs or credentials for TLS. If undefined, the request is sent without TLS. */
   readonly trust?: Trust | undefined
-  /** Without it, only the server's own address is tried. */
+  /** Alternative routes to the server. If undefined, only the server's own address is tried. */
   readonly reach?: Reach | undefined
   readonly token?: string | undefined
-  /** Which of its groups is asked; undefined: the one that it was started for. */
+  /** The group that the request addresses. Default: the group that the server was started for. */
   readonly group?: string | undefined
 }
 interface Asked {
-  /** Sent as JSON, by POST. */
+  /** The body of a POST request, sent as JSON. */
   readonly question?: object
-  /** Sent as it is, by POST, in place of `question`. */
+  /** The raw body of a POST request, instead of `question`. */
   readonly bytes?: Uint8Array
-  /** How long the whole of it may take. */
+  /** The timeout of the whole request, in ms. */
   readonly withinMs: number
 }
 
-/** With the certificate of a server on this machine, or with the token of the settings. */
+/**
+ * Returns options that authenticate with the certificate of a server on this host, or with the token of the settings.
+ */
 export async function httpWayTo(settings: Settings): Promise<HttpWay> {
   const { trustOf } = await import('../security/trust.js')
   return { trust: trustOf(settings), reach: settings, token: settings.token, group: settings.group }
 }
 
-/** Rejects when there is no answer in time, or the server is not believed. */
+/** Rejects on a timeout, or when the server's certificate is not trusted. */
 export async function askHttp(address: string, path: string, way: HttpWay, asked: Asked): Promise<HttpAnswer> {
   const route = await routeTo(address, pathBy(way, path), reachOf(way), connectBy(way))
   return askOver(address, route.path, route.connect, { ...asked, headers: shownOn(way) })
 }
 
-/** The same for an answer of any length, which is read as it comes, until `signal` ends it. */
+/** Like `askHttp`, but streams a response of any length until `signal` is aborted. */
 export async function openHttp(
   address: string,
   path: string,

@@ -1,11 +1,14 @@
-// What lies beside the command only where its sources are.
+// Locates files that exist only in a source checkout.
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-/** From packages/cli/dist/base, and from the same directory of the one package in dist. */
+/**
+ * The checkout's root relative to packages/cli/dist/base, and relative to the same directory of the single package in
+ * dist.
+ */
 const ROOTS = ['../../../..', '../../../../..']
 
-/** A file of the checkout that this command was built in; undefined when it was installed. */
+/** Returns the path of a file in the checkout that this command was built in, or undefined for an installed package. */
 export function fileOfCheckout(path: string): string | undefined {
   return ROOTS.map((root) => fileURLToPath(new URL(`${root}/${path}`, import.meta.url))).find((file) =>
     existsSync(file),

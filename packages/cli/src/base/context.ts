@@ -1,5 +1,5 @@
-// What every verb starts with: settings, the cluster they name, and connections that are closed at
-// the end.
+// The setup that all commands share: settings, the cluster that they select, and connections that are closed
+// afterwards.
 import type { AdminClient, ConnectOptions } from '@coppice/clerk'
 import type { Dial } from '@coppice/runtime'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -11,7 +11,7 @@ import type { Settings } from './settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
 
-/** Settings of a verb's flags and the program's. */
+/** Returns the settings for a command, including the global options. */
 export function settingsFor(command: Command): Settings {
   return settingsOf(command.optsWithGlobals())
 }
@@ -32,16 +32,16 @@ export function configAddresses(settings: Settings): readonly string[] {
   )
 }
 
-/** What a client is connected with. */
+/** The connection options of a client. */
 interface Way {
   readonly options: Pick<ConnectOptions, 'group' | 'token' | 'ca' | 'addressMap' | 'proxy'>
-  /** With the certificate of a server on this machine. */
+  /** A dialer that presents the certificate of a server on this host. */
   readonly dial: Dial | undefined
 }
 
 /**
- * Who has a server's data may do what a server may: without a token the command shows the
- * certificate there.
+ * Access to a server's data directory grants that server's rights: without a token, the command presents the
+ * certificate that is stored there.
  */
 export async function wayTo(settings: Settings): Promise<Way> {
   const { group, token, ca, addressMap, proxy } = settings
@@ -55,8 +55,8 @@ export async function wayTo(settings: Settings): Promise<Way> {
 }
 
 /**
- * Runs `work` with a connected store. `defaultTimeoutMs` applies when no --timeout is given;
- * `signal` ends the connecting.
+ * Runs `work` with a connected store. `defaultTimeoutMs` applies when no --timeout is given; `signal` aborts the
+ * connection attempt.
  */
 export async function withDb<T>(
   settings: Settings,

@@ -1,10 +1,14 @@
-// Ports that a new cluster is founded on. It keeps them for good, so they must be nobody else's.
+// Checks and chooses the ports of a new cluster. The cluster keeps them permanently, so no other process may be using
+// them.
 import { createServer } from 'node:net'
 import type { AddressInfo, Server } from 'node:net'
 import { parseHostPort } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 
-/** Throws when one of them is taken, before anything is written. `advice`: how to choose others. */
+/**
+ * Throws if one of the ports is in use. Call it before anything is written. `advice` explains how to choose other
+ * ports.
+ */
 export async function refuseTaken(addresses: readonly string[], advice: string): Promise<void> {
   for (const address of addresses) {
     const { host, port } = parseHostPort(address)!
@@ -16,7 +20,7 @@ export async function refuseTaken(addresses: readonly string[], advice: string):
   }
 }
 
-/** All are held open together, so that no two are the same. */
+/** All ports are held open at the same time, which makes them distinct. */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const servers = await Promise.all(Array.from({ length: count }, () => listen(host, 0)))
   const ports = servers.map((server) => (server.address() as AddressInfo).port)

@@ -1,19 +1,15 @@
-// What ends a verb from outside: a signal to this process. Whoever waits, connects or writes is
-// woken by it.
+// Turns a termination signal into an AbortSignal, which interrupts a command that is waiting, connecting or writing.
 
 const ENDING = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
 
 let isHangupPassedOn = false
 
-/** While a command runs under this process, SIGHUP means what that makes of it, and ends no verb. */
+/** While a child command runs, SIGHUP is forwarded to it and does not interrupt this process. */
 export function passHangupOn(isPassedOn: boolean): void {
   isHangupPassedOn = isPassedOn
 }
 
-/**
- * Runs `work` with a signal that is aborted when this process is told to end. `reason`: what the
- * signal is aborted with.
- */
+/** Runs `work` with an AbortSignal that is aborted with `reason` when this process receives a termination signal. */
 export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>, reason?: Error): Promise<T> {
   const interrupted = new AbortController()
   const interrupt = (name: NodeJS.Signals): void => {

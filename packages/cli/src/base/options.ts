@@ -1,8 +1,8 @@
-// Parsers of option values; a mistake names the option.
+// Parsers of option values. The error for an invalid value names the option.
 import { isName, MAX_ZONE_CHARS, parseHostPort, positiveDuration, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 
-/** A whole number of at least `least`. */
+/** Returns a parser of integers that are at least `least`. */
 export function countOption(least: number): (text: string) => number {
   return (text) => {
     const value = Number(text)
@@ -11,7 +11,7 @@ export function countOption(least: number): (text: string) => number {
   }
 }
 
-/** Milliseconds of a duration. */
+/** Parses a duration into milliseconds. */
 export function durationOption(text: string): number {
   const ms = positiveDuration(text)
   if (ms !== undefined) return ms
@@ -21,27 +21,25 @@ export function durationOption(text: string): number {
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
-/** What the log of a server tells. */
+/** Parses the log level of a server. */
 export function logLevelOption(text: string): LogLevel {
   const level = LOG_LEVELS.find((each) => each === text)
   if (level !== undefined) return level
   throw new InvalidArgumentError(`${text} is none of ${LOG_LEVELS.join(', ')}.`)
 }
 
-/**
- * Name of a server. Others refuse the link of one whose id is no name, so it would wait for ever.
- */
+/** Parses a server id. Peers reject connections from a server with an invalid id, which would then wait forever. */
 export function idOption(text: string): string {
   if (isName(text)) return text
   throw new InvalidArgumentError(`"${text}" is not 1–64 of a–z 0–9 . _ -`)
 }
 
-/** id=host:port,… with the ids. */
+/** Parses a comma-separated list of ID=HOST:PORT. */
 export function namedAddresses(text: string): { id: string; address: string }[] {
   return text.split(',').map(namedAddress)
 }
 
-/** id=host:port. */
+/** Parses ID=HOST:PORT. */
 export function namedAddress(text: string): { id: string; address: string } {
   const at = text.indexOf('=')
   const address = addressIn(text.slice(at + 1))
@@ -52,14 +50,14 @@ export function namedAddress(text: string): { id: string; address: string } {
 export const AFFINITY_MODES = ['off', 'auto'] as const
 export type AffinityMode = (typeof AFFINITY_MODES)[number]
 
-/** Whether the primary follows its writers. */
+/** Parses the affinity mode, which determines whether the primary follows its writers. */
 export function affinityOption(text: string): AffinityMode {
   const mode = AFFINITY_MODES.find((each) => each === text)
   if (mode !== undefined) return mode
   throw new InvalidArgumentError(`It must be ${AFFINITY_MODES.join(' or ')}.`)
 }
 
-/** Names of zones. */
+/** Parses a comma-separated list of zone names. */
 export function zonesOption(text: string): string[] {
   return text.split(',').map((part) => {
     const zone = part.trim()
@@ -68,7 +66,7 @@ export function zonesOption(text: string): string[] {
   })
 }
 
-/** host:port,… with or without ids. */
+/** Parses a comma-separated list of HOST:PORT or ID=HOST:PORT. */
 export function someAddresses(text: string): string[] {
   return text.split(',').map((entry) => {
     const nameEnd = entry.indexOf('=') + 1
@@ -84,7 +82,7 @@ export function addressOption(text: string): string {
   throw new InvalidArgumentError(`"${text}" is not HOST:PORT.`)
 }
 
-/** With the brackets that an IPv6 address may have been written without. */
+/** Normalizes HOST:PORT, and adds missing brackets to an IPv6 address. Returns undefined for an invalid address. */
 export function addressIn(text: string): string | undefined {
   const at = parseHostPort(text.trim())
   return at === undefined ? undefined : textOfHostPort(at)

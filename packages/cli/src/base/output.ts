@@ -1,5 +1,5 @@
-// What the command prints: data on stdout, everything else on stderr; colours and bars only on a
-// terminal, never with NO_COLOR.
+// The command's output. Data goes to stdout and everything else to stderr. Colours and progress bars appear only on a
+// terminal, and NO_COLOR disables colours.
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
 import { note } from '@coppice/server/internal/base'
@@ -21,7 +21,7 @@ export function paint(colour: Colour, text: string, stream: NodeJS.WriteStream =
   return isColoured(stream) ? `\u001b[${CODES[colour]}m${text}\u001b[0m` : text
 }
 
-/** One line of data. */
+/** Writes one line of data to stdout. */
 export function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }
@@ -33,9 +33,9 @@ export function printJson(value: unknown): void {
 export { note }
 
 /**
- * The same beside a command that shares stderr. It may have filled the pipe, and its end of it
- * waits (both ends are one to the system): what is not taken at once is left out, for whoever waits
- * here watches over the command no more.
+ * Like `note`, for use while a child command shares stderr. The child may have filled the pipe, and the shared
+ * descriptor is in blocking mode. Output that cannot be written at once is dropped, because a blocked write would stop
+ * this process from supervising the child.
  */
 export function noteAside(line: string): void {
   if (process.platform !== 'linux' || !fstatSync(2).isFIFO()) return note(line)
@@ -47,7 +47,7 @@ export function noteAside(line: string): void {
       closeSync(own)
     }
   } catch {
-    // Full, or nobody is there to read it.
+    // The pipe is full or has no reader.
   }
 }
 
@@ -55,14 +55,14 @@ const GONE = ['EPIPE', 'ECONNRESET', 'ERR_STREAM_DESTROYED']
 let endsWithReader = false
 
 /**
- * For a verb that only shows something: it ends, with 0, when its reader has seen enough (head).
- * Others do their work, and end as they would.
+ * Makes a read-only command exit with code 0 when its reader closes stdout (`| head`). Other commands finish their work
+ * and exit with their usual code.
  */
 export function endWithReader(): void {
   endsWithReader = true
 }
 
-/** What becomes of this process when nobody reads its output any more. */
+/** Installs the handlers for write errors on stdout and stderr, such as a reader that has exited. */
 export function onLostReader(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (!GONE.includes(error.code ?? '')) {
@@ -71,12 +71,12 @@ export function onLostReader(): void {
     }
     if (endsWithReader) process.exit(0)
   })
-  process.stderr.on('error', () => undefined) // There is nowhere left to say it.
+  process.stderr.on('error', () => undefined) // There is nowhere left to report the error.
 }
 
 const FLUSH_MS = 500
 
-/** Resolves when all output is taken, or after a moment. */
+/** Resolves when all output has been flushed, or after FLUSH_MS. */
 export function flushed(): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, FLUSH_MS)
@@ -89,12 +89,12 @@ export function flushed(): Promise<void> {
   })
 }
 
-/** Text of others on one line of a terminal: control characters are escaped. */
+/** Escapes control characters, so that untrusted text stays on one line of a terminal. */
 export function onOneLine(text: string): string {
   return text.replace(/\p{Cc}/gu, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
-/** Rows under headings, columns aligned; numbers to the right. */
+/** Formats a table with aligned columns. Numbers are right-aligned. */
 export function table(headings: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const cells = rows.map((row) => row.map(String))
   const widths = headings.map((heading, i) => Math.max(heading.length, ...cells.map((row) => row[i]!.length)))
@@ -104,7 +104,7 @@ export function table(headings: readonly string[], rows: readonly (readonly (str
   return [head, ...cells.map((row) => row.map(pad).join('  ').trimEnd())].join('\n')
 }
 
-/** A line on stderr that is redrawn in place; nothing at all when stderr is no terminal. */
+/** A progress line on stderr that is redrawn in place. Nothing is printed when stderr is not a terminal. */
 export class Progress {
   readonly #stream = process.stderr as WriteStream
   readonly #label: string

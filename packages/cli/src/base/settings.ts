@@ -1,5 +1,5 @@
-// Settings: flags, then COPPICE_*, then ./coppice.json, then defaults. Whatever is wrong is named
-// with the place it came from.
+// Reads the settings, in this order of precedence: flags, COPPICE_* variables, ./coppice.json, defaults. An error names
+// the invalid setting and its source.
 import { existsSync } from 'node:fs'
 import { isName, MAX_ZONE_CHARS, parseClusterUrl, positiveDuration } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -33,7 +33,7 @@ const sizeSchema = z.union([z.number(), z.string()], 'must be a size such as "25
 const listSchema = z
   .union([z.string().transform((text) => text.split(',').map((part) => part.trim())), z.array(z.string())])
   .pipe(z.array(z.string().min(1, 'an address is empty')).min(1))
-/** Where the config servers are, and what a URL says beyond that. */
+/** The addresses of the config servers, and the other parts of a cluster URL. */
 interface Cluster {
   readonly addresses: readonly string[]
   readonly group?: string
@@ -86,13 +86,13 @@ const FLAG_ALIASES: Readonly<Record<string, string>> = {
 
 export interface Settings {
   readonly output: OutputFormat
-  /** Of each call; undefined: the verb's own. */
+  /** The timeout of each call, or undefined for the command's default. */
   readonly timeoutMs: number | undefined
   /** Addresses of config servers; undefined: those of the dev cluster in `data`. */
   readonly config: readonly string[] | undefined
-  /** Fingerprints of the cluster's CAs; undefined: it is reached without TLS. */
+  /** Fingerprints of the cluster's CAs, or undefined to connect without TLS. */
   readonly ca: readonly string[] | undefined
-  /** From the cluster's URL: for an advertised address, the one to dial instead. */
+  /** From the cluster's URL: maps an advertised address to the address to dial instead. */
   readonly addressMap?: Readonly<Record<string, string>> | undefined
   /** From the cluster's URL: its addresses are those of proxies that terminate TLS. */
   readonly proxy?: boolean | undefined
@@ -100,20 +100,20 @@ export interface Settings {
   /** Whether `data` was given, rather than the default. */
   readonly dataGiven: boolean
   readonly group: string
-  /** Where this process stands: a client reads there, a replica is registered there. */
+  /** The zone of this process. A client reads from a replica in it, and a replica registers in it. */
   readonly zone: string | undefined
   readonly token: string | undefined
-  /** How wrong this machine's clock can be, ms: what a replica vouches for. */
+  /** The maximum error of this host's clock that a replica guarantees, in ms. */
   readonly clockErrorMs: number | undefined
-  /** Module with types and rules of one's own, for replicas. */
+  /** For replicas: the module with custom mergeable types and rules. */
   readonly mergeables: string | undefined
-  /** Module with a machine of one's own, for replicas to host in place of the key-value store. */
+  /** For replicas: the module with a custom state machine that replaces the key-value store. */
   readonly machine: string | undefined
-  /** Directory from which a replica takes the machines of further groups. */
+  /** The directory from which a replica loads the state machines of additional groups. */
   readonly machines: string | undefined
   /** The ids of changes to state machines that the operator accepts without a new version. */
   readonly acceptedChanges: readonly string[] | undefined
-  /** Where a replica puts backups of itself, how often, and how many stay there. */
+  /** A replica's backup schedule: the directory, the interval, and the number of files to keep. */
   readonly backups: { readonly dir: string; readonly everyMs: number; readonly keep: number } | undefined
   /** The age public keys for which backup files are encrypted. */
   readonly encryptTo: readonly string[] | undefined
@@ -121,7 +121,7 @@ export interface Settings {
   readonly plaintextCaKey: boolean
   /** The file with the private key of encrypted backup files. */
   readonly identity: string | undefined
-  /** Memory of a replica for what keys were before, bytes. */
+  /** A replica's memory budget for past versions of keys, in bytes. */
   readonly historyBytes: number | undefined
 }
 
@@ -139,7 +139,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
   // Applications have the cluster's address under this name.
   const isOfUrl = COPPICE_CONFIG === '' && COPPICE_URL !== ''
   if (isOfUrl) fromEnv['config'] = COPPICE_URL
-  // Its token is for no other cluster.
+  // The token in the environment belongs to COPPICE_URL and must not be sent to another cluster.
   if (isOfUrl && named['config'] !== undefined && named['config'] !== COPPICE_URL) {
     delete fromEnv['token']
     delete fromEnv['tokenFile']
@@ -189,14 +189,14 @@ function inUrl(url: string): Cluster {
   return { addresses: configServers, ...rest }
 }
 
-/** That of the last source that has one; a file is read only if it decides. */
+/** Returns the token of the last source that has one. A token file is read only if its source wins. */
 function tokenOf(sources: readonly z.infer<typeof settingsSchema>[]): string | undefined {
   const { token, tokenFile } =
     sources.findLast((each) => each.token !== undefined || each.tokenFile !== undefined) ?? {}
   return token ?? (tokenFile === undefined ? undefined : readToken(tokenFile))
 }
 
-/** The environment's name of a field: COPPICE_CLOCK_ERROR of `clockError`. */
+/** The environment variable of a field, such as COPPICE_CLOCK_ERROR for `clockError`. */
 function variableOf(field: string): string {
   return `COPPICE_${hyphened(field).replaceAll('-', '_').toUpperCase()}`
 }

@@ -1,9 +1,9 @@
-// Files that people write: read as editors, Windows and spreadsheets save them, or refused with the
-// place of what is wrong. Values of keys are bytes and never come through here.
+// Reads text files in the encodings that editors, Windows and spreadsheets use. An error gives the position of the
+// problem. Values of keys are bytes and never pass through this module.
 import { readFileSync } from 'node:fs'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 
-/** What a file is called in messages; "-" is stdin. */
+/** The name of a file in messages; "-" is stdin. */
 export function fileName(file: string): string {
   return file === '-' ? 'stdin' : file
 }
@@ -25,7 +25,7 @@ export function readText(file: string): string {
   return textOfFile(readBytes(file), fileName(file))
 }
 
-/** `name`: of the file, for the error. */
+/** Decodes the content of a file. `name` identifies the file in errors. */
 export function textOfFile(bytes: Uint8Array, name: string): string {
   if (isUtf32(bytes)) throw new CliError(EXIT.usage, `${name} is UTF-32, or no text at all; save it as UTF-8`)
   const encoding = encodingOf(bytes)
@@ -38,7 +38,7 @@ export function textOfFile(bytes: Uint8Array, name: string): string {
   }
 }
 
-/** The JSON value of a text. `name`: of the file, for the error, which says where it is wrong. */
+/** Parses JSON. An error gives the file's `name` and the position of the problem. */
 export function parseJsonText(text: string, name: string): unknown {
   try {
     return JSON.parse(text)
@@ -50,12 +50,12 @@ export function parseJsonText(text: string, name: string): unknown {
   }
 }
 
-// Half of its first character is zeros, be that a mark or not.
+// In UTF-32, two bytes of the first character are zero, whether or not it is a byte-order mark.
 function isUtf32([a, b, c, d]: Uint8Array): boolean {
   return (a === 0 && b === 0) || (c === 0 && d === 0)
 }
 
-// By its mark; or by the zeros that UTF-16 has in every second byte of what is mostly ASCII.
+// Detects the encoding by the byte-order mark, or by the zero in every second byte of ASCII text in UTF-16.
 function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const [first, second] = bytes
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
@@ -63,10 +63,10 @@ function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   return 'utf-8'
 }
 
-/** The first byte that no UTF-8 text has there, with its place. */
+/** Describes the first byte that is invalid in UTF-8, with its position. */
 function strangeByte(bytes: Uint8Array): string {
-  // With `stream` the beginning of a character at the end is no mistake yet, so the first prefix
-  // that fails ends with the strange byte.
+  // With `stream`, an incomplete last character is not an error, so the shortest prefix that fails ends with the
+  // invalid byte.
   const isText = (end: number): boolean => {
     try {
       new TextDecoder('utf-8', { fatal: true }).decode(bytes.subarray(0, end), { stream: true })
@@ -77,13 +77,15 @@ function strangeByte(bytes: Uint8Array): string {
   }
   if (isText(bytes.length)) return 'it ends within a character'
   const good = longestBeginning(bytes.length, isText)
-  // What is strange may be the byte before: the first one of a character that does not go on.
+  // The invalid byte may be an earlier one: the first byte of an incomplete character.
   const before = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(0, good), { stream: true })
   const byte = bytes[Buffer.byteLength(before)]!
   return `byte 0x${byte.toString(16).toUpperCase()} at ${placeOf(before.replace(/^\ufeff/, ''), before.length)}`
 }
 
-/** How long the beginning is that `isGood` still takes, of something that it does not take whole. */
+/**
+ * Finds the length of the longest prefix that `isGood` accepts, by binary search. `isGood` must reject the full length.
+ */
 function longestBeginning(length: number, isGood: (end: number) => boolean): number {
   let [good, bad] = [0, length]
   while (bad - good > 1) {
@@ -94,16 +96,19 @@ function longestBeginning(length: number, isGood: (end: number) => boolean): num
   return good
 }
 
-/** Line and column of an offset, from 1. */
+/** The line and column of an offset, both starting at 1. */
 function placeOf(text: string, offset: number): string {
   const lines = text.slice(0, offset).split('\n')
   return `line ${lines.length}, column ${lines.at(-1)!.length + 1}`
 }
 
-// Strings are passed over, so that what looks like a comment inside one is none.
+// Also matches whole strings, so that comment markers inside a string are skipped.
 const SUSPICIOUS = /"(?:[^"\\\n]|\\.)*"|"|\/\/|\/\*|#|,(?=\s*[\]}])|(?<=[{[,:]\s*)['‘’“”]/g
 
-/** What people write who know JSON from elsewhere; undefined: it is something else. */
+/**
+ * Describes a common mistake in hand-written JSON, such as a comment or a trailing comma. Returns undefined if it finds
+ * none.
+ */
 export function jsonProblem(text: string): string | undefined {
   for (const { 0: found, index } of text.matchAll(SUSPICIOUS)) {
     const place = placeOf(text, index)
@@ -116,10 +121,10 @@ export function jsonProblem(text: string): string | undefined {
   return undefined
 }
 
-/** Messages of Node that name no place and quote the text instead, which may hold a token. */
+/** Matches the messages of Node that quote the text instead of giving a position. The text may contain a token. */
 const QUOTING = /is not valid JSON$/
 
-// Some versions of Node say the offset alone.
+// Some versions of Node report only the offset.
 function messageWithPlace({ message }: Error, text: string): string {
   const offset = /at position (\d+)/.exec(message)?.[1]
   if (!QUOTING.test(message)) return offset === undefined ? message : `${placeOf(text, Number(offset))}: ${message}`

@@ -1,17 +1,16 @@
-// A token out of a file or stdin: there it stands in no list of arguments, which all users of a
-// machine can see.
+// Reads a token from a file or stdin. This keeps it out of the argument list, which all users of a host can see.
 import { readSync } from 'node:fs'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { fileName, readText } from './text-file.js'
 
-/** As servers take it. */
+/** The maximum length of a token that servers accept. */
 export const MAX_TOKEN_CHARS = 255
 const LINE_FEED = 10
 
-/** What stdin has begun with: it can be read once. */
+/** The first line of stdin, cached because it can be read only once. */
 let ofStdin: string | undefined
 
-/** The first line of a file; "-": of stdin, whose other lines stay for the verb. */
+/** Reads the first line of a file, or of stdin for "-". The rest of stdin remains available to the command. */
 export function readToken(file: string): string {
   const [line = ''] = (file === '-' ? (ofStdin ??= firstLine()) : readText(file)).split('\n', 1)
   const token = line.trim()

@@ -1,5 +1,5 @@
-// A client process of a benchmark: connects, loads its part of the keys, and when told so runs its
-// part of the workload.
+// A client process of a benchmark. The process connects, loads its share of the keys, and runs its share of the
+// workload when the parent starts it.
 import { exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { closedLoop } from './closed-loop.js'
 import { Dataset } from './dataset.js'
@@ -34,7 +34,8 @@ async function prepare(given: ClientSpec): Promise<void> {
   const { openStore } = (await import(store.module)) as { openStore: OpenStore<unknown> }
   const open = (_: unknown, i: number): Promise<Store> => openStore(store.options, dataset, client * clerks + i)
   stores = await Promise.all(Array.from({ length: clerks }, open))
-  // A store that refuses this workload says why, before failures are only counted.
+  // Try each kind of operation once, so that a store that rejects the workload reports why. Later failures are only
+  // counted.
   for (const [i, kind] of KINDS.entries())
     if (spec.mix.shares[kind] !== undefined) await perform(stores[0]!, i as KindIndex, 0)
   const begun = performance.now()
@@ -63,7 +64,7 @@ async function run(): Promise<void> {
   tell({ kind: 'closed' })
 }
 
-// Tells when the window begins and ends, and in between how far it is.
+// Reports the start and end of the measurement window, and the progress in between.
 async function tellAlong(recorder: Recorder): Promise<void> {
   const { from, until } = recorder.window
   await untilTime(from)

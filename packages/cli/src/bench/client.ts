@@ -1,4 +1,4 @@
-// The handle on one client process: what it is told and what it answers.
+// The parent's handle on one client process, through which it sends and receives messages.
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +13,7 @@ const CLOSE_MS = 3_000
 type Told<K extends FromClient['kind']> = Extract<FromClient, { kind: K }>
 
 export class Client {
-  /** Operations that ended in the window so far. */
+  /** The number of operations completed in the window so far. */
   operations = 0
   readonly #process: ChildProcess
   readonly #told = new Map<FromClient['kind'], FromClient>()
@@ -21,7 +21,7 @@ export class Client {
   #failure: CliError | undefined
 
   constructor(spec: ClientSpec) {
-    // Its words are for messages only; what it prints is the user's concern.
+    // Results arrive as IPC messages. Only the child's stderr is shown to the user.
     this.#process = fork(SCRIPT, [], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
     this.#process.on('message', (message: FromClient) => {
       if (message.kind === 'failed') this.#failure ??= new CliError(message.exitCode, message.message)
@@ -33,7 +33,7 @@ export class Client {
       this.#failure ??= failure(error.message)
       this.#wake()
     })
-    // Comes after the last message, unlike `exit`.
+    // Unlike `exit`, `disconnect` is emitted after the last message.
     this.#process.once('disconnect', () => {
       this.#failure ??= failure('a client process ended unexpectedly')
       this.#wake()
@@ -45,7 +45,7 @@ export class Client {
     this.#tell({ kind: 'run' })
   }
 
-  /** Resolves once the process has said this; rejects when it failed. */
+  /** Resolves once the process has sent a message of this kind. Rejects if the process has failed. */
   async heard<K extends FromClient['kind']>(kind: K): Promise<Told<K>> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure
@@ -55,7 +55,7 @@ export class Client {
     }
   }
 
-  /** Resolves when it has also closed its connections, which it is given a moment for. */
+  /** Resolves when the process has also closed its connections, for which it gets CLOSE_MS. */
   async result(): Promise<RecordedData> {
     const { data } = await this.heard('result')
     const timer = setTimeout(() => this.stop(), CLOSE_MS)

@@ -1,19 +1,13 @@
-// The closed loop: so many callers, each waiting for its answer before its next operation. The
-// moment one ends is when the next begins.
+// The closed loop: a fixed number of callers, each of which starts its next operation as soon as the previous one
+// completes.
 import { perform, settled } from './perform.js'
 import type { Bench } from './perform.js'
 import type { Store } from './store.js'
 
-/**
- * After a failure, so that a store that fails at once does not keep the process from everything
- * else.
- */
+/** The pause after a failure, which keeps a store that fails immediately from starving the event loop. */
 const PAUSE_MS = 1
 
-/**
- * Resolves when every caller has its last answer, which is the first one after the end of the
- * window.
- */
+/** Resolves when every caller has received its first response after the end of the window. */
 export async function closedLoop(bench: Bench, callers: number): Promise<void> {
   const { stores } = bench
   await Promise.all(Array.from({ length: callers }, (_, n) => caller(bench, stores[n % stores.length]!)))

@@ -1,5 +1,4 @@
-// The server processes of a cluster that run on this machine: their CPU can be counted. Of others
-// /proc tells nothing.
+// Finds the cluster's server processes on this host. Only their CPU time can be read from /proc.
 import { devCluster, withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import type { Watched } from './run.js'

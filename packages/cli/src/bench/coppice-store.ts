@@ -1,4 +1,4 @@
-// Coppice as the generator sees it, through the public API as a user would call it.
+// The load generator's adapter for Coppice. The adapter uses the public API, as an application would.
 import type * as Vkv from '@coppice/vkv'
 import type { Dataset } from './dataset.js'
 import type { Store } from './store.js'
@@ -7,12 +7,9 @@ export interface CoppiceOptions {
   /** Config servers. */
   readonly addresses: readonly string[]
   readonly connect: Pick<Vkv.DbOptions, 'group' | 'token' | 'ca' | 'timeout' | 'maxInFlight' | 'zone'>
-  /**
-   * Zones of the clerks, one after the other, from the beginning again when they are used up; none:
-   * all are as `connect` says.
-   */
+  /** Zones, assigned to the clerks round-robin. If there are none, all clerks use the zone in `connect`. */
   readonly zones?: readonly string[] | undefined
-  /** The SDK to measure, when it is not this checkout's: URL of its module. */
+  /** The module URL of the SDK to measure. Default: the SDK of this checkout. */
   readonly sdk?: string | undefined
 }
 

@@ -1,6 +1,5 @@
-// Names and values of the records. Names are made before the measurement where there are not too
-// many; values are a few random ones in turn, so that nothing along the way can compress or share
-// them.
+// The key names and values of a benchmark. Names are built before the measurement, unless there are too many. Values
+// rotate through a few random buffers, so that no layer can compress or share them.
 import { randomFillSync } from 'node:crypto'
 
 const MAX_PREPARED_NAMES = 200_000
@@ -11,14 +10,14 @@ const VALUES_BYTES = 4 * 1024 * 1024
 export interface DatasetOptions {
   readonly keys: number
   readonly valueBytes: number
-  /** Names what this run inserts apart from what others have. */
+  /** The id of this run, which separates its inserted keys from those of other runs. */
   readonly run: string
 }
 
 export class Dataset {
   readonly keys: number
   readonly valueBytes: number
-  /** Every name begins with it. Values of another size have other names. */
+  /** The prefix of all loaded keys. Each value size has its own prefix. */
   readonly prefix: string
   readonly #insertPrefix: string
   readonly #names: readonly string[]
@@ -40,13 +39,16 @@ export class Dataset {
     return this.#names[key] ?? this.#nameOf(key)
   }
 
-  /** The key of a name under `prefix`; undefined when it has none. */
+  /** Returns the key number of a name under `prefix`, or undefined if the name is not in the dataset. */
   keyOf(name: string): number | undefined {
     const key = Number(name.slice(this.prefix.length))
     return Number.isInteger(key) && key < this.keys && name === this.name(key) ? key : undefined
   }
 
-  /** Not to be changed; a Buffer, for clients that take nothing else. */
+  /**
+   * Returns the next value, which the caller must not modify. The value is a Buffer, because some clients accept
+   * nothing else.
+   */
   value(): Uint8Array {
     this.#turn = this.#turn + 1 < this.#values.length ? this.#turn + 1 : 0
     return this.#values[this.#turn]!
@@ -57,7 +59,7 @@ export class Dataset {
   }
 }
 
-/** The same text in one piece, where joining made a tree of its parts. */
+/** Flattens a string that V8 stores as a tree of concatenated parts. */
 function flat(text: string): string {
   return Buffer.from(text, 'latin1').toString('latin1')
 }

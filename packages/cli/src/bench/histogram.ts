@@ -3,8 +3,7 @@
 // client.
 
 /**
- * Counts have steps of 1 unit up to here, and from there so many steps in each doubling that none
- * is wider than 0.1 %.
+ * Buckets are 1 unit wide up to this value. Above it, each doubling has enough buckets that none is wider than 0.1 %.
  */
 const LINEAR = 2_048
 const HALF = LINEAR / 2
@@ -12,7 +11,7 @@ const UNITS_PER_MS = 10_000
 const MAX_UNITS = 0x7fffffff
 const BUCKETS = bucketOf(MAX_UNITS) + 1
 
-/** Counts of the buckets that are not empty, as messages carry them. */
+/** The counts of the non-empty buckets, in the form that is sent between processes. */
 export interface HistogramData {
   readonly buckets: readonly number[]
   readonly counts: readonly number[]
@@ -48,8 +47,7 @@ export class Histogram {
   }
 
   record(ms: number): void {
-    // The largest number of units stands for all that take longer; a clock that stepped back for
-    // none.
+    // Longer latencies are clamped to MAX_UNITS, and negative ones (a clock that stepped back) to 0.
     const units = ms * UNITS_PER_MS < MAX_UNITS ? Math.max((ms * UNITS_PER_MS) | 0, 0) : MAX_UNITS
     this.#counts[bucketOf(units)]!++
     this.#count++
@@ -57,7 +55,7 @@ export class Histogram {
     if (ms > this.#maxMs) this.#maxMs = ms
   }
 
-  /** The latency that a share `p` of all did not exceed, ms; 0 when there are none. */
+  /** The latency in ms that a fraction `p` of the samples did not exceed, or 0 without samples. */
   percentileMs(p: number): number {
     const rank = Math.max(Math.ceil(p * this.#count), 1)
     let seen = 0
@@ -68,7 +66,7 @@ export class Histogram {
     return 0
   }
 
-  /** How many did not exceed `ms`, to the width of a bucket. */
+  /** The number of samples that did not exceed `ms`, accurate to the width of a bucket. */
   countUpTo(ms: number): number {
     let seen = 0
     for (let bucket = 0; bucket < BUCKETS && endOf(bucket) <= ms * UNITS_PER_MS; bucket++) seen += this.#counts[bucket]!
@@ -92,14 +90,14 @@ export class Histogram {
   }
 }
 
-// Above LINEAR the highest 11 bits of the number name the bucket.
+// Above LINEAR, the highest 11 bits of the value select the bucket.
 function bucketOf(units: number): number {
   if (units < LINEAR) return units
   const shift = 21 - Math.clz32(units)
   return shift * HALF + (units >>> shift)
 }
 
-/** First number of units above the bucket. */
+/** The exclusive upper bound of the bucket, in units. */
 function endOf(bucket: number): number {
   if (bucket < LINEAR) return bucket + 1
   const shift = Math.floor(bucket / HALF) - 1

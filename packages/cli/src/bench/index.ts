@@ -14,5 +14,5 @@ export type { BenchObserver, BenchResult, Watched } from './run.js'
 export type { BenchSpec } from './spec.js'
 export type { Store } from './store.js'
 
-/** Module of the store that is Coppice itself. */
+/** The module URL of the store adapter for Coppice. */
 export const COPPICE_STORE = new URL('./coppice-store.js', import.meta.url).href

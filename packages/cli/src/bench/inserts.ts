@@ -1,6 +1,6 @@
-// Numbers of inserted keys. Several client processes insert at once, each numbers of its own; a
-// number counts as present when its insert and all before it have been acknowledged, so that nobody
-// reads what is not there yet.
+// Allocates the numbers of inserted keys. Client processes insert concurrently, with disjoint numbers. A key counts as
+// present once its insert and all earlier ones have been acknowledged, so that no read asks for a key that does not
+// exist yet.
 
 export class Inserts {
   readonly #loaded: number
@@ -16,12 +16,12 @@ export class Inserts {
     this.#clients = clients
   }
 
-  /** How many keys this client may read: the loaded ones, and of the inserted ones its own. */
+  /** The number of keys that this client may read: the loaded keys and its own inserts. */
   get present(): number {
     return this.#loaded + this.#acknowledged
   }
 
-  /** The place of the next insert among this client's keys. */
+  /** Returns the position of the next insert among this client's keys. */
   next(): number {
     return this.#loaded + this.#given++
   }
@@ -31,7 +31,7 @@ export class Inserts {
     while (this.#early.delete(this.#acknowledged)) this.#acknowledged++
   }
 
-  /** The key at a place: no two clients insert the same. */
+  /** Returns the key number at a position. No two clients insert the same key. */
   keyAt(place: number): number {
     if (place < this.#loaded) return place
     return this.#loaded + (place - this.#loaded) * this.#clients + this.#client

@@ -1,5 +1,5 @@
-// Which key an operation is about: uniform, zipfian with the hot keys scattered over all (as YCSB
-// does), or mostly the latest inserted.
+// Chooses the key of an operation: uniformly, zipfian with the hot keys scattered over the key space (as in YCSB), or
+// skewed towards the latest inserts.
 import { mix32 } from './random.js'
 import type { Random } from './random.js'
 import { Zipfian } from './zipfian.js'
@@ -8,17 +8,17 @@ export const DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
 export type Distribution = (typeof DISTRIBUTIONS)[number]
 
 /**
- * YCSB draws ranks over so many items, whatever the number of keys, and scatters them by a hash;
- * the sum over them is known.
+ * YCSB draws ranks over this many items, whatever the number of keys, and scatters them with a hash. The zeta sum over
+ * these items is precomputed.
  */
 const SCATTERED_ITEMS = 10_000_000_000
 const SCATTERED_ZETA = 26.46902820178302
 const WORD = 0x100000000
 
-/** Number of a key; those that were inserted meanwhile come after the loaded ones. */
+/** Returns the number of a key. Inserted keys come after the loaded ones. */
 export type ChooseKey = () => number
 
-/** `present` tells how many keys, from the first on, are there by now. It never falls. */
+/** `present` returns the number of keys that exist now, counted from the first. That number never decreases. */
 export function keyChooser(
   distribution: Distribution,
   keys: number,
@@ -35,7 +35,7 @@ function zipfianKeys(keys: number, random: Random): ChooseKey {
   return () => scattered(ranks.rank(random.fraction()), keys)
 }
 
-/** The key of a rank. Hot ranks fall on keys that have nothing to do with each other. */
+/** Maps a rank to a key by a hash, so that hot keys are not adjacent. */
 export function scattered(rank: number, keys: number): number {
   const high = Math.floor(rank / WORD)
   return (mix32(mix32(rank | 0) ^ high) >>> 0) % keys

@@ -1,5 +1,4 @@
-// The shape of a latency distribution in characters: steps of 1, 2, 5, 10 … and a bar for the share
-// of each.
+// Draws a latency distribution as text, with one bar for each bucket of 1, 2, 5, 10 … ms.
 import type { Histogram } from './histogram.js'
 
 const WIDTH = 50
@@ -12,7 +11,7 @@ export function latencyBars(histogram: Histogram): string {
   let before = 0
   for (const end of bounds) {
     const upTo = end >= histogram.maxMs ? histogram.count : histogram.countUpTo(end)
-    // Nothing is that fast: no row.
+    // Leading empty buckets get no row.
     if (upTo > 0) rows.push({ end, count: upTo - before })
     before = upTo
   }
@@ -26,7 +25,7 @@ export function latencyBars(histogram: Histogram): string {
     .join('\n')
 }
 
-// Eighths of a character; something is shown of everything that is there.
+// Draws a bar in eighths of a character. Any non-zero share gets at least one eighth.
 function bar(share: number): string {
   const eighths = share === 0 ? 0 : Math.max(Math.round(share * WIDTH * 8), 1)
   const rest = eighths % 8

@@ -1,19 +1,19 @@
-// Fills the store with the keys that a workload reads, many at once; what is there already stays.
+// Loads the keys that a workload reads into the store, concurrently. Existing keys are kept.
 import type { Store } from './store.js'
 
 const MAX_AT_ONCE = 1_024
-/** Bytes of values under way at once. */
+/** The maximum bytes of values in flight. */
 const MAX_BYTES = 8 * 1024 * 1024
 
 export interface LoadOptions {
   readonly keys: number
   readonly valueBytes: number
-  /** Of several client processes each loads its part. */
+  /** The index of this client process. Each process loads its share of the keys. */
   readonly client: number
   readonly clients: number
 }
 
-/** Returns how many were written. Throws what a write failed with. */
+/** Returns the number of keys written. Rejects with the error of a failed write. */
 export async function load(stores: readonly Store[], options: LoadOptions): Promise<number> {
   const { keys, valueBytes, client, clients } = options
   const isThere = new Uint8Array(keys)

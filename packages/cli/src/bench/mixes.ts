@@ -1,6 +1,5 @@
-// The workloads by name: which share of the operations is of which kind, and how keys are chosen. A
-// to F are the published mixes of YCSB (Cooper et al., SoCC'10), E left out because it scans; the
-// others are for comparisons with plain stores.
+// The named workloads, with the share of each kind of operation and the key distribution. A to F are the published
+// mixes of YCSB (Cooper et al., SoCC'10), without E because it scans. The others are for comparisons with plain stores.
 import type { Distribution } from './key-chooser.js'
 
 export const KINDS = ['get', 'put', 'insert', 'readModifyWrite'] as const
@@ -9,7 +8,7 @@ export const KINDS = ['get', 'put', 'insert', 'readModifyWrite'] as const
  * both.
  */
 export type Kind = (typeof KINDS)[number]
-/** Place in KINDS: what the hot path passes around. */
+/** An index into KINDS, which the hot path uses instead of the name. */
 export type KindIndex = 0 | 1 | 2 | 3
 export const GET: KindIndex = 0
 export const PUT: KindIndex = 1
@@ -17,7 +16,7 @@ export const INSERT: KindIndex = 2
 export const READ_MODIFY_WRITE: KindIndex = 3
 
 export interface Mix {
-  /** Of all operations; together 1. */
+  /** The fraction of all operations per kind. The fractions add up to 1. */
   readonly shares: Readonly<Partial<Record<Kind, number>>>
   readonly distribution: Distribution
 }
@@ -42,12 +41,12 @@ export function isMixName(name: string): name is MixName {
   return Object.hasOwn(mixes, name)
 }
 
-/** Whether anything of it reads, so that the keys must be there before. */
+/** Whether the mix reads keys, which must then be loaded first. */
 export function reads({ shares }: Mix): boolean {
   return (shares.get ?? 0) > 0 || (shares.readModifyWrite ?? 0) > 0
 }
 
-/** "50 % get, 50 % put". */
+/** Formats a mix as "50 % get, 50 % put". */
 export function sharesText({ shares }: Mix): string {
   return KINDS.filter((kind) => shares[kind] !== undefined)
     .map((kind) => `${(shares[kind]! * 100).toFixed(0)} % ${kind === 'readModifyWrite' ? 'read-modify-write' : kind}`)

@@ -1,14 +1,13 @@
-// The open loop: operations begin at times that were planned beforehand, whether or not earlier
-// ones have been answered, and their latency counts from the planned time. A store that stands
-// still therefore pays for every operation that should have begun meanwhile (no coordinated
-// omission).
+// The open loop: operations start at scheduled times, whether or not earlier ones have completed, and their latency is
+// measured from the scheduled time. A stall of the store therefore affects every operation that should have started
+// during it (no coordinated omission).
 import { perform, settled } from './perform.js'
 import type { Bench } from './perform.js'
 import type { Random } from './random.js'
 import type { Store } from './store.js'
 
 /**
- * Planned times are whole ticks, because timers are no finer; what is due in one tick begins
+ * Scheduled times are rounded up to ticks, which is the resolution of timers. Operations that are due in one tick start
  * together.
  */
 export const TICK_MS = 1
@@ -16,9 +15,9 @@ export const TICK_MS = 1
 export interface OpenLoopOptions {
   /** Operations per second. */
   readonly rate: number
-  /** Given: gaps are exponential, as between independent users; otherwise all are equal. */
+  /** If given, the gaps between operations are exponential, as with independent users. Otherwise they are equal. */
   readonly poisson?: Random | undefined
-  /** Operations under way at the most. What is due beyond that is not sent, and counted. */
+  /** The maximum number of operations in flight. Operations that are due beyond it are counted but not sent. */
   readonly maxOutstanding: number
   readonly after: (ms: number, then: () => void) => void
 }

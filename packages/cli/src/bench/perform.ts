@@ -1,29 +1,26 @@
-// One operation of a workload on a store, and what is written down about it.
+// Performs one operation of a workload on a store, and records its outcome.
 import { GET, INSERT, READ_MODIFY_WRITE } from './mixes.js'
 import type { KindIndex } from './mixes.js'
 import type { Recorder } from './recorder.js'
 import type { Store } from './store.js'
 import type { Workload } from './workload.js'
 
-/** What all callers of a process share. */
+/** The state that all callers of a process share. */
 export interface Bench {
   readonly workload: Workload
   readonly recorder: Recorder
-  /** Callers take turns over them. */
+  /** Callers are spread over these connections round-robin. */
   readonly stores: readonly Store[]
   readonly now: () => number
 }
 
-/**
- * Begins the operation: no promise beside the store's own, except for the two of a
- * read-modify-write.
- */
+/** Starts the operation. Only a read-modify-write allocates a promise in addition to those of the store. */
 export function perform(store: Store, kind: KindIndex, key: number): Promise<unknown> {
   if (kind === GET) return store.get(key)
   return kind === READ_MODIFY_WRITE ? readModifyWrite(store, key) : store.put(key)
 }
 
-/** Writes down how it ended; returns the time. */
+/** Records the outcome of an operation, and returns its end time. */
 export function settled(
   { workload, recorder, now }: Bench,
   kind: KindIndex,

@@ -20,7 +20,7 @@ export class Random {
     this.#d = spread()
   }
 
-  /** 32 bits, as a number of at least 0. */
+  /** Returns an unsigned 32-bit integer. */
   bits(): number {
     const b = this.#b
     const scaled = Math.imul(b, 5)
@@ -34,12 +34,12 @@ export class Random {
     return result >>> 0
   }
 
-  /** At least 0, below 1, with 53 bits. */
+  /** Returns a number in [0, 1) with 53 random bits. */
   fraction(): number {
     return (this.bits() * 0x200000 + (this.bits() >>> 11)) / 0x20000000000000
   }
 
-  /** A whole number of at least 0, below `end`. */
+  /** Returns an integer in [0, `end`). */
   below(end: number): number {
     return Math.floor(this.fraction() * end)
   }

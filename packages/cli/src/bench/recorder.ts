@@ -1,5 +1,5 @@
-// What one client process measured: latencies per kind of operation, how many ended in each second,
-// failures by their code.
+// The measurements of one client process: latencies per kind of operation, completions per second, and failures per
+// error code.
 import { Histogram } from './histogram.js'
 import type { HistogramData } from './histogram.js'
 import { KINDS } from './mixes.js'
@@ -12,14 +12,14 @@ export interface Window {
 }
 
 export interface RecordedData {
-  /** Latencies by kind, of all operations that ended in the window or were under way at its end. */
+  /** Latencies by kind, of all operations that completed in the window or were in flight at its end. */
   readonly kinds: readonly HistogramData[]
   /** Operations that ended in the window, by second. Throughput counts these. */
   readonly perSecond: readonly number[]
   readonly failures: Readonly<Record<string, number>>
   /** Reads that found nothing. */
   readonly missing: number
-  /** Open loop: operations that were due and not sent, because too many were under way. */
+  /** Open loop: operations that were due but not sent, because too many were in flight. */
   readonly notSent: number
   /**
    * Open loop: how much later than intended operations were sent, because this process was busy.

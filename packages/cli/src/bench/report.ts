@@ -1,4 +1,4 @@
-// A result as JSON and as text.
+// Formats a benchmark result as JSON and as text.
 import { table } from '../base/output.js'
 import { latencyBars } from './latency-bars.js'
 import type { Histogram } from './histogram.js'

@@ -1,5 +1,5 @@
-// One benchmark run: starts the client processes, lets them load and then run together, and puts
-// what they measured together with the CPU that every process used meanwhile.
+// One benchmark run: starts the client processes, has them load keys and then run together, and merges their
+// measurements with the CPU time that every process used.
 import { cpuMsOf } from '@coppice/server/internal/process'
 import { Client } from './client.js'
 import { Histogram } from './histogram.js'
@@ -8,7 +8,7 @@ import type { Kind } from './mixes.js'
 import type { RecordedData } from './recorder.js'
 import type { BenchSpec } from './spec.js'
 
-/** A process whose CPU is counted. */
+/** A process whose CPU time is measured. */
 export interface Watched {
   readonly id: string
   readonly pid: number
@@ -26,18 +26,18 @@ export interface BenchResult {
   readonly missing: number
   readonly notSent: number
   readonly lateness: Histogram
-  /** Keys written beforehand, and how long that took. */
+  /** The number of keys loaded before the run, and the time that this took. */
   readonly loaded: number
   readonly loadMs: number
-  /** CPU of each process in the window, ms; clients together. */
+  /** The CPU time of each process in the window, in ms. All clients are added up in one entry. */
   readonly cpu: readonly { readonly id: string; readonly ms: number }[]
 }
 
 export interface BenchObserver {
   onLoading?(): void
-  /** The measured window begins. */
+  /** Called when the measurement window starts. */
   onBegun?(): void
-  /** Every second of the window. */
+  /** Called every second during the window. */
   onProgress?(elapsedMs: number, operations: number): void
 }
 
@@ -84,7 +84,7 @@ export async function runBench(
 
 type Merged = Omit<BenchResult, 'spec' | 'loaded' | 'loadMs' | 'cpu'>
 
-/** What several processes measured, as if one had. */
+/** Merges the measurements of several processes. */
 export function merged({ measureMs }: Pick<BenchSpec, 'measureMs'>, parts: readonly RecordedData[]): Merged {
   const kinds = new Map<Kind, Histogram>()
   const all = new Histogram()

@@ -1,5 +1,5 @@
-// What one benchmark run is: the workload, how it arrives, and the store it goes to; as JSON,
-// because client processes are told it.
+// The specification of a benchmark run: the workload, its arrival process and the store. The specification is plain
+// JSON, because it is sent to the client processes.
 import type { Distribution } from './key-chooser.js'
 import type { Mix } from './mixes.js'
 import type { RecordedData } from './recorder.js'
@@ -19,24 +19,24 @@ export interface BenchSpec {
   readonly store: StoreSpec
   readonly mix: Mix
   readonly distribution: Distribution
-  /** Of all client processes together. */
+  /** The total load of all client processes. */
   readonly arrival: Arrival
   readonly clients: number
   /** Connections of each client process, each with a clerk of its own. */
   readonly clerks: number
   readonly keys: number
   readonly valueBytes: number
-  /** Whether keys that are missing are written before. */
+  /** Whether missing keys are written before the run. */
   readonly load: boolean
   readonly warmupMs: number
   readonly measureMs: number
   readonly seed: number
 }
 
-/** A client process is told which one it is. */
+/** The specification for one client process, with its index. */
 export interface ClientSpec extends BenchSpec {
   readonly client: number
-  /** Names the keys that this run inserts. */
+  /** The id of the run, which is part of the names of inserted keys. */
   readonly run: string
 }
 
@@ -48,16 +48,15 @@ export type FromClient =
   /** Every second of the window: operations that ended since it began. */
   | { readonly kind: 'progress'; readonly operations: number }
   /**
-   * The window is over; some operations may still be under way. CPU of this process in the window,
-   * ms.
+   * The window has ended, but some operations may still be in flight. `cpuMs` is this process's CPU time in the window.
    */
   | { readonly kind: 'ended'; readonly cpuMs: number }
   | { readonly kind: 'result'; readonly data: RecordedData }
-  /** Nothing of it is left at the servers. */
+  /** The client has closed its connections, so the servers hold no state for it. */
   | { readonly kind: 'closed' }
   | { readonly kind: 'failed'; readonly message: string; readonly exitCode: number }
 
-/** The share of client `i` of `clients` in a whole number. */
+/** Divides an integer among `clients`, and returns the share of client `i`. */
 export function shareOf(total: number, clients: number, i: number): number {
   return Math.floor(total / clients) + (i < total % clients ? 1 : 0)
 }

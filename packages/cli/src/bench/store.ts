@@ -1,27 +1,24 @@
-// What the generator knows of a store: keys are numbers, values are the store's affair. Coppice,
-// Redis and etcd are measured through it.
+// The load generator's interface to a store, through which Coppice, Redis and etcd are measured. Keys are numbers, and
+// the adapter supplies the values.
 import type { Dataset } from './dataset.js'
 
 export interface Store {
-  /** Writes some value of the agreed size. Rejects when it failed; an error's `code` says how. */
+  /** Writes a value of the configured size. On failure it rejects with an error whose `code` gives the reason. */
   put(key: number): Promise<unknown>
   /** Resolves with undefined or null when the key is missing. */
   get(key: number): Promise<unknown>
-  /**
-   * Tells which keys are there already, so that they are not loaded again; a store without it is
-   * loaded whole.
-   */
+  /** Calls `found` for each existing key, so that it is not loaded again. Without this method, all keys are loaded. */
   present?(found: (key: number) => void): Promise<void>
   close(): Promise<void>
 }
 
 /**
- * What a module of a store exports as `openStore`; `options` are whatever its user and it agreed
- * on, as JSON, `clerk` counts the connections of all client processes.
+ * The function that a store's module exports as `openStore`. `options` is JSON that is specific to the store, and
+ * `clerk` is the index of the connection across all client processes.
  */
 export type OpenStore<Options = never> = (options: Options, dataset: Dataset, clerk: number) => Promise<Store>
 
-/** Where to find it. */
+/** The module of a store adapter, and its options. */
 export interface StoreSpec {
   /** URL of the module. */
   readonly module: string

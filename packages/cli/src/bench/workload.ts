@@ -1,5 +1,4 @@
-// The stream of operations of one client process: of which kind the next one is, and on which key.
-// Callers share it.
+// Chooses the kind and key of each operation of one client process. All callers of the process share one workload.
 import { Inserts } from './inserts.js'
 import { keyChooser } from './key-chooser.js'
 import type { ChooseKey, Distribution } from './key-chooser.js'
@@ -13,19 +12,19 @@ export interface WorkloadOptions {
   /** Keys that were loaded before. */
   readonly keys: number
   readonly seed: number
-  /** Which of how many client processes this is. */
+  /** The index of this client process among `clients`. */
   readonly client: number
   readonly clients: number
 }
 
 export class Workload {
-  /** Of the operation that `next` chose: place among this client's keys, and number of the key. */
+  /** The key that `next` chose: its position among this client's keys, and its number. */
   place = 0
   key = 0
   readonly #random: Random
   readonly #inserts: Inserts
   readonly #chooseKey: ChooseKey
-  /** Random numbers below these mean get, put, insert; the others read-modify-write. */
+  /** Cumulative thresholds for get, put and insert. A larger random number selects read-modify-write. */
   readonly #ends: readonly [number, number, number]
 
   constructor({ mix, distribution, keys, seed, client, clients }: WorkloadOptions) {
@@ -49,7 +48,7 @@ export class Workload {
     return kind
   }
 
-  /** The insert at this place has been acknowledged. */
+  /** Records that the insert at this position has been acknowledged. */
   inserted(place: number): void {
     this.#inserts.acknowledge(place)
   }

@@ -12,7 +12,7 @@ export class Zipfian {
   #zeta: number
   #eta: number
 
-  /** `zeta` may be given when it is known: the sum over many items takes long. */
+  /** Pass `zeta` if it is known, because the sum over many items is slow to compute. */
   constructor(items: number, zeta: number = sum(0, items)) {
     this.#items = items
     this.#zeta = zeta
@@ -20,8 +20,8 @@ export class Zipfian {
   }
 
   /**
-   * Rank for a random number u of [0, 1): 0 is the most frequent, all are below the number of
-   * items.
+   * Returns the rank for a random number `u` in [0, 1). Rank 0 is the most frequent, and all ranks are below the number
+   * of items.
    */
   rank(u: number): number {
     const uz = u * this.#zeta
@@ -32,7 +32,7 @@ export class Zipfian {
     return rank < this.#items ? rank : this.#items - 1
   }
 
-  /** There are more items than before: only their terms are added. */
+  /** Increases the number of items. Only the terms of the new items are added to the sum. */
   grow(items: number): void {
     this.#zeta += sum(this.#items, items)
     this.#items = items

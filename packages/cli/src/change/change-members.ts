@@ -1,4 +1,4 @@
-// Carries out an operator's change of members, or says what it would do.
+// Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
@@ -12,8 +12,9 @@ import { advising, SEE_EPOCHS } from './unknown-outcome.js'
 const DEFAULT_TIMEOUT_MS = 60_000
 
 export const CHANGE_HELP = `
-New members first learn the state while the group serves; writes pause for what is left then. With a large state, or a machine under
-load, give it time: --timeout 10m (default 60s). When that has passed the change goes on; "coppice epochs" tells whether it came.`
+New members copy the state while the group keeps serving, and writes pause only for the remainder. With a large state or
+a busy host, raise the timeout: --timeout 10m (default 60s). The change continues after the command times out;
+"coppice epochs" shows whether it completed.`
 
 export async function changeMembers(settings: Settings, change: Change, dryRun: boolean): Promise<void> {
   await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {

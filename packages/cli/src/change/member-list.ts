@@ -1,5 +1,4 @@
-// The members after an operator's change, the primary first, or the reason why there is no such
-// change.
+// Computes the members after an operator's change, primary first, or the reason why the change is impossible.
 import { minReplicasOf } from '@coppice/lookout/words'
 import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -13,8 +12,8 @@ export type Change =
 type Known = Partial<Pick<ConfigState, 'group'>> & Pick<ConfigState, 'members' | 'servers' | 'params'>
 
 /**
- * Members after the change. The primary stays first; when it goes, the member behind it leads.
- * Throws a CliError that says what to do.
+ * Returns the members after the change. The primary stays first; if it is removed, the next member becomes the primary.
+ * Throws a CliError with advice.
  */
 export function membersAfter(state: Known, change: Change): NodeId[] {
   const { members } = state
@@ -33,12 +32,12 @@ export function membersAfter(state: Known, change: Change): NodeId[] {
   checkedList(state, [change.old, change.by])
   refuseStranger(state, change.old)
   refuseMember(state, change.by)
-  // A new primary would be a server that nobody has seen lead: it takes the place of the last.
+  // A spare never becomes the primary directly: the next member takes over, and the spare is added last.
   if (change.old === members[0]) return [...members.slice(1), change.by]
   return members.map((id) => (id === change.old ? change.by : id))
 }
 
-/** How many of so many members may fail before the group stops. */
+/** The number of failures that a group of `wanted` members survives. */
 export function toleratedFailures(state: Known, wanted: number): number {
   return Math.max(0, wanted - minReplicasOf(state, wanted))
 }

@@ -1,5 +1,5 @@
-// What a change of members would do: who joins with how many bytes, who leaves, and how many
-// failures the group then survives.
+// Previews a membership change: the replicas that join and the bytes that they must copy, the replicas that leave, and
+// the number of failures that the group then survives.
 import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/lookout/words'
 import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
@@ -10,7 +10,7 @@ import { toleratedFailures } from './member-list.js'
 export interface Joining {
   readonly id: NodeId
   readonly answers: boolean
-  /** Roughly: entries of the log, or a copy of the state. */
+  /** The expected kind of transfer: none, log entries, or a copy of the state. */
   readonly how: 'none' | 'delta' | 'full'
   readonly bytes: number
 }
@@ -22,14 +22,14 @@ export interface Preview {
   readonly joining: readonly Joining[]
   readonly leaving: readonly NodeId[]
   /**
-   * Members that an automatic change would leave at least, after the change; and how many may fail
-   * until the group stops.
+   * After the change: the minimum number of members that an automatic change keeps, and the number of failures that the
+   * group survives.
    */
   readonly minReplicas: number
   readonly toleratedFailures: number
-  /** Why the config service would refuse; null: it would not. */
+  /** The reason why the config service would reject the change, or null. */
   readonly problem: string | null
-  /** The command that takes the change back; null where there was no member before. */
+  /** The command that reverts the change, or null if the group had no members. */
   readonly undo: string | null
 }
 
@@ -51,7 +51,7 @@ export function previewOf(state: ConfigState, after: readonly NodeId[], answers:
     const answer = answers.get(id)
     return answer === undefined || 'silence' in answer ? undefined : answer
   }
-  // The one that new members learn from: a backup has more time than the primary.
+  // New members copy from a backup if possible, because it is less busy than the primary.
   const source = before.map(said).findLast((status) => status !== undefined)
   const joining = after
     .filter((id) => !before.includes(id))
@@ -110,7 +110,7 @@ function silenceText(silent: readonly NodeId[], answers: ReadonlyMap<NodeId, Ans
   return `${why.join('; ')}: start ${silent.length === 1 ? 'it' : 'them'} first`
 }
 
-/** By how far the logs reach; where their histories differ it may be more. */
+/** Estimates the transfer from the lengths of the logs. The real transfer may be larger if the logs have diverged. */
 function shippedTo(
   target: ProcessStatus | undefined,
   source: ProcessStatus | undefined,

@@ -1,9 +1,9 @@
-// What to do when the outcome of a change is unknown.
+// Advice for a change whose outcome is unknown.
 import { CoppiceError } from '@coppice/protocol'
 
 export const SEE_EPOCHS = 'The change may be under way still: "coppice status" and "coppice epochs" show it'
 
-/** A handler of errors: it adds the advice to those that leave the outcome open. */
+/** Returns an error handler that appends the advice to errors with an unknown outcome. */
 export function advising(advice: string): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof CoppiceError) || error.outcome !== 'unknown') throw error

@@ -1,11 +1,11 @@
-// Completion scripts for shells. Each finds out behind which verb the cursor stands, by the words
-// before it, and offers what may follow.
+// Completion scripts for shells. Each script determines the current command from the words before the cursor, and
+// offers what may follow it.
 import type { Completions, ValueOption } from './words.js'
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const
 export type Shell = (typeof SHELLS)[number]
 
-/** Options that say which cluster is meant. */
+/** The options that select the cluster. */
 const WAY = ['--config', '--data', '--group', '--token-file']
 
 export function completionScript(shell: Shell, completions: Completions): string {
@@ -83,7 +83,7 @@ function bashValues({ choices, files }: ValueOption): string {
   return files ? '_coppice_files "$cur"' : 'COMPREPLY=()'
 }
 
-// zsh brings what runs bash's completions.
+// zsh runs the bash script through its bashcompinit module.
 function zsh(completions: Completions): string {
   return `#compdef coppice
 # zsh completion of coppice: eval "$(coppice completion zsh)" in ~/.zshrc
@@ -146,7 +146,7 @@ function fishValue({ choices, files }: ValueOption): string {
   return choices.length > 0 ? ` -x -a '${choices.join(' ')}'` : files ? ' -r -F' : ' -x'
 }
 
-/** In single quotes, which fish ends at nothing but a quote. */
+/** Quotes a string for fish, where only quotes and backslashes need escaping inside single quotes. */
 function quoted(text: string): string {
   return `'${text.replace(/[\\']/g, (char) => `\\${char}`)}'`
 }

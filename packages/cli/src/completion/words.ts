@@ -1,5 +1,4 @@
-// What a shell may complete, read off the program itself: nothing is listed twice, so nothing can
-// be forgotten.
+// Derives the completions from the command definitions, so that there is no second list to maintain.
 import type { Command } from 'commander'
 import { liveIdsOf, type LiveIds } from './live-ids.js'
 
@@ -7,21 +6,21 @@ export interface Word {
   readonly word: string
   readonly description: string
 }
-/** A verb, or the program: what may stand behind it. */
+/** The words that may follow a command or the program's name. */
 export interface Place {
-  /** The words that lead to it: `coppice kv get`. */
+  /** The full command, such as `coppice kv get`. */
   readonly path: string
   readonly commands: readonly Word[]
   readonly options: readonly Word[]
-  /** It takes names of files. */
+  /** Whether the command takes file names. */
   readonly files: boolean
-  /** It takes ids that the cluster tells. */
+  /** The kind of cluster ids that the command takes. */
   readonly ids: LiveIds | undefined
 }
 /** An option that is followed by a value. */
 export interface ValueOption {
   readonly flags: readonly string[]
-  /** The only ones that are allowed; empty: any. */
+  /** The allowed values. Empty if any value is allowed. */
   readonly choices: readonly string[]
   readonly files: boolean
 }
@@ -30,7 +29,7 @@ export interface Completions {
   readonly valueOptions: readonly ValueOption[]
 }
 
-/** Options and arguments so named are files or directories. */
+/** Options and arguments with these names are files or directories. */
 const FILE_NAMES = /\b(file|dir|path)\b/
 
 export function completionsOf(program: Command): Completions {
@@ -40,7 +39,7 @@ export function completionsOf(program: Command): Completions {
     const help = command.createHelp()
     const visible = help.visibleCommands(command)
     const options: Word[] = []
-    // The program's options are allowed behind every verb.
+    // The global options are allowed after every command.
     for (const option of [...help.visibleOptions(command), ...(command === program ? [] : program.options)]) {
       const flags = [option.short, option.long].filter((flag) => flag !== undefined)
       options.push(...flags.map((word) => ({ word, description: option.description })))
@@ -62,7 +61,7 @@ export function completionsOf(program: Command): Completions {
   return { places, valueOptions: [...valueOptions.values()] }
 }
 
-/** `-o <format>`, "table or json": the words on both sides of "or" are all there are. */
+/** Extracts the choices from a description of the form "table or json". */
 function choicesIn(description: string, flags: string): string[] {
   const match = /^([a-z]+) or ([a-z]+)$/.exec(description)
   return match === null || !flags.includes('<') ? [] : [match[1]!, match[2]!]

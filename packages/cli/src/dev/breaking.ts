@@ -1,4 +1,4 @@
-// Breaks a process of a dev cluster on purpose, and lets it go on.
+// Kills, pauses and resumes the processes of a dev cluster.
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,12 +7,12 @@ import { CliError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
 import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'
 
-/** DATA/held/ID: that process is not started again while the file is there. */
+/** A process is not restarted while the file DATA/held/ID exists. */
 export const HELD_DIR = 'held'
 
 const HANDOVER_MS = 30_000
 
-/** What a person asks for on a page of this cluster; resolves with words for what was done. */
+/** Performs an action that was requested on the dashboard, and resolves with a message that describes the result. */
 export async function carryOut(dataDir: string, { what, id }: Deed): Promise<string> {
   const cluster = readClusterFile(dataDir)
   if (cluster === undefined) throw new Error(`there is no dev cluster in ${dataDir}`)
@@ -37,7 +37,7 @@ async function handOver({ configServers, group }: ClusterFile, id: string): Prom
   }
 }
 
-/** Throws a CliError that names those that there are. */
+/** For an unknown id, throws a CliError that lists the existing ones. */
 export function processNamed({ configServers, replicas }: ClusterFile, id: string): ClusterProcess {
   const all = [...configServers, ...replicas]
   const found = all.find((each) => each.id === id)
@@ -45,7 +45,7 @@ export function processNamed({ configServers, replicas }: ClusterFile, id: strin
   throw new CliError(EXIT.notFound, `no process named ${id}; there are ${all.map((each) => each.id).join(', ')}`)
 }
 
-/** kill -9; `isHeld`: it stays down until `letGoOn`. */
+/** Sends SIGKILL. With `isHeld`, the process stays down until `letGoOn` is called. */
 export function killProcess(dataDir: string, target: ClusterProcess, isHeld = false): void {
   if (isHeld) {
     mkdirSync(join(dataDir, HELD_DIR), { recursive: true })
@@ -54,12 +54,12 @@ export function killProcess(dataDir: string, target: ClusterProcess, isHeld = fa
   signal(target, 'SIGKILL')
 }
 
-/** It stands still, with its connections open. */
+/** Suspends the process. Its connections stay open. */
 export function pauseProcess(target: ClusterProcess): void {
   signal(target, 'SIGSTOP')
 }
 
-/** Answers whether it was there; else it starts again. */
+/** Resumes the process and returns true. If it is not running, allows its restart and returns false. */
 export function letGoOn(dataDir: string, target: ClusterProcess): boolean {
   rmSync(join(dataDir, HELD_DIR, target.id), { force: true })
   if (!isRunning(target)) return false
@@ -68,7 +68,7 @@ export function letGoOn(dataDir: string, target: ClusterProcess): boolean {
 }
 
 function signal(target: ClusterProcess, name: NodeJS.Signals): void {
-  // The pid may long be another's: only the process that dev started is ever touched.
+  // The pid may have been reused. Only the process that `coppice dev` started is ever signalled.
   if (!isRunning(target)) throw new CliError(EXIT.notFound, `${target.id} is not running`)
   process.kill(target.pid, name)
 }

@@ -1,5 +1,4 @@
-// DATA/cluster.json: how the other verbs find a dev cluster, and how a second start finds the first
-// one's ports.
+// DATA/cluster.json, through which other commands find a dev cluster, and a later start reuses its ports.
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
 import { readStateFile, writeStateFile } from '@coppice/server/internal/base'
@@ -10,9 +9,9 @@ const processSchema = z.strictObject({
   address: z.string(),
   /** 0: not running. */
   pid: z.number().int().min(0),
-  /** When the process began, as the system tells it: with the pid it names one process for ever. */
+  /** The start time that the operating system reports. Together with the pid, it identifies a process uniquely. */
   startTime: z.string(),
-  /** Where a replica stands. */
+  /** The zone of a replica. */
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
 })
 const clusterFileSchema = z.strictObject({
@@ -29,7 +28,7 @@ export type ClusterProcess = z.infer<typeof processSchema>
 
 export const CLUSTER_FILE = 'cluster.json'
 
-/** undefined when there is none. Throws when it cannot be understood. */
+/** Returns undefined if the file does not exist. Throws if it is invalid. */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
   return readStateFile(join(dataDir, CLUSTER_FILE), clusterFileSchema)
 }

@@ -1,5 +1,4 @@
-// The bank demo beside a dev cluster: scripts/bank.mjs as a child, its lines passed on with a
-// margin.
+// Runs the bank demo (scripts/bank.mjs) as a child of a dev cluster, and forwards its output with a prefix.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -14,7 +13,7 @@ export interface Demo {
 }
 
 /**
- * Starts it; undefined (with a word about it) outside a checkout, where there is no such script.
+ * Starts the demo. Outside a source checkout the script does not exist, so this prints a note and returns undefined.
  */
 export function startDemo(configAddresses: readonly string[]): Demo | undefined {
   const script = fileOfCheckout('scripts/bank.mjs')

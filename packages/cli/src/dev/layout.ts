@@ -1,6 +1,5 @@
-// Which processes a dev cluster has and where they listen: config servers at port + 1 …, replicas
-// at port + 11 …; a second start keeps the ports of the first, because the cluster has them in its
-// configuration.
+// The processes of a dev cluster and their ports: config servers from port + 1, and replicas from port + 11. A later
+// start reuses the ports, because they are part of the cluster's configuration.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { freePorts, refuseTaken } from '../base/free-ports.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
@@ -12,10 +11,7 @@ export interface LayoutOptions {
   /** 0: free ports, chosen once. */
   readonly port: number
   readonly group: string
-  /**
-   * Zones of the replicas, one after the other, from the beginning again when they are used up;
-   * none: they have no zone.
-   */
+  /** Zones, assigned to the replicas round-robin. By default replicas have no zone. */
   readonly zones?: readonly string[]
 }
 
@@ -50,7 +46,7 @@ export async function newLayout(options: LayoutOptions): Promise<ClusterFile> {
   }
 }
 
-/** For a new cluster, before anything is written. */
+/** Checks the ports of a new cluster, before anything is written. */
 export async function refuseTakenPorts({ configServers, replicas }: ClusterFile): Promise<void> {
   const addresses = [...configServers, ...replicas].map(({ address }) => address)
   await refuseTaken(addresses, 'choose others with --port, for example --port 7200')

@@ -1,5 +1,4 @@
-// All processes of a dev cluster: started, watched, restarted and stopped together, and written
-// down in cluster.json.
+// Starts, monitors, restarts and stops the processes of a dev cluster, and records them in cluster.json.
 import { Child, startTimeOf } from '@coppice/server/internal/process'
 import { COMMAND_FILE } from '../base/command-file.js'
 import { existsSync, mkdirSync } from 'node:fs'
@@ -9,13 +8,13 @@ import { carryOut, HELD_DIR } from './breaking.js'
 import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 
-/** The servers share a clock with everybody here; they look at it ten times a second. */
+/** The servers share one clock with all clients on this host, and sample it ten times a second. */
 const ONE_CLOCK_ERROR = '10ms'
 
 interface SupervisorOptions {
   /** Pause before a process that died is started again, ms. */
   readonly restartAfter: number
-  /** Web pages that may speak with the servers. */
+  /** The origins of web pages that may connect to the servers. */
   readonly allowOrigin?: string
 }
 
@@ -74,15 +73,17 @@ export class Supervisor {
   }
 
   /**
-   * The only replica with data: a backup was restored into it, and the others learn from it. Without it
-   * they would begin an empty group.
+   * The only replica with data, into which a backup was restored. This replica must start first, or the others would
+   * form an empty group.
    */
   get #restored(): Child | undefined {
     const filled = this.#replicas.filter(({ id }) => existsSync(join(this.#dataDir, id)))
     return filled.length === 1 ? filled[0] : undefined
   }
 
-  /** Config servers first: they would begin an epoch without the replicas that end. */
+  /**
+   * Stops the config servers first, because they would otherwise start an epoch without the replicas that have stopped.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.#configServers.map((child) => child.stop()))
     await Promise.all(this.#replicas.map((child) => child.stop()))
@@ -121,7 +122,7 @@ export class Supervisor {
         replicas: withPid(this.#layout.replicas, this.#replicas),
       })
     } catch (error) {
-      // The servers run all the same, and the next change is written again.
+      // The servers keep running, and the next change writes the file again.
       note(`which processes run cannot be written down: ${(error as Error).message}`)
     }
   }

@@ -1,4 +1,4 @@
-// What is wrong with who is let in: doors that stand open, and certificates that end.
+// Finds problems with authentication: servers that accept unauthenticated clients, and certificates that expire soon.
 import type { Finding } from '@coppice/lookout/words'
 import { doorFindings } from '@coppice/server/internal/security'
 import { wayTo } from '../base/context.js'
@@ -12,7 +12,7 @@ export async function admission(settings: Settings, { servers }: View): Promise<
   const trust = trustOf(settings)
   const { options, dial } = await wayTo(settings)
   const { ca, token } = options
-  // This command is a client, too.
+  // The servers count this command among their clients, so it subtracts itself.
   const own = dial !== undefined || (ca !== undefined && token !== undefined) ? 0 : 1
   const answering = servers.filter(({ status }) => status !== undefined)
   const [doors, certificates] = await Promise.all([

@@ -1,4 +1,4 @@
-// Why a server does not answer: by what its port does, and by its process where that is on this machine.
+// Determines why a server does not respond, from the behaviour of its port and, on this host, from its process.
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Diagnosis } from '@coppice/lookout/words'
@@ -8,19 +8,22 @@ import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './here.js'
 
 const PROBE_MS = 700
-/** So long a process is watched, and if it computes for this part of it, it is busy. */
+/** A process counts as busy if it uses the CPU for at least BUSY_PART of WATCH_MS. */
 const WATCH_MS = 200
 const BUSY_PART = 0.7
 const MiB = 1024 * 1024
 /** An attempt that fails sooner was ended by the other side. One that fails later has timed out. */
 const NO_RESPONSE_MS = 1_200
 
-/** A server that was asked how it is, and has not said it. */
+/** A server that did not return its status. */
 export interface Silent {
   readonly address: string
-  /** What the attempt to ask it ended with. */
+  /** The error message of the status request. */
   readonly silence: string
-  /** `refused`: it will not serve this client. `full`: it has no room for one. `closed`: the connection failed at once. */
+  /**
+   * `refused`: the server rejects this client. `full`: it has reached its connection limit. `closed`: the connection
+   * failed at once.
+   */
   readonly how: 'refused' | 'full' | 'closed' | 'timed-out'
 }
 
@@ -43,7 +46,7 @@ export async function diagnose(silent: Silent, here: ServerHere | undefined): Pr
   return ofPort(silent, here?.pid)
 }
 
-/** Of an address that nobody but whoever asks has named. */
+/** Diagnoses an address that comes only from the user's settings and is unknown to the cluster. */
 export async function diagnoseGiven(silent: Silent): Promise<Diagnosis> {
   const next = 'Correct the address in --config, COPPICE_URL or coppice.json, or start the server that was there'
   return { next, ...(await diagnose(silent, undefined)) }
@@ -94,7 +97,7 @@ async function ofProcess(here: ServerHere, address: string): Promise<Diagnosis |
   }
 }
 
-/** No process has its data. */
+/** Diagnoses a server whose data directory no process is using. */
 function ofDead(
   { id, dir, hasData, freeBytes = Infinity, lastWords, isKept, startWith }: ServerHere,
   address: string,
@@ -118,14 +121,14 @@ function ofDead(
   return { name: 'ended', words: 'its process is not running', ...(startWith === undefined ? {} : { startWith }) }
 }
 
-/** In words that go on with what comes after it. */
+/** Returns the start of a sentence of advice, which the caller completes. */
 function whatToMend({ code }: CrashReason, address: string): string {
   if (code === 'STORE_UNUSABLE') return 'Once that is done'
   if (code !== 'PORT_TAKEN') return 'When that is fixed'
   return `Find the process that uses the port: ss -ltnp "sport = :${parseHostPort(address)?.port}". Once it is free`
 }
 
-/** It was heard, and does not serve whoever asks. */
+/** Diagnoses a server that responds but rejects this client. */
 function ofRefusal({ silence, how }: Silent): Diagnosis {
   const next =
     how === 'full'
@@ -172,7 +175,7 @@ async function ofPort(silent: Silent, pid: number | undefined): Promise<Diagnosi
   }
 }
 
-/** 'open', 'silent', or the code of what went wrong. */
+/** Returns 'open', 'silent', or the error code of the connection attempt. */
 function probe(address: string): Promise<string> {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.resolve('ENOTFOUND')

@@ -1,4 +1,4 @@
-// Servers whose data is on this machine: their processes, and the room on their disks.
+// Inspects the servers whose data is on this host: their processes, and the free space on their disks.
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { uptime } from 'node:os'
@@ -15,7 +15,7 @@ import { HELD_DIR } from '../dev/breaking.js'
 
 const lockSchema = z.object({ pid: z.number().int().positive(), what: z.string() })
 const UNIT_FILES = ['/etc/systemd/system/coppice.service', '/lib/systemd/system/coppice.service']
-/** Clock ticks of /proc, and how exactly a file and a process can be compared, ms. */
+/** The length of a clock tick in /proc, and the tolerance for comparing the times of a file and a process, in ms. */
 const MS_PER_TICK = 10
 const GRAIN_MS = 2_000
 
@@ -23,23 +23,23 @@ const GRAIN_MS = 2_000
 export interface ServerHere {
   readonly id: string
   readonly dir: string
-  /** undefined: its process does not run. */
+  /** Undefined if the server's process is not running. */
   readonly pid: number | undefined
-  /** Whether the directory is there at all. */
+  /** Whether the data directory exists. */
   readonly hasData: boolean
-  /** Room on its disk; undefined where the system does not tell. */
+  /** The free space on the server's disk, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined
-  /** Why it ended, if it said so. */
+  /** The crash reason, if the server recorded one. */
   readonly lastWords: CrashReason | undefined
-  /** Whether somebody runs who starts it again by himself. */
+  /** Whether a running supervisor restarts the server automatically. */
   readonly isKept: boolean
   /** The command that starts it again. */
   readonly startWith: string | undefined
 }
 
-/** Those of the dev cluster, the machine or the server whose directory `--data` names. */
+/** Returns the servers of the dev cluster, host or single server whose directory `--data` names. */
 export async function serversHere(settings: Settings): Promise<readonly ServerHere[]> {
-  // A default directory says nothing about a cluster that is named.
+  // The default directory is unrelated to a cluster that is selected by its address.
   if (settings.config !== undefined && !settings.dataGiven) return []
   const { data } = settings
   const dev = devCluster(settings)
@@ -84,7 +84,7 @@ async function serverIn(
   return { ...known, dir, hasData: existsSync(dir), freeBytes, lastWords: readCrashReason(dir) }
 }
 
-/** Who had this directory last, by the file that each server leaves there. */
+/** Identifies the server that last used this directory, by its LOCK file. */
 function ownerOf(dir: string): { readonly id: string; readonly pid: number | undefined } | undefined {
   const file = join(dir, 'LOCK')
   try {
@@ -99,7 +99,7 @@ function ownerOf(dir: string): { readonly id: string; readonly pid: number | und
   }
 }
 
-/** A process that began after the file was written only has the same number. */
+/** A process that started after the file was written is a different one that reuses the pid. */
 function isOlderThan(pid: number, writtenMs: number): boolean {
   const began = startTimeOf(pid)
   if (began === undefined) return false

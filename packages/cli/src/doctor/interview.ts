@@ -1,4 +1,4 @@
-// Asks the servers of a cluster, each once and in all ways it knows.
+// Queries each server of a cluster once, on all of its status endpoints.
 import type { AdminClient } from '@coppice/clerk'
 import type { Looked, Vitals } from '@coppice/lookout/words'
 import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
@@ -10,19 +10,19 @@ import { ServerEvents, type SeenEvent } from '../events/server-events.js'
 import { silentOf, type Silent } from './diagnose.js'
 import type { KnownServer } from './known-servers.js'
 
-/** Who has not answered by then stands still. */
+/** A server that has not responded within this time counts as stalled. */
 const TIMEOUT_MS = 1_500
 const OK = 200
 
-/** What one server said. */
+/** The responses of one server. */
 export type Said =
   | { readonly silent: Silent }
   | (Pick<Looked, 'vitals' | 'groups' | 'events' | 'clockAheadMs' | 'tookMs'> & { readonly status: ProcessStatus })
 
-/** What a config server said of the group. */
+/** A config server's response about the group. */
 export interface SaidOfGroup {
   readonly state?: ConfigState
-  /** Why it does not let in whoever asks. */
+  /** The reason why the server rejects this client. */
   readonly refusal?: string
 }
 
@@ -41,9 +41,9 @@ export class Interview {
   static async begin(settings: Settings): Promise<Interview> {
     const { connectAdmin } = await import('@coppice/clerk')
     const [{ options, dial }, way] = await Promise.all([wayTo(settings), httpWayTo(settings)])
-    // Where it takes this process long to begin, others are as busy.
+    // If this process was slow to start, the host is busy and the servers get a longer timeout.
     const timeout = Math.round(Math.max(TIMEOUT_MS, performance.now()))
-    // A client of its own for each: one client speaks with the servers of one cluster only.
+    // Each server gets its own client, because one client connects only to the servers of one cluster.
     return new Interview(
       (address, group = settings.group) => connectAdmin([address], { ...options, group, timeout }, dial),
       way,
@@ -98,7 +98,7 @@ export class Interview {
     }
   }
 
-  /** undefined: its program is older, or it does not answer. */
+  /** Returns undefined if the server's version lacks the path, or if it does not respond. */
   async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
     const answer = await askHttp(address, path, way, { withinMs: this.#patienceMs }).catch(() => undefined)
     return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined

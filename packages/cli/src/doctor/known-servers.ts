@@ -1,15 +1,14 @@
-// Whom there is to ask about a cluster: what the register knows, and what this machine's files know
-// beyond it.
+// Lists the servers to query: those in the register, and those that only this host's files know.
 import type { StartedBy } from '@coppice/lookout/words'
 import type { ConfigState, ServerEntry } from '@coppice/protocol'
 import { readMachine } from '@coppice/server/internal/host'
 import { configAddresses, devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
-/** Of a server that is known by its address alone. */
+/** The placeholder id of a server that is known only by its address. */
 export const UNKNOWN = '?'
 
-/** A server as others know it. */
+/** A server as the register or a local file describes it. */
 export interface KnownServer {
   readonly id: string
   readonly address: string
@@ -19,7 +18,7 @@ export interface KnownServer {
 
 type Placed = Pick<ServerEntry, 'id' | 'address' | 'zone'>
 
-/** How the servers were started, as far as this machine knows. */
+/** How the servers were started, as far as this host knows. */
 export function startedBy(settings: Settings): StartedBy {
   if (isDev(settings)) return 'dev'
   return readMachine(settings.data) === undefined ? 'server' : 'run'

@@ -39,7 +39,7 @@ export async function settledLiveness(
   return askLiveness(servers, way)
 }
 
-/** Whether the leader hears a server that this client cannot reach, or the other way round. */
+/** Whether the leader can reach a server that this client cannot, or the other way round. */
 export function disagrees({ configServers, groups }: Liveness, servers: readonly Probed[], group: string): boolean {
   const ups = [configServers, ...Object.values(groups)].flatMap(({ up }) => up)
   const downs = [...configServers.down, ...(groups[group]?.down ?? [])]

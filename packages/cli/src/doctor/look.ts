@@ -10,9 +10,9 @@ import { disagrees, settledLiveness, type Probed } from './liveness.js'
 import { lookAtOtherGroups } from './other-groups.js'
 import { withoutAliases, knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
 
-/** All that could be seen, and what could not. */
+/** The results of the inspection. */
 export interface View extends LookedAt {
-  /** What could not be seen, in plain words. */
+  /** Messages about the checks that could not be made. */
   readonly unseen: readonly string[]
   readonly here: readonly ServerHere[]
 }
@@ -33,7 +33,7 @@ function probed({ id, address, status }: Looked): Probed {
 
 async function lookOnce(settings: Settings): Promise<View> {
   const [interview, here] = await Promise.all([Interview.begin(settings), serversHere(settings)])
-  // Each is asked as soon as it is heard of: the silent ones are waited for only once.
+  // Each server is queried as soon as it is discovered, so that the timeouts of unresponsive servers overlap.
   const ask = (state?: ConfigState): void => {
     for (const server of knownServers(settings, state)) void interview.of(server)
   }
@@ -49,8 +49,8 @@ async function lookOnce(settings: Settings): Promise<View> {
   const all = await Promise.all(
     knownServers(settings, state).map(async (server) => ({ server, said: await interview.of(server) })),
   )
-  // An address in --config that the register does not know and that is silent: of a config server that
-  // was removed, or nobody's.
+  // An unresponsive address in --config that is not in the register belongs to a removed config server, or to no server
+  // at all.
   const distinct = withoutAliases(all, state, ({ server, said }) => ({
     ...('status' in said && said.status),
     address: server.address,
@@ -69,7 +69,7 @@ async function lookOnce(settings: Settings): Promise<View> {
   return { state, servers, otherGroups, liveness, unseen: [...unseen(servers), ...partly], here }
 }
 
-/** The newest that is known of the cluster that most of them are of. */
+/** Returns the newest state of the cluster to which most of the responses belong. */
 function stateOf(states: readonly ConfigState[]): ConfigState | undefined {
   const count = ({ clusterId }: ConfigState): number => states.filter((each) => each.clusterId === clusterId).length
   return [...states].sort((x, y) => count(y) - count(x) || y.version - x.version)[0]

@@ -3,7 +3,10 @@ import type { Diagnosis, Looked, LookedAt } from '@coppice/lookout/words'
 import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
 import type { Interview } from './interview.js'
 
-/** Further groups are checked through the config leader only, which reveals failed replicas but not their notes. */
+/**
+ * Groups beyond this limit are checked only through the config leader, which reveals failed replicas but not their
+ * notes.
+ */
 const MAX_GROUPS = 64
 const CONCURRENCY = 8
 

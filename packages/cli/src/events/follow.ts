@@ -1,25 +1,25 @@
-// Follows the events of a cluster as they happen: one reader for each server, also for those that come
-// later, and one order for what they tell.
+// Follows the events of a cluster, with one reader per server (including servers that join later), and merges them in
+// time order.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HttpWay } from '../base/ask-http.js'
 import type { KnownServer } from '../doctor/known-servers.js'
 import { ServerEvents, type SeenEvent } from './server-events.js'
 
-/** So long an event waits for earlier ones of other servers, ms. */
+/** How long an event is held back for earlier events from other servers, in ms. */
 const HOLD_MS = 250
 const AGAIN_MS = 1_000
-/** Servers come and go. */
+/** The interval at which the list of servers is refreshed. */
 const LOOK_MS = 5_000
 
 /** How the events of a cluster are read. */
 export interface FollowOptions {
   readonly way: HttpWay
   readonly show: (event: SeenEvent) => void
-  /** What a reader should know beside the events: who does not answer. */
+  /** Receives messages other than events, such as that a server does not respond. */
   readonly note: (line: string) => void
 }
 
-/** Oldest first. */
+/** Sorts events, oldest first. */
 export function inOrder(events: readonly SeenEvent[]): SeenEvent[] {
   return events.toSorted((a, b) => a.atMs - b.atMs)
 }
@@ -34,7 +34,7 @@ export class Follower {
     this.#options = options
   }
 
-  /** What all of them keep, in order, and why some tell nothing. */
+  /** Returns the retained events of all servers in time order, and the errors of the servers that did not respond. */
   async readAll(
     servers: readonly KnownServer[],
   ): Promise<{ events: SeenEvent[]; silent: { server: KnownServer; error: unknown }[] }> {
@@ -52,7 +52,7 @@ export class Follower {
     return { events: inOrder(told.flat()), silent }
   }
 
-  /** Goes on until the process ends. `who`: the servers there are now. */
+  /** Runs until the process exits. `who` returns the current servers. */
   async follow(known: readonly KnownServer[], who: () => Promise<readonly KnownServer[]>): Promise<never> {
     const followed = new Set<string>()
     for (let servers = known; ; servers = await who().catch(() => servers)) {
@@ -75,7 +75,7 @@ export class Follower {
         problem = ''
         wait = true
       } catch (error) {
-        // Its restart is told by itself, once it is back.
+        // If the server is restarting, its own events will report that when it is back.
         const words = (error as Error).message
         if (problem === '') this.#options.note(`${server.id} at ${server.address} tells nothing now: ${words}`)
         problem = words

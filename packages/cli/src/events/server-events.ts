@@ -1,11 +1,11 @@
-// What happened at one server, asked over HTTP and told by this process's clock.
+// Reads one server's events over HTTP, and converts their times to this process's clock.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
 import type { KnownServer } from '../doctor/known-servers.js'
 
 const ASK_MS = 2_000
-/** A server answers after half a minute when nothing has happened. */
+/** A server ends a long poll after 30 seconds without events. */
 const WAIT_MS = 35_000
 const NO_PAGE = 426
 const NO_GROUP = 404
@@ -25,7 +25,7 @@ const answerSchema = z.object({
   ),
 })
 
-/** Something that happened, by the clock of this process. */
+/** An event, with its time on this process's clock. */
 export interface SeenEvent {
   readonly atMs: number
   readonly server: string
@@ -38,9 +38,9 @@ export interface SeenEvent {
 export class ServerEvents {
   readonly #server: KnownServer
   readonly #way: HttpWay
-  /** The newest that was read, and of which process. */
+  /** The number of the newest event that was read, and the run of the server that it came from. */
   #newest = { run: '', number: 0 }
-  /** How long an answer travels, ms. */
+  /** The estimated one-way network delay, in ms. */
   #travelMs = Infinity
   /** How far the server's clock is ahead of this one, ms. */
   aheadMs = 0
@@ -50,7 +50,7 @@ export class ServerEvents {
     this.#way = way
   }
 
-  /** Those that have not been read yet. `wait`: as soon as there are some, or after half a minute. */
+  /** Returns the unread events. With `wait`, it waits up to 30 seconds for one. */
   async next(wait = false): Promise<readonly SeenEvent[]> {
     const { run, number } = this.#newest
     const path = `/events?after=${number}${run === '' ? '' : `&run=${run}`}${wait ? '&wait' : ''}`

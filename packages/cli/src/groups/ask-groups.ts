@@ -1,5 +1,4 @@
-// What is asked about groups: the leader of the config servers knows which ones there are, and each server
-// which ones it hosts.
+// HTTP requests about groups. The config leader knows which groups exist, and each server knows which ones it hosts.
 import type { GroupView } from '@coppice/clerk'
 import type { ConfigFigures, GroupFigures, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
@@ -8,12 +7,12 @@ import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
 const TIMEOUT_MS = 5_000
-/** A machine is compiled, and its state is loaded. */
+/** Long enough to compile a state machine and load its state. */
 const HOST_MS = 60_000
 /** The server loads the whole state and writes it to its disk. */
 const RESTORE_TIMEOUT_MS = 3_600_000
 
-/** A server of a version that knows nothing of several groups in one process. */
+/** The error for a server whose version cannot host several groups in one process. */
 export class KnowsOneGroup extends CliError {}
 
 /** A server that may host groups. */
@@ -24,25 +23,25 @@ export interface Place {
 
 /** The groups of a cluster. */
 export interface Groups {
-  /** Those that there are, by name. */
+  /** The existing groups, by name. */
   readonly here: ReadonlyMap<GroupName, GroupFigures>
-  /** Those that were removed. */
+  /** The names of removed groups. */
   readonly ended: readonly GroupName[]
-  /** Why no server can be in several groups now; undefined: it can. */
+  /** The reason why servers cannot host several groups now, or undefined if they can. */
   readonly noSecondGroup: string | undefined
 }
 
-/** Those that there are, by name, as the leader of the config servers sees them. */
+/** Returns the existing groups by name, according to the config leader. */
 export async function allGroups(settings: Settings, view: GroupView): Promise<Groups['here']> {
   return (await groupsEver(settings, view)).here
 }
 
-/** The same for whoever has not asked for anything yet. */
+/** Like `allGroups`, for a caller that has no GroupView yet. */
 export function groupsNow(settings: Settings, withinMs: number): Promise<Groups['here']> {
   return withAdmin(settings, withinMs, async (admin) => allGroups(settings, await admin.getGroup()))
 }
 
-/** The same with those that have ended: their names count. */
+/** Like `allGroups`, but also returns the removed groups, whose names stay reserved. */
 export async function groupsEver(settings: Settings, { leader, state }: GroupView): Promise<Groups> {
   const place = state.configServers.find(({ id }) => id === leader)
   if (place === undefined) throw new CliError(EXIT.noQuorum, 'no config server leads now, so nobody knows all groups')
@@ -52,12 +51,12 @@ export async function groupsEver(settings: Settings, { leader, state }: GroupVie
   return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup }
 }
 
-/** What a server hosts, the group first that it was started for. */
+/** Returns the groups that a server hosts, beginning with the one that it was started for. */
 export async function groupsAt(settings: Settings, place: Place): Promise<readonly GroupHere[]> {
   return (await asked(settings, place, '/groups')) as readonly GroupHere[]
 }
 
-/** A server hosts a group from now on. `check`: it only says whether it can. */
+/** Makes a server host a group. With `check`, the server only verifies that it can. */
 export async function host(settings: Settings, place: Place, group: GroupToHost): Promise<void> {
   await asked(settings, place, '/groups/host', group, HOST_MS)
 }
@@ -78,7 +77,7 @@ export async function restore(settings: Settings, place: Place, group: GroupToHo
   await asked(settings, place, '/groups/restore', group, RESTORE_TIMEOUT_MS)
 }
 
-/** A server ends a group; answers where it has put the data. */
+/** Makes a server stop hosting a group, and returns the directory to which it moved the data. */
 export async function drop(settings: Settings, place: Place, group: GroupName): Promise<string> {
   return ((await asked(settings, place, '/groups/drop', { group })) as { data: string }).data
 }
@@ -93,13 +92,13 @@ async function asked(
 ): Promise<unknown> {
   const body = question instanceof Uint8Array ? { bytes: question } : question && { question }
   const what = { ...body, withinMs }
-  // What a process hosts is known to the group that it was started for.
+  // Only the group that a process was started for knows which groups the process hosts.
   const way = { ...(await httpWayTo(settings)), group: undefined }
   const answer = await askHttp(address, path, way, what).catch((error: unknown) => {
     throw new CliError(EXIT.noQuorum, `${id} at ${address} does not answer: ${messageOf(error)}`)
   })
   if (answer.status === 200) return JSON.parse(answer.body)
-  // Nothing is at this path.
+  // The server does not have this path.
   if (answer.status === 426)
     throw new KnowsOneGroup(
       EXIT.error,

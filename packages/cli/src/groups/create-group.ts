@@ -12,7 +12,7 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const LOOK_EVERY_MS = 100
 const HEARD_WITHIN_MS = 5_000
 
-/** What is asked for; without `members` as many as the cluster's first group has. */
+/** The parameters of a new group. `members` defaults to the target size of the cluster's first group. */
 export interface NewGroup {
   readonly group: string
   readonly machine?: string | undefined
@@ -54,14 +54,14 @@ export function createGroup(
   })
 }
 
-/** Servers of the cluster that do not host a group yet do so from now on; answers which ones. */
+/** Makes all replicas host a group, and returns those that did not host it before. */
 export function extendGroup(settings: Settings, group: string): Promise<readonly Place[]> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const view = await admin.getGroup()
     const hosted = await answering(settings, view.state.servers, 1)
     const known = hosted.flatMap(({ groups }) => groups.filter((each) => each.group === group))
     if (known.length === 0) throw new CliError(EXIT.notFound, await unknownWords(settings, view, group))
-    // A server that cannot start the group may not know its machine.
+    // A server that cannot start the group may not know its state machine.
     const spec = known.find(({ problem }) => problem === undefined)
     if (spec === undefined)
       throw new CliError(EXIT.conditionNotMet, `no server runs group ${group} now: ${known[0]!.problem}`)
@@ -73,13 +73,16 @@ export function extendGroup(settings: Settings, group: string): Promise<readonly
   })
 }
 
-/** Why nothing can be done with a group that nobody hosts. */
+/** The error message for a group that no server hosts. */
 export async function unknownWords(settings: Settings, view: GroupView, group: string): Promise<string> {
   const names = [...(await allGroups(settings, view)).keys()]
   return `there is no group ${group}; there is ${names.join(', ')}`
 }
 
-/** Until servers may be in several groups: a leader that was just elected hears the config servers first. */
+/**
+ * Waits until servers may host several groups. A newly elected leader must first receive messages from the other config
+ * servers.
+ */
 async function untilSecondGroups(settings: Settings, admin: Pick<AdminClient, 'getGroup'>): Promise<void> {
   const deadline = performance.now() + HEARD_WITHIN_MS
   for (;;) {
@@ -90,7 +93,7 @@ async function untilSecondGroups(settings: Settings, admin: Pick<AdminClient, 'g
   }
 }
 
-/** Those that can be asked, with what they host. Rejects when they are too few. */
+/** Returns the servers that respond, with their groups. Rejects if there are fewer than `least`. */
 async function answering(settings: Settings, servers: readonly Place[], least: number): Promise<readonly Host[]> {
   const silent: string[] = []
   const asked = await Promise.all(
@@ -98,7 +101,7 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
       try {
         return [{ ...place, groups: await groupsAt(settings, place) }]
       } catch (error) {
-        // What it says is about this command, not about the server.
+        // An authorization error concerns this command, not the server.
         if (error instanceof CliError && error.exitCode === EXIT.auth) throw error
         silent.push(messageOf(error))
         return []
@@ -118,13 +121,13 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
   return found
 }
 
-/** All of them, or none: a machine that one server lacks is found out before any of them begins. */
+/** Checks all servers first, so that a state machine that one of them lacks is detected before any starts the group. */
 async function hostAt(settings: Settings, places: readonly Place[], group: GroupToHost): Promise<void> {
   await each(places, (place) => host(settings, place, { ...group, check: true }))
   await each(places, (place) => host(settings, place, group))
 }
 
-/** No other server hosts the group until the register says that it starts from a backup (PROTOCOL P7). */
+/** No other server hosts the group until the register records that it starts from a backup (PROTOCOL P7). */
 async function restoreAtFirst(
   settings: Settings,
   places: readonly Place[],
@@ -137,7 +140,7 @@ async function restoreAtFirst(
   await until(settings, spec.group, ({ servers }) => servers.length > 0)
 }
 
-/** Rejects with what all of them said that refused. */
+/** Runs `ask` for all servers, and rejects with the messages of all that failed. */
 async function each(places: readonly Place[], ask: (place: Place) => Promise<void>): Promise<void> {
   const answers = await Promise.allSettled(places.map(ask))
   const refused = answers.flatMap((answer) => (answer.status === 'rejected' ? [answer.reason as unknown] : []))

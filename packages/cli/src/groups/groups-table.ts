@@ -1,4 +1,4 @@
-// How the groups of a cluster stand, a line for each.
+// Formats the status of a cluster's groups, one row per group.
 import type { GroupFigures, GroupName } from '@coppice/protocol'
 import { table } from '../base/output.js'
 

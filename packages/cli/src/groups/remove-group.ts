@@ -1,4 +1,4 @@
-// Ends a group: the config servers forget its members, and each server that hosts it puts its data aside.
+// Removes a group: the config servers forget its members, and each server that hosts it moves its data aside.
 import { randomBytes } from 'node:crypto'
 import type { GroupView } from '@coppice/clerk'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
@@ -11,7 +11,7 @@ import { unknownWords } from './create-group.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 
-/** Where a server has put the data. */
+/** The directory to which a server has moved the data. */
 export interface PutAside {
   readonly id: string
   readonly data: string
@@ -43,7 +43,7 @@ export function removeGroup(settings: Settings, group: string): Promise<readonly
   })
 }
 
-/** Servers that may host the group: those that it has itself, and those of the group that is asked. */
+/** The servers that may host the group: those in its own register, and those in the register of the selected group. */
 async function places(settings: Settings, { state }: GroupView, group: string | undefined): Promise<readonly Place[]> {
   if (group === undefined) return state.servers
   const own = await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())

@@ -12,7 +12,7 @@ import { advising } from '../change/unknown-outcome.js'
 import { placeAt } from '../host/place.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
-/** An election, or the leader's detection of a failure, is over within this time. */
+/** An election, or the leader's detection of a failure, completes within this time. */
 const SETTLE_MS = 5_000
 const RETRY_MS = 250
 const REPEAT = advising('Run the command again: it continues where it stopped')

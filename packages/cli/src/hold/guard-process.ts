@@ -1,5 +1,5 @@
-// The guard of a command that runs while something is held (guard.ts starts it): kills the command
-// when its time is up, and ends it when its holder is gone.
+// The guard process that guard.ts starts for a command under a lock. The guard kills the command at its deadline, and
+// sends it SIGTERM when the lock's holder process has died.
 import { ProcessTree } from './process-tree.js'
 import { guardClock, type GuardOrder } from './guard.js'
 
@@ -13,7 +13,7 @@ process.on('message', (told: GuardOrder) => {
   look()
 })
 process.once('disconnect', holderIsGone)
-// Ctrl-Z stops the holder, but not the time.
+// Ctrl-Z suspends the holder, but the deadline still applies.
 process.on('SIGTSTP', () => undefined)
 
 if (process.connected) look()
@@ -28,7 +28,7 @@ function look(): void {
   clearTimeout(timer)
   const leftMs = order.killAt - guardClock()
   if (leftMs <= 0) family.signal('SIGKILL')
-  // A holder that is there says itself when it is enough.
+  // While the holder is alive, it decides when the guard exits.
   if (!process.connected && family.running().length === 0) process.exit(0)
   timer = setTimeout(look, leftMs <= 0 || !process.connected ? POLL_MS : leftMs)
 }

@@ -1,27 +1,29 @@
-// A second process that ends a command when its holder cannot: because the holder was killed with
-// -9, stands still, or is too busy. It knows until when the command may run, and is told again and
-// again while that is prolonged.
+// A second process that stops a command when the lock's holder cannot, because the holder was killed with SIGKILL, is
+// suspended or is too busy. The guard knows the command's deadline, and receives a new one as the lock is renewed.
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { ProcessTree, type FamilyMark } from './process-tree.js'
 
-/** What the guard is told. */
+/** The message that the holder sends to the guard. */
 export interface GuardOrder {
   readonly mark: FamilyMark
-  /** By the clock of `guardClock`: what is held may be another's from then on. */
+  /** The time on `guardClock` from which another process may hold the lock. */
   readonly killAt: number
 }
 
 const PROGRAM = fileURLToPath(new URL('./guard-process.js', import.meta.url))
-/** It holds next to nothing. */
+/** The guard needs very little memory. */
 const SMALL = ['--max-old-space-size=32', '--max-semi-space-size=1']
 
-/** A clock that all processes of a machine read alike, ms. */
+/** A monotonic clock that all processes of a host share, in ms. */
 export function guardClock(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000
 }
 
-/** Guards a command that is about to be started, until one runs that knows its pid. Only Linux tells who has a tag. */
+/**
+ * Guards a command that is about to start, until a guard that knows its pid takes over. Only Linux can find processes
+ * by their tag.
+ */
 export function guardAhead(tag: string, leftMs: number): Guard | undefined {
   if (process.platform !== 'linux') return undefined
   const mark = { pid: undefined, tag, shared: undefined }
@@ -38,8 +40,8 @@ export class Guard {
   readonly #waiting = new Set<() => void>()
 
   /**
-   * `isOwnSession`: of the command. Beside a command that shares a terminal's group the guard stays
-   * in that group, too.
+   * `isOwnSession` is true if the command has its own session. If the command shares the terminal's process group, the
+   * guard stays in that group too.
    */
   constructor(family: ProcessTree, isOwnSession: boolean, order: GuardOrder) {
     this.#order = order
@@ -54,8 +56,8 @@ export class Guard {
   }
 
   /**
-   * Whether a signal that this process got went to its whole group, as those of a terminal's keys
-   * do: then the guard has died by it. Such a signal needs no forwarding.
+   * Whether a signal that this process received went to its whole process group, as signals from a terminal's keys do.
+   * Such a signal has killed the guard, and needs no forwarding.
    */
   diedOf(name: NodeJS.Signals, withinMs: number): Promise<boolean> {
     const isOf = (): boolean =>
@@ -72,14 +74,17 @@ export class Guard {
     })
   }
 
-  /** It is not needed any more. One that is still starting would miss a message, and take its holder for dead. */
+  /**
+   * Kills the guard when it is no longer needed. A guard that is still starting would miss a message and assume that
+   * the holder has died.
+   */
   end(): void {
     this.#ended = true
     if (this.#process.pid !== undefined) this.#process.kill('SIGKILL')
   }
 
   #start(): ChildProcess {
-    // The first order comes as an argument: this process may be dead before the other can listen.
+    // The first order is passed as an argument, because this process may die before the guard can receive messages.
     const guard = fork(PROGRAM, [JSON.stringify(this.#order)], {
       detached: this.#isOwnSession,
       execArgv: SMALL,
@@ -88,7 +93,7 @@ export class Guard {
     guard.unref()
     guard.channel?.unref()
     if (guard.pid !== undefined) this.#family.strangers.add(guard.pid)
-    guard.on('error', () => undefined) // It cannot be started, or told: the holder itself still watches over the command.
+    guard.on('error', () => undefined) // The guard could not be started or reached; the holder still supervises the command.
     guard.once('exit', (_code, by) => {
       if (this.#ended) return
       this.#process = this.#start()

@@ -1,18 +1,18 @@
-// All processes that a command has started, as far as the system can tell: what is held is given
-// back only when none of them runs.
+// Tracks all processes that a command has started, as far as the operating system allows. A lock is released only when
+// none of them is running.
 import { execFileSync } from 'node:child_process'
 import { allProcesses, hasInEnvironment, type ProcessLine } from '@coppice/server/internal/process'
 
-/** How to find a command's processes; plain data, so that the guard can look for them too. */
+/** Identifies a command's processes. The mark is plain data, so that it can be sent to the guard. */
 export interface FamilyMark {
-  /** The command itself. Undefined: it was not started yet, so only the tag tells. */
+  /** The pid of the command. Undefined before it has started, when only the tag identifies it. */
   readonly pid: number | undefined
-  /** A word in the environment of this command alone, which its processes inherit. */
+  /** A unique string in the command's environment, which its descendants inherit. */
   readonly tag?: string
   /**
-   * Undefined: the command leads a session of its own, and all of that session belongs to it.
-   * Otherwise it shares the group of the terminal's foreground with others: those that were there
-   * before it, and the process that started it.
+   * Undefined if the command leads its own session, all of whose processes belong to it. Otherwise the command shares
+   * the terminal's foreground group with the processes that were in it before (`others`) and with its parent
+   * (`starter`).
    */
   readonly shared: { readonly group: number; readonly starter: number; readonly others: readonly number[] } | undefined
 }
@@ -20,7 +20,7 @@ export interface FamilyMark {
 const POLL_MS = 20
 const MAX_POLL_MS = 200
 
-/** What must be remembered before a command is started in the group of this process. */
+/** Records the members of this process's group, before a command is started in it. */
 export function sharedGroup(): NonNullable<FamilyMark['shared']> {
   const all = allProcesses()
   const group = all.find(({ pid }) => pid === process.pid)?.group ?? 0
@@ -29,13 +29,13 @@ export function sharedGroup(): NonNullable<FamilyMark['shared']> {
 }
 
 export class ProcessTree {
-  /**
-   * Processes beside the command that do not belong to it, though they look so: those that guard
-   * it.
-   */
+  /** The guard processes, which would otherwise be mistaken for processes of the command. */
   readonly strangers = new Set<number>()
   readonly #mark: FamilyMark
-  /** Groups that its processes have made beside a shared one, as `timeout` does: their orphans are known by them. */
+  /**
+   * Process groups that the command's processes created outside the shared one, as `timeout` does. Orphans are
+   * recognized by these groups.
+   */
   #groups: ReadonlySet<number>
 
   constructor(mark: FamilyMark) {
@@ -43,12 +43,12 @@ export class ProcessTree {
     this.#groups = new Set(mark.pid === undefined ? [] : [mark.pid])
   }
 
-  /** Pids of those that run. */
+  /** Returns the pids of the command's running processes. */
   running(): number[] {
     const { pid, shared } = this.#mark
     if (pid === undefined) return allProcesses().flatMap((each) => (this.#hasTag(each.pid) ? [each.pid] : []))
-    // 0 is no process, and as a group or session it is that of strangers: of the kernel, or from
-    // outside a container.
+    // 0 is not a valid pid. As a group or session id, it would match kernel processes or processes from outside a
+    // container.
     if (pid <= 0) return []
     if (process.platform === 'win32') return isThere(pid) ? [pid] : []
     const all = allProcesses()
@@ -66,8 +66,8 @@ export class ProcessTree {
     return tag !== undefined && hasInEnvironment(pid, tag)
   }
 
-  // Its parents lead to the command, or to nobody any more: an orphan in the shared group that came
-  // after the command was started.
+  // Whether the process descends from the command, or is an orphan that appeared in the shared group after the command
+  // started.
   #isOurs(line: ProcessLine, byPid: ReadonlyMap<number, ProcessLine>): boolean {
     const { group, starter, others } = this.#mark.shared!
     for (let at: ProcessLine | undefined = line; at !== undefined && at.pid > 1; at = byPid.get(at.parent)) {
@@ -78,7 +78,10 @@ export class ProcessTree {
     return group > 0 && line.group === group
   }
 
-  /** Sends a signal to all of them. One that stands still must go on to end by it. */
+  /**
+   * Sends a signal to all processes of the command. A stopped process must be continued before the signal can terminate
+   * it.
+   */
   signal(name: NodeJS.Signals): void {
     const { pid: command = 0 } = this.#mark
     if (process.platform === 'win32' && command > 0) return endTree(command)
@@ -88,7 +91,7 @@ export class ProcessTree {
     }
   }
 
-  /** Resolves when none runs. `onWait` is told now and then who still does. */
+  /** Resolves when all processes have exited. `onWait` is called periodically with those that still run. */
   async gone(onWait: (running: readonly number[]) => void = () => undefined): Promise<void> {
     for (let waitMs = POLL_MS; ; waitMs = Math.min(waitMs * 1.5, MAX_POLL_MS)) {
       const running = this.running()
@@ -111,15 +114,15 @@ function send(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name)
   } catch {
-    // It ended meanwhile.
+    // The process has already exited.
   }
 }
 
-// Windows knows no signals: a process and what it started are ended at once.
+// Windows has no signals, so the process and its descendants are killed at once.
 function endTree(pid: number): void {
   try {
     execFileSync('taskkill', ['/pid', String(pid), '/t', '/f'], { stdio: 'ignore' })
   } catch {
-    // It ended meanwhile.
+    // The process has already exited.
   }
 }

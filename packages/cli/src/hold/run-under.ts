@@ -1,5 +1,5 @@
-// Runs a command for as long as something is held. It is over when the command and all that it
-// started have ended: only then may what was held be given back.
+// Runs a command while a lock or a leadership is held. The lock may be released only when the command and all its
+// descendants have exited.
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:os'
@@ -9,55 +9,54 @@ import { noteAside } from '../base/output.js'
 import { ProcessTree, sharedGroup, type FamilyMark } from './process-tree.js'
 import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.js'
 
-/** As a shell reports a command that cannot be found or run. */
+/** The exit code that a shell reports for a command that cannot be found or run. */
 const EXIT_NOT_FOUND = 127
 const EXIT_SIGNAL = 128
 /**
- * What cannot be renewed is given up so long before its end (or an eighth of its ttl), so that the
- * command can still end in order.
+ * A lock that cannot be renewed is treated as lost this long before it expires (at most an eighth of its ttl), so that
+ * the command can exit gracefully.
  */
 const MAX_WARNING_MS = 1_000
-/** A terminal's signal reaches the guard together with this process. */
+/** A terminal's signal reaches the guard and this process within this time of each other. */
 const ECHO_MS = 150
-/** Before it is said who is waited for. */
+/** The delay before the remaining processes are reported. */
 const QUIET_MS = 1_000
 
-/** Passed on to the command; each of them would end this process alone. */
+/** Signals that are forwarded to the command. Without a handler, they would affect only this process. */
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGALRM', 'SIGPWR'] as const
 /**
- * Those that tell a command to end. Others may mean anything to it, such as to read its settings
- * again.
+ * Signals that ask a command to exit. The others may mean anything to the command, such as reloading its configuration.
  */
 const ENDING: readonly string[] = ['SIGINT', 'SIGTERM', 'SIGQUIT']
 
-/** What the command runs under: a lock, or a leadership's. */
+/** The lock or leadership under which the command runs. */
 export interface Held {
-  /** Aborted when it is lost. */
+  /** Aborted when the lock is lost. */
   readonly signal: AbortSignal
-  /** For how many ms it is certainly held, as far as is known now. */
+  /** The remaining time for which the lock is certainly held, in ms. */
   readonly leftMs: number
 }
 
 export interface RunOptions {
-  /** What is held, for messages. */
+  /** A description of the lock or leadership, for messages. */
   readonly what: string
   readonly ttlMs: number
-  /** A command that was told to end has so long, then it is killed. */
+  /** The time that the command gets to exit after a termination signal, before it is killed. */
   readonly graceMs: number
   /** Added to the command's environment. */
   readonly env: Readonly<Record<string, string>>
 }
 
 export interface Ended {
-  /** As a shell would report it. */
+  /** The exit code, as a shell would report it. */
   readonly code: number
-  /** What was held was lost while it ran, and it was ended for that. */
+  /** Whether the lock was lost while the command ran, so that the command was terminated. */
   readonly lost: boolean
-  /** It was told to end by a signal to this process. */
+  /** Whether this process received a termination signal. */
   readonly interrupted: boolean
 }
 
-/** Undefined: it was lost before the command could begin, on a machine that has much to do. */
+/** Resolves with undefined if the lock was lost before the command could start, which can happen on a busy host. */
 export async function runUnder(held: Held, argv: readonly string[], options: RunOptions): Promise<Ended | undefined> {
   if (held.leftMs <= 0) return undefined
   const running = new Running(held, argv, options)
@@ -73,7 +72,7 @@ export async function runUnder(held: Held, argv: readonly string[], options: Run
 class Running {
   readonly #held: Held
   readonly #options: RunOptions
-  // On a terminal it must stay in the group of the foreground to read from it, and to open it.
+  // On a terminal, the command must stay in the foreground process group to open and read the terminal.
   readonly #isOwnSession = !isatty(0)
   readonly #exit: Promise<number>
   readonly #family: ProcessTree
@@ -90,15 +89,16 @@ class Running {
   constructor(held: Held, argv: readonly string[], options: RunOptions) {
     this.#held = held
     this.#options = options
-    // Before there is a command: none may miss a signal. They are called when all below is done.
+    // The handlers are installed before the command starts, so that no signal is missed. They run only after this
+    // constructor has returned.
     for (const name of FORWARDED) this.#on(name, () => void this.#forward(name))
     this.#on('SIGCONT', () => this.#goOn())
-    // Without it Ctrl-Z would stop this process alone, and the command would outlive what is held.
+    // Without this handler, Ctrl-Z would suspend only this process, and the command would outlive the lock.
     if (this.#isOwnSession) this.#on('SIGTSTP', () => this.#pause())
     const shared = this.#isOwnSession ? undefined : sharedGroup()
     const [file, ...args] = argv
     const tag = randomUUID()
-    // Under several locks it belongs to the family of each.
+    // A command under nested locks carries the tag of each.
     const tags = `${process.env['COPPICE_FAMILY'] ?? ''} ${tag}`.trim()
     const env = { ...process.env, ...options.env, COPPICE_FAMILY: tags }
     const ahead = guardAhead(tag, held.leftMs)
@@ -112,7 +112,7 @@ class Running {
     })
     this.#mark = { pid: child.pid ?? 0, tag, shared }
     this.#family = new ProcessTree(this.#mark)
-    // A command that cannot be run has nothing to guard.
+    // A command that failed to start needs no guard.
     if (child.pid !== undefined) this.#guard = new Guard(this.#family, this.#isOwnSession, this.#order())
     ahead?.end()
     held.signal.addEventListener('abort', this.#onAbort)
@@ -129,7 +129,7 @@ class Running {
       told = true
       noteAside(`the command has ended; ${this.#options.what} is kept for what it started: pid ${running.join(', ')}`)
     })
-    // It may have ended after that, while this process stood still.
+    // The command may have exited after the lock expired, while this process was suspended.
     if (this.#held.leftMs <= 0) this.#lost = true
     return { code, lost: this.#lost, interrupted: this.#interrupted }
   }
@@ -148,7 +148,7 @@ class Running {
     process.on(name, handler)
   }
 
-  /** Looks whether it is still held, and again before that can have changed. */
+  /** Checks whether the lock is still held, and schedules the next check before it can expire. */
   #look(): void {
     clearTimeout(this.#lookTimer)
     const { leftMs } = this.#held
@@ -170,7 +170,7 @@ class Running {
     return { mark: this.#mark, killAt: guardClock() + this.#held.leftMs }
   }
 
-  // Again and again: one that is killed may just have started another.
+  // Repeats the kill, because a process may have started another one just before it died.
   #kill(): void {
     clearTimeout(this.#graceTimer)
     this.#family.signal('SIGKILL')
@@ -182,7 +182,7 @@ class Running {
     if (isEnding || (name === 'SIGHUP' && this.#lost)) this.#interrupted = true
     const wentToGroup = !this.#isOwnSession && (await this.#guard?.diedOf(name, ECHO_MS)) === true
     if (this.#closed) return
-    // The keys of a terminal signal the whole group. What they mean is the command's to say; SIGTERM comes from no key.
+    // A terminal's keys signal the whole process group, and the command decides what they mean. No key sends SIGTERM.
     if (wentToGroup && name !== 'SIGTERM') return
     if (!wentToGroup) this.#family.signal(name)
     if (isEnding) this.#graceTimer ??= setTimeout(() => this.#kill(), this.#options.graceMs)

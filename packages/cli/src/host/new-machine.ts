@@ -1,12 +1,11 @@
-// What a machine begins with, from its settings and the names that its servers got; and what changes
-// when it moves.
+// Builds the description of a new host from its settings and server ids, and updates it when addresses change.
 import { dialProblem } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Machine, MachineServer } from '@coppice/server/internal/host'
 import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
 
-/** `others`: the cluster's config servers; none: it is the first machine of a cluster. */
+/** `others` lists the cluster's config servers. The list is empty for the first host of a cluster. */
 export function newMachine(
   { zone, clockErrorMs }: Settings,
   place: Place,
@@ -25,7 +24,7 @@ export function newMachine(
   }
 }
 
-/** The same machine at another address. */
+/** Returns the host with a new address. */
 export function movedTo(place: Place, machine: Machine): Machine {
   const configServer = { ...machine.configServer, address: place.configServer }
   const replica = { ...machine.replica, address: place.replica }
@@ -33,7 +32,7 @@ export function movedTo(place: Place, machine: Machine): Machine {
   return { ...machine, configServer, replica, configServers }
 }
 
-/** The same machine, told where config servers are now. Throws a usage error for one that it does not know. */
+/** Returns the host with new addresses for the config servers. Throws a usage error for an unknown id. */
 export function withPeers(peers: readonly MachineServer[], machine: Machine): Machine {
   const ids = machine.configServers.map(({ id }) => id)
   for (const { id, address } of peers) {
@@ -42,7 +41,7 @@ export function withPeers(peers: readonly MachineServer[], machine: Machine): Ma
       : `${id} is not a config server; the config servers are ${ids.join(', ')}`
     if (problem !== undefined) throw new CliError(EXIT.usage, `--peers: ${problem}`)
   }
-  // Where its own one is, the machine knows best.
+  // The host's own config server keeps the address that the host has recorded.
   const known = [machine.configServer, ...peers]
   return {
     ...machine,

@@ -1,12 +1,12 @@
-// The certificate with which an operator acts on a machine of the cluster: that of a server there,
-// by the data directory that --data names.
+// Finds the certificate that an operator uses on a host of the cluster: that of a server in the directory that --data
+// names.
 import { join } from 'node:path'
 import type { Credentials } from '@coppice/runtime'
 import { readMachine, serverDirs } from '@coppice/server/internal/host'
 import { serverCredentials } from '@coppice/server/internal/security'
 import { readClusterFile } from '../dev/cluster-file.js'
 
-/** undefined: no server with a certificate has its data there. */
+/** Returns undefined if no server with a certificate has its data in the directory. */
 export function credentialsIn(dataDir: string): Credentials | undefined {
   const machine = readMachine(dataDir)
   const dev = readClusterFile(dataDir)

@@ -1,12 +1,11 @@
-// Where the servers of a machine listen: one host, and two ports of it that are the same on every
-// machine unless somebody says otherwise.
+// The addresses of a host's servers: one host name and two ports, which by default are the same on every host.
 import { dialProblem, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 
 const CONFIG_PORT = 7101
-/** The config server on all interfaces: where others reach it is found out. */
+/** The config server's port on all interfaces. The address to advertise is then detected. */
 export const EVERYWHERE = `0.0.0.0:${CONFIG_PORT}`
-/** From the port of the config server to that of the replica. */
+/** The replica's port minus the config server's port. */
 const REPLICA_OFFSET = 10
 
 export interface Place {
@@ -14,7 +13,7 @@ export interface Place {
   readonly replica: string
 }
 
-/** HOST or HOST:PORT, of the config server. */
+/** Parses the config server's address: HOST or HOST:PORT. */
 export function placeOption(text: string): Place {
   const given = text.trim()
   const at =
@@ -28,7 +27,7 @@ export function placeOption(text: string): Place {
   return placeAt(at.host, at.port)
 }
 
-/** On the ports that all machines have. */
+/** Returns the addresses of a host's two servers, by default on the standard ports. */
 export function placeAt(host: string, port = CONFIG_PORT): Place {
   return {
     configServer: textOfHostPort({ host, port }),

@@ -1,5 +1,5 @@
-// coppice kv export: writes every key below a prefix to a file. A key is somebody else's text, so
-// it must not name anything outside the directory.
+// coppice kv export: writes every key under a prefix to a file. Keys are untrusted, so they must not resolve to paths
+// outside the directory.
 import { closeSync, constants, mkdirSync, openSync, realpathSync, writeSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -17,10 +17,10 @@ export interface ExportOptions {
 
 const SLASH = 0x2f
 
-/** For so long files are written in one go; then the connection has its turn. */
+/** Files are written for this long without yielding; then the event loop serves the connection. */
 const TURN_MS = 20
 
-/** Resolves with the exit code. Holds two pages of keys, however many there are. */
+/** Resolves with the exit code. At most two pages of keys are in memory. */
 export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): Promise<number> {
   const { makeDirectory } = await import('@coppice/runtime')
   try {
@@ -38,9 +38,9 @@ export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): 
     for (let next = pages.next(); ;) {
       const page = await next
       if (page.done === true) break
-      // The next page is on its way while the files of this one are written.
+      // Prefetch the next page while the files of this page are written.
       next = pages.next()
-      next.catch(() => undefined) // It is awaited above.
+      next.catch(() => undefined) // The next iteration awaits this promise and gets its error.
       await turn()
       let begun = performance.now()
       for (const { key, value } of page.value.entries) {
@@ -87,16 +87,14 @@ export function pathProblem(path: Uint8Array): string | undefined {
   return undefined
 }
 
-/**
- * Folders that are remembered as checked. Keys come in order, so those of one folder come together.
- */
+/** The maximum number of cached directory checks. Keys arrive in order, so the keys of one directory are adjacent. */
 const MAX_CHECKED = 10_000
-// A link in the place of the file would be followed out of the directory.
+// Without O_NOFOLLOW, a symbolic link at the file's path could lead outside the directory.
 const WRITE_NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW
 
 /**
- * Makes folders and files below one directory and nowhere else, also when links lie in the way. It
- * does so at once: for a small file the way to another thread and back takes longer than the file.
+ * Creates directories and files only below one directory, even if symbolic links are in the path. The calls are
+ * synchronous, because a round trip to the thread pool takes longer than writing a small file.
  */
 class Folders {
   readonly #dir: string
@@ -108,7 +106,7 @@ class Folders {
     this.#real = real
   }
 
-  /** What went wrong; undefined when the file is written. */
+  /** Returns an error message, or undefined if the file was written. */
   write(path: Buffer, content: Uint8Array): string | undefined {
     const slash = path.lastIndexOf(SLASH)
     const problem = slash < 0 ? undefined : this.#folder(path.toString('latin1', 0, slash))
@@ -126,7 +124,7 @@ class Folders {
     }
   }
 
-  // `folder` in latin1, one char a byte.
+  // `folder` is in latin1, with one character per byte.
   #folder(folder: string): string | undefined {
     if (folder === '.') return undefined
     if (this.#checked.has(folder)) return this.#checked.get(folder)

@@ -1,4 +1,4 @@
-// coppice kv import: every regular file of a directory, under its relative path.
+// coppice kv import: stores every regular file of a directory under its relative path.
 import { constants } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
@@ -81,7 +81,7 @@ async function importFile(
   digest.add(path, content)
 }
 
-// The content, or why it is left out. The size is looked at before anything is read.
+// Returns the content, or the reason why the file is left out. The size is checked before anything is read.
 async function readRegular(path: Buffer): Promise<Buffer | string> {
   try {
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW)

@@ -1,4 +1,4 @@
-// Mergeable values for people: what readers see of one, and files with values.
+// Displays mergeable values, and reads them from files.
 import {
   MergeError,
   parseType,
@@ -12,14 +12,14 @@ import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { readText } from '../base/text-file.js'
 
-/** What readers see of it: a text as it is, anything else as JSON. */
+/** Returns the value as readers see it: text unchanged, and anything else as JSON. */
 export function shownView({ type, value }: StoredValue): { readonly view: unknown; readonly text: string } {
   let view: unknown
   try {
     const known = parseType(type)
     view = known.view(known.fromJson(JSON.parse(value)))
   } catch (error) {
-    // A type of somebody's own, which only the servers have.
+    // The type is a custom one that only the servers have.
     if (!(error instanceof MergeError)) throw error
     view = JSON.parse(value)
   }
@@ -28,12 +28,12 @@ export function shownView({ type, value }: StoredValue): { readonly view: unknow
   return { view: text === '' ? null : typeof view === 'string' ? view : JSON.parse(text), text }
 }
 
-/** Undefined: the value is an ordinary one, or was deleted meanwhile. */
+/** Returns undefined if the value is not mergeable or has been deleted. */
 export async function mergeableOf(db: Db, key: string, options: object): Promise<StoredValue | undefined> {
   try {
     return await db.kv.getMergeable(key, options)
   } catch (error) {
-    // An older server does not know the question.
+    // An older server does not support this request.
     const isOrdinary = error instanceof CoppiceError && (error.code === 'CONFLICT' || error.code === 'INVALID_ARGUMENT')
     if (isOrdinary) return undefined
     throw error
@@ -48,7 +48,7 @@ export function typeNamed(name: string): MergeType {
   }
 }
 
-/** The stored text of the value in a file: JSON, or of a text just that. */
+/** Reads a value from a file and returns its stored form. The file holds JSON, or plain text for the type `text`. */
 export function valueIn(file: string, type: MergeType): string {
   const content = readText(file)
   try {
@@ -58,7 +58,7 @@ export function valueIn(file: string, type: MergeType): string {
   }
 }
 
-/** Why nothing was merged. */
+/** Explains why a merge was rejected. */
 export function refusalWords(answer: MergeAnswer | undefined): string {
   if (answer === undefined || 'ok' in answer || 'held' in answer) return 'it was not merged'
   if ('needLca' in answer) return 'the store has forgotten that version; give --base'

@@ -1,11 +1,11 @@
-// A moment of the store's past on the command line: the index of an entry, or how long ago.
+// A past point of the store on the command line: the index of an entry, or a time ago.
 import { positiveDuration, type Index, type Millis } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'
 
 export type Moment = { readonly index: Index } | { readonly agoMs: Millis }
 
-/** A number is an index; what has a unit is a time. */
+/** A plain number is an index, and a number with a unit is a duration. */
 export function momentOption(text: string): Moment {
   const index = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(index)) return { index }

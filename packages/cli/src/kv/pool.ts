@@ -1,4 +1,4 @@
-// Runs jobs with a bound on how many, and how many bytes, are under way.
+// Runs jobs concurrently, with limits on the number of jobs and bytes in flight.
 
 export class Pool {
   readonly #maxJobs: number
@@ -12,9 +12,9 @@ export class Pool {
     this.#maxBytes = maxBytes
   }
 
-  /** Waits for room, then begins the job. Throws what an earlier job failed with. */
+  /** Waits until the limits allow the job, and then starts it. Throws the error of an earlier job that failed. */
   async run(bytes: number, job: () => Promise<void>): Promise<void> {
-    // A job larger than the bound goes alone.
+    // A job that exceeds the byte limit runs alone.
     while (this.#running.size >= this.#maxJobs || (this.#running.size > 0 && this.#bytes + bytes > this.#maxBytes))
       await Promise.race(this.#running)
     this.#throwFailure()
@@ -30,7 +30,7 @@ export class Pool {
     this.#running.add(running)
   }
 
-  /** Waits for all. */
+  /** Waits for all jobs, and throws the first error. */
   async end(): Promise<void> {
     while (this.#running.size > 0) await Promise.race(this.#running)
     this.#throwFailure()

@@ -1,4 +1,4 @@
-// Bytes on a terminal and in JSON: text where they are text, base64 where they are not.
+// Formats bytes for a terminal or for JSON: as text if they are valid UTF-8, and otherwise escaped or as base64.
 import { onOneLine } from '../base/output.js'
 
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -24,10 +24,10 @@ export function shownName(bytes: Uint8Array): string {
   return onOneLine(textOf(bytes) ?? Buffer.from(bytes).toString('latin1'))
 }
 
-/** Characters of a value on one line. */
+/** The maximum number of characters shown of a value. */
 const SHOWN_CHARS = 60
 
-/** A value on one line, its end left out when it is long. */
+/** Formats a value on one line, truncated if it is long. */
 export function shownValue(bytes: Uint8Array): string {
   // No character has more than four bytes.
   const shown = shownName(bytes.length > 4 * SHOWN_CHARS ? bytes.subarray(0, 4 * SHOWN_CHARS) : bytes)
@@ -35,7 +35,7 @@ export function shownValue(bytes: Uint8Array): string {
   return `"${shown.slice(0, SHOWN_CHARS)}…" (${bytes.length} bytes)`
 }
 
-/** How long ago, in one unit. */
+/** Formats an age with a single unit. */
 export function agoText(ms: number): string {
   const seconds = Math.floor(ms / 1_000)
   if (seconds < 120) return `${seconds}s`

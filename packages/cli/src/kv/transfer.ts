@@ -1,4 +1,5 @@
-// What import and export share: what was moved, what was left out and why, and how it is told.
+// The bookkeeping that import and export share: the transferred files, the omitted files with their reasons, and the
+// final report.
 import { EXIT } from '@coppice/server/internal/base'
 import { bytesText, note, paint, print, printJson } from '../base/output.js'
 import { shownName } from './show.js'
@@ -6,7 +7,7 @@ import { shownName } from './show.js'
 export interface LeftOut {
   readonly path: string
   readonly reason: string
-  /** Links and special files are never stored; that is no failure. */
+  /** True for links and special files, which are never stored and do not count as failures. */
   readonly expected: boolean
 }
 
@@ -26,7 +27,7 @@ export class Transfer {
     return `${bytesText((this.bytes * 1_000) / Math.max(performance.now() - this.#begun, 1))}/s`
   }
 
-  /** Tells the result; the answer is the exit code. */
+  /** Prints the result and returns the exit code. */
   report(json: boolean, verb: string, digest: string): number {
     const { files, bytes, unchanged, leftOut } = this
     const seconds = (performance.now() - this.#begun) / 1_000

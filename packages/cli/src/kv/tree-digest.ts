@@ -8,17 +8,17 @@ export class TreeDigest {
   readonly #length = Buffer.alloc(4)
   readonly #entries: { readonly path: Buffer; readonly digest: Buffer }[] = []
 
-  /** A file in any order: all are kept until the end. */
+  /** Adds a file in any order. All entries are kept in memory until `hex` is called. */
   add(path: Uint8Array, content: Uint8Array): void {
     this.#entries.push({ path: Buffer.from(path), digest: digestOf(content) })
   }
 
-  /** The next file in the order of the paths' bytes: nothing is kept. Not together with `add`. */
+  /** Adds the next file in the byte order of the paths, without keeping it. Do not combine this with `add`. */
   next(path: Uint8Array, content: Uint8Array): void {
     this.#update(path, digestOf(content))
   }
 
-  /** Ends it. */
+  /** Finishes the digest and returns it in hexadecimal. */
   hex(): string {
     for (const { path, digest } of this.#entries.sort((x, y) => Buffer.compare(x.path, y.path)))
       this.#update(path, digest)

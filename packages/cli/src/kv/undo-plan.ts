@@ -1,33 +1,33 @@
-// What brings a key back to what it was, decided from what it was and what it is. Each step names the
-// version that it found, so that nothing is written over that came later.
+// Plans the step that reverts a key, from its past and current state. Each step is conditional on the current version,
+// so that it never overwrites a later write.
 import type { KeyChange, PastEntry } from '@coppice/vkv'
 
 type Change = KeyChange<Uint8Array, Uint8Array>
 
 export type UndoStep = {
   readonly key: Uint8Array
-  /** Of the key now; 0: it is missing. */
+  /** The key's current version, or 0 if it is missing. */
   readonly ifVersion: number
 } & (
   | { readonly kind: 'delete' }
   | {
-      /** `restore`: it is missing now. */
+      /** `restore` means that the key is missing now. */
       readonly kind: 'restore' | 'change'
       readonly value: Uint8Array
-      /** Its ttl was over so long after the plan was made; undefined: it has none. */
+      /** The time from the creation of the plan until the key expires, or undefined if it has no ttl. */
       readonly endsInMs?: number | undefined
       readonly session?: number | undefined
       readonly mergeable?: PastEntry<Uint8Array>['mergeable']
     }
 )
-/** A key that stays as it is, and why. */
+/** A key that is not reverted, with the reason. */
 export interface LeftAlone {
   readonly key: Uint8Array
   readonly why: string
 }
 
 export function stepFor({ key, before, now }: Change): UndoStep | LeftAlone {
-  // Such a key tells that a process lives, and that is no matter of the past.
+  // The key of a live session signals that a process is alive now, so it must not be reverted.
   if (now?.session?.lives === true) return { key, why: 'it belongs to a session that lives' }
   if (before?.session?.lives === false) return { key, why: 'it belonged to a session that has ended' }
   if (before?.endsInMs === 0) return { key, why: 'it had a ttl that is over by now' }

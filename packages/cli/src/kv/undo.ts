@@ -1,5 +1,5 @@
-// Carries a plan out: transactions of some hundred keys, each of which is left alone if it has changed
-// since the plan was made.
+// Executes an undo plan in transactions of a few hundred keys. A key that has changed since the plan was made is
+// skipped.
 import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
@@ -7,14 +7,14 @@ import { refusalWords } from './merged.js'
 import { Pool } from './pool.js'
 import type { LeftAlone, UndoStep } from './undo-plan.js'
 
-/** Keys of one transaction, which has two parts for each. */
+/** The number of keys per transaction. Each key takes two parts: a condition and a write. */
 const KEYS_PER_TXN = 500
 const BYTES_PER_TXN = 1024 * 1024
 const TXNS_AT_ONCE = 16
 
 const CHANGED = 'it has changed since the plan was made'
 
-/** Answers what was not done. `plannedAt`: when the steps were made, by `performance.now()`. */
+/** Returns the skipped keys. `plannedAt` is the `performance.now()` at which the plan was made. */
 export async function undo(db: Db, steps: readonly UndoStep[], plannedAt: number): Promise<LeftAlone[]> {
   const left: LeftAlone[] = []
   const pool = new Pool(TXNS_AT_ONCE, TXNS_AT_ONCE * BYTES_PER_TXN)
@@ -45,7 +45,7 @@ async function carryOut(db: Db, batch: UndoStep[], plannedAt: number, left: Left
       const isNamed = ({ key }: UndoStep): boolean => nodeText.decode(key) === result.failed
       const changed = steps.filter(isNamed)
       steps = steps.filter((step) => !isNamed(step))
-      // Keys that are no text may read alike: then each is tried by itself.
+      // Different binary keys can decode to the same string. Each of them is then retried separately.
       if (changed.length === 1) left.push({ key: changed[0]!.key, why: CHANGED })
       else for (const step of changed) await carryOut(db, [step], plannedAt, left)
     } catch (error) {
@@ -61,13 +61,13 @@ function lifetimeOf(step: UndoStep, passedMs: number): { ttl?: number; session?:
   if (step.kind === 'delete') return {}
   const { endsInMs, session } = step
   return {
-    // It ends when it would have ended; what is over by now is gone with the next tick.
+    // The key keeps its original expiry time. If that has passed, the key expires with the next tick.
     ...(endsInMs === undefined ? {} : { ttl: Math.max(1, endsInMs - passedMs) }),
     ...(session === undefined ? {} : { session }),
   }
 }
 
-/** Of a mergeable value: its present version is the ancestor, so what it was takes its place. */
+/** Reverts a mergeable value. With the current version as the common ancestor, the merge yields the old value. */
 async function merge(db: Db, step: UndoStep, left: LeftAlone[]): Promise<void> {
   if (step.kind === 'delete' || step.mergeable === undefined) return
   const { key, ifVersion, value, mergeable } = step
@@ -83,7 +83,7 @@ function* batchesOf(steps: readonly UndoStep[]): Generator<UndoStep[]> {
   let batch: UndoStep[] = []
   let bytes = 0
   for (const step of steps) {
-    // What another transaction would refuse for all goes by itself.
+    // A key that needs a merge, or whose session could fail the whole transaction, gets its own batch.
     if (step.kind !== 'delete' && (step.mergeable !== undefined || step.session !== undefined)) {
       yield [step]
       continue

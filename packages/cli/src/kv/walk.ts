@@ -11,7 +11,7 @@ export interface Found {
 
 const SLASH = Buffer.from('/')
 
-/** Path of a file below `root` for the file system. */
+/** Returns the file system path of a file below `root`. */
 export function under(root: string, path: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(root), SLASH, path])
 }
@@ -19,7 +19,7 @@ export function under(root: string, path: Uint8Array): Buffer {
 /** Depth first, each directory in the order of the file system. */
 export async function* walk(root: string, below: Buffer = Buffer.alloc(0)): AsyncGenerator<Found> {
   const path = below.length === 0 ? Buffer.from(root) : under(root, below)
-  // The types of Node know names as bytes for readdir only.
+  // Node's type declarations allow names as bytes only for readdir.
   const options = { encoding: 'buffer' as BufferEncoding }
   for await (const entry of await opendir(path as unknown as string, options)) {
     const name = (entry as unknown as Dirent<Buffer>).name

@@ -1,23 +1,23 @@
-// Lets one rolling restart of a group run at a time, by a lock of the store. Two that each see a
-// whole cluster would end two of its members at once.
+// Uses a lock in the store to allow only one rolling restart of a group at a time. Two restarts that each see a healthy
+// cluster would stop two members at once.
 import { CoppiceError } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { note } from '../base/output.js'
 
 const LOCK = 'coppice/restart'
-/** Longer than a failover, so that a member that dies meanwhile does not end the holding, ms. */
+/** Longer than a failover, so that the failure of a member does not make the lock expire. */
 const TTL_MS = 30_000
 
 /**
- * Runs `work` unless another restart is under way (exit code 4); its signal says that the lock was
- * lost: nothing more may be begun. A group with a machine of its own has no locks: there each step still
- * waits until the cluster is whole.
+ * Runs `work` unless another restart is in progress (exit code 4). The signal is aborted when the lock is lost, after
+ * which no further step may start. A group with a custom state machine has no locks, but each step still waits until
+ * the cluster is healthy.
  */
 export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const lock = await db.lock(LOCK, { ttl: TTL_MS, wait: 0 }).catch((error: unknown) => {
     if (!(error instanceof CoppiceError)) throw error
-    // Nothing is wrong with this name: it is the group that knows no locks.
+    // The lock's name is valid, so this error means that the group does not support locks.
     if (error.code === 'INVALID_ARGUMENT') return undefined
     if (error.code !== 'LOCK_BUSY') throw error
     throw new CliError(
@@ -32,7 +32,7 @@ export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>
   try {
     return await work(lock.signal)
   } finally {
-    // What cannot be released now is free after its ttl.
+    // A lock that cannot be released now expires after its ttl.
     await lock.release().catch(() => undefined)
   }
 }

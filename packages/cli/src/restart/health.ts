@@ -1,7 +1,7 @@
-// Whether a cluster is whole: every config server and every member answers, one leads, the group
-// has all the members it wants in one epoch, each with a lease and with everything committed on its
-// disk. The other groups, whose members are in the same processes, have all their members, too. What is
-// not so is said in plain words, with what to do about it.
+// Checks whether a cluster is healthy ("whole"): every config server and member responds, there is a config leader, and
+// the group has its target number of members in one epoch, each with a lease and with the committed entries on its
+// disk. The other groups, whose members run in the same processes, must have all their members too. Each problem is
+// described with its remedy.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import {
   conditionsOf,
@@ -17,33 +17,33 @@ import { KnowsOneGroup } from '../groups/ask-groups.js'
 /** Operations that may be committed between the answers of two members. */
 const LAG = 10_000
 
-/** A server of the register and what it says about itself. */
+/** A registered server and the status that it reports. */
 export interface Seen {
   readonly id: NodeId
   readonly kind: 'configsvc' | 'replica'
   readonly address: string
-  /** When it was asked, by this process's clock, ms. */
+  /** The time of the request on this process's clock, in ms. */
   readonly askedAt: number
-  /** undefined: it does not answer, for the reason in `silence`. */
+  /** Undefined if the server does not respond; `silence` then gives the reason. */
   readonly status: ProcessStatus | undefined
   readonly silence: string
 }
 export interface Health {
   readonly state: ConfigState
   readonly servers: readonly Seen[]
-  /** Why the cluster is not whole; empty: it is. */
+  /** The reasons why the cluster is not healthy. Empty if it is healthy. */
   readonly problems: readonly string[]
 }
 
-/** Whom a restart asks. */
+/** The sources of a restart's health checks. */
 export interface Asked {
-  /** Of the group that is restarted. */
+  /** The admin client of the group that is being restarted. */
   readonly admin: AdminClient
-  /** All groups of the cluster, as the leader of the config servers sees them. */
+  /** Returns all groups of the cluster, according to the config leader. */
   readonly groups: (view: GroupView) => Promise<ReadonlyMap<GroupName, GroupFigures>>
 }
 
-/** Asks everybody. Throws when no config server tells of the group. */
+/** Queries all servers. Throws if no config server returns the group. */
 export async function lookAt({ admin, groups }: Asked): Promise<Health> {
   const view = await admin.getGroup()
   const { state } = view
@@ -52,7 +52,7 @@ export async function lookAt({ admin, groups }: Asked): Promise<Health> {
     ...state.servers.map((server) => see(admin, 'replica', server)),
   ])
   const problems = [...configProblems(servers), ...memberProblems(state, servers)]
-  // What is wrong already is told without them.
+  // The other groups are checked only if this group has no problems.
   if (problems.length === 0) problems.push(...(await otherProblems(state.group, () => groups(view))))
   return { state, servers, problems }
 }
@@ -60,7 +60,7 @@ export async function lookAt({ admin, groups }: Asked): Promise<Health> {
 async function otherProblems(own: GroupName, ask: () => ReturnType<Asked['groups']>): Promise<string[]> {
   try {
     return [...(await ask())].flatMap(([group, { epoch, wanted, serving, hasPrimary }]) => {
-      // One that was never formed has nothing to lose.
+      // A group that has never formed has nothing to lose.
       if (group === own || epoch === 0) return []
       if (serving < wanted)
         return [`group ${group} has ${serving} of ${wanted} members that answer: coppice --group ${group} status`]

@@ -10,13 +10,13 @@ export interface Target {
   readonly id: NodeId
   readonly kind: Seen['kind']
   readonly address: string
-  /** What it is now; a hand-over or an election changes it. */
+  /** The server's current role, which a handover or an election can change. */
   readonly part: Part
 }
 
 const ORDER: readonly Part[] = ['config server', 'config leader', 'spare', 'backup', 'primary']
 
-/** All servers that answer, in their order. */
+/** Returns all responding servers in restart order. */
 export function targetsOf({ state, servers }: Pick<Health, 'state' | 'servers'>): Target[] {
   const targets = servers
     .filter(({ status }) => status !== undefined)
@@ -32,8 +32,8 @@ function partOf({ id, kind, status }: Seen, members: readonly NodeId[]): Part {
 }
 
 /**
- * Who takes over from the primary: a backup that need not be restarted any more, if there is one;
- * undefined: there is no backup.
+ * Chooses the next primary, preferring a backup that no longer needs a restart. Returns undefined if there is no
+ * backup.
  */
 export function successorOf(members: readonly NodeId[], remaining: ReadonlySet<NodeId>): NodeId | undefined {
   const backups = members.slice(1)

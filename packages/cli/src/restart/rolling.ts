@@ -1,6 +1,5 @@
-// A rolling restart: one server at a time, each only while the cluster is whole, and it must be
-// whole again before the next. The primary hands over first. Nothing of it is remembered: whatever
-// stops it, the cluster is left as after any restart of one process.
+// A rolling restart: one server at a time, and only while the cluster is healthy. The primary hands over first. The
+// restart keeps no state, so an interruption leaves the cluster as after the restart of any single process.
 import { randomBytes } from 'node:crypto'
 import type { NodeId } from '@coppice/protocol'
 import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
@@ -11,34 +10,33 @@ import type { Part, Target } from './order.js'
 import type { Restart } from './ways.js'
 
 const POLL_MS = 200
-/** After so long it is said what is waited for. */
+/** After this time, the command reports what it is waiting for. */
 const SILENT_MS = 10_000
-/** A healthy cluster may be between two leases, or in the middle of a change, ms. */
+/** The time to wait for a healthy cluster that is between two leases or in the middle of a change, in ms. */
 const SETTLE_MS = 5_000
 
 export interface RollingOptions extends Asked {
   readonly restart: Restart
-  /** For each step, until the cluster is whole again, ms. */
+  /** The time that each step may take until the cluster is healthy again, in ms. */
   readonly withinMs: number
   readonly onProgress: (line: string) => void
-  /** Aborted: another restart may have begun, so nothing more is done. */
+  /** Aborted when another restart may have begun. No further step is then started. */
   readonly signal?: AbortSignal
 }
-/** One thing that was done. */
+/** A completed step. */
 export interface DoneStep {
   readonly action: 'restart' | 'handover'
   readonly id: NodeId
   readonly part: Part
-  /** Until the cluster was whole again, ms. */
+  /** The time until the cluster was healthy again, in ms. */
   readonly tookMs: number
   /**
-   * The longest pause of writes that a change of epoch made, by the config leader's clock; 0: there
-   * was none.
+   * The longest write pause of an epoch change during the step, on the config leader's clock, or 0 if there was none.
    */
   readonly writePauseMs: number
 }
 
-/** The cluster as it is; refused when it is not whole. */
+/** Returns the cluster's health, and throws if the cluster is not healthy. */
 export async function wholeToBegin(asked: Asked): Promise<Health> {
   const health = await untilWhole(asked, SETTLE_MS, () => undefined)
   if (health.problems.length === 0) return health
@@ -49,8 +47,7 @@ export async function wholeToBegin(asked: Asked): Promise<Health> {
 }
 
 /**
- * Restarts these servers in their order. Throws at the first step after which the cluster does not
- * become whole.
+ * Restarts these servers in restart order. Throws at the first step after which the cluster does not become healthy.
  */
 export async function rollingRestart(ids: readonly NodeId[], options: RollingOptions): Promise<DoneStep[]> {
   const { onProgress } = options
@@ -75,7 +72,7 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
       throw stopped(error, ids, remaining)
     }
     const tookMs = Math.round(performance.now() - begun)
-    // What an epoch cost is written a moment after it, or never, if the config leader changed.
+    // An epoch's write pause is recorded a moment after it starts, or never if the config leader changes.
     if (health.state.history.some((each) => each.epoch > epoch && each.writePauseMs === null)) {
       await pause(POLL_MS)
       health = wholeOr(await untilWhole(options, SETTLE_MS, () => undefined), 'the cluster is not whole any more')
@@ -100,7 +97,7 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
   const health = await untilWhole(options, since + withinMs - performance.now(), ({ servers }) => {
     const { status, askedAt } = servers.find(({ kind, id }) => kind === target.kind && id === target.id)!
     if (status === undefined) return `${target.id} is not up: "coppice doctor" says why`
-    // A process that began before it was told to end runs for longer than since then.
+    // An uptime longer than the time since the restart request means that the old process is still running.
     return status.uptimeMs < askedAt - since ? undefined : `${target.id} has not ended`
   })
   return wholeOr(health, `${target.id} was restarted, but the cluster was not whole within ${withinMs / 1_000} s`)
@@ -120,8 +117,8 @@ function wholeOr(health: Health, words: string): Health {
 }
 
 /**
- * Looks until nothing is wrong, `problem` included, or the time is over; then what is wrong still
- * is in the answer.
+ * Polls until there are no problems, including that of `problem`, or until the timeout. The result lists the remaining
+ * problems.
  */
 async function untilWhole(
   asked: Asked & Partial<Pick<RollingOptions, 'onProgress'>>,
@@ -133,8 +130,7 @@ async function untilWhole(
   let tellAt = performance.now() + SILENT_MS
   for (;;) {
     const health = await lookAt(asked).catch((error: unknown) => {
-      // An election is under way, or a majority is down: as long as there is time that is no
-      // failure.
+      // An election is in progress, or the quorum is lost. This counts as a failure only after the deadline.
       if (performance.now() >= deadline) throw error
       return undefined
     })
@@ -157,7 +153,7 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** What happened, what is done, and how to go on. */
+/** Builds an error with the cause, the servers already restarted, and the command that continues the restart. */
 function stopped(error: unknown, ids: readonly NodeId[], remaining: ReadonlySet<NodeId>): CliError {
   const exitCode = error instanceof CliError ? error.exitCode : EXIT.error
   const done = ids.filter((id) => !remaining.has(id))

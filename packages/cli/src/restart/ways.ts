@@ -1,5 +1,5 @@
-// How one process is restarted: `coppice dev` starts its own again, and on other machines the
-// operator's command does it.
+// The ways to restart one server: `coppice dev` restarts its own children, and elsewhere the operator's command does
+// it.
 import { spawn } from 'node:child_process'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
@@ -8,12 +8,12 @@ import type { Settings } from '../base/settings.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
 import type { Target } from './order.js'
 
-/** Makes a server end in order and start again; whether it is back is for others to find out. */
+/** Makes a server shut down gracefully and start again. The caller checks whether it is back. */
 export type Restart = (target: Target, withinMs: number) => Promise<void>
 
 /**
- * SIGTERM to the process that `coppice dev` started. Throws when there is no such cluster, or
- * nobody who would start it again.
+ * Restarts a child of `coppice dev` by sending it SIGTERM. Throws if there is no such cluster, or if `coppice dev` is
+ * not running.
  */
 export function restartByDev(settings: Settings): Restart {
   const cluster = devCluster(settings)
@@ -48,10 +48,10 @@ function isNamedBy({ config }: Settings, { configServers }: ClusterFile): boolea
 
 const PLACEHOLDERS = /\{(id|host|port|address|kind)\}/g
 const NAMES_A_SERVER = /\{(id|host|address)\}/
-/** What may stand in a shell's command without quotes. */
+/** Values that are safe in a shell command without quotes. */
 const PLAIN = /^[\w.:-]+$/
 
-/** A command of the operator's, run by the shell once for each server. */
+/** Restarts each server by running the operator's command in a shell. */
 export function restartByCommand(template: string): Restart {
   if (!NAMES_A_SERVER.test(template))
     throw new CliError(EXIT.usage, '--exec: the command names no server: use {id}, {host} or {address} in it')
@@ -60,7 +60,7 @@ export function restartByCommand(template: string): Restart {
 
 export function commandFor(template: string, { id, kind, address }: Target): string {
   const at = address.lastIndexOf(':')
-  // Of an IPv6 address without its brackets, as ssh takes it.
+  // ssh expects an IPv6 address without brackets.
   const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1')
   const values: Readonly<Record<string, string>> = { id, kind, host, port: address.slice(at + 1), address }
   return template.replace(PLACEHOLDERS, (_, name: string) => {
@@ -72,7 +72,7 @@ export function commandFor(template: string, { id, kind, address }: Target): str
 
 function run(command: string, withinMs: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    // What it prints is for people, not data.
+    // The command's output is not data, so it goes to stderr.
     const child = spawn(command, { shell: true, stdio: ['ignore', 2, 2] })
     const timer = setTimeout(() => child.kill('SIGTERM'), withinMs)
     child.once('error', reject)

@@ -1,5 +1,5 @@
-// Asks servers how they admit others, and brings certificates to those that are open: by HTTP, for
-// they are asked before they are spoken with.
+// Queries the authentication mode of servers, and delivers certificates to unsecured ones. These requests use HTTP,
+// because they precede any protocol connection.
 import type { Trust } from '@coppice/runtime'
 import { ASK_MS, CliError, EXIT } from '@coppice/server/internal/base'
 import { doorSchema, type DoorAnswer } from '@coppice/server/internal/security'
@@ -7,35 +7,38 @@ import type { z } from 'zod'
 import { askHttp, type HttpAnswer } from '../base/ask-http.js'
 import type { Reach } from '../base/http-route.js'
 
-/** A busy server makes its key, too. */
+/** Long enough for a busy server to generate its key. */
 const CHANGE_MS = 30_000
 const FORBIDDEN = 403
 const NO_PAGE = 426
 
-/** `released`: a program that knows no certificates, so it is open; `silent`: it does not answer. */
+/**
+ * `released`: a version without support for certificates, which is therefore unsecured. `silent`: the server does not
+ * respond.
+ */
 export type DoorState = Pick<DoorAnswer, 'door' | 'ca'> | 'released' | 'silent'
 
-/** `trust`: of a cluster that may be closed, where plain questions are refused and logged. */
+/** Pass `trust` for a cluster that may be secured, because such a cluster rejects and logs requests without TLS. */
 export async function askDoor(address: string, trust?: Trust, reach?: Reach): Promise<DoorState> {
   const asked = { question: {}, withinMs: ASK_MS }
   const plainly = (): Promise<HttpAnswer> =>
     askHttp(address, '/door', { reach }, asked).catch(() => ({ status: 0, body: '' }))
   const { status, body } =
     trust === undefined ? await plainly() : await askHttp(address, '/door', { trust, reach }, asked).catch(plainly)
-  // Whoever comes without TLS is not heard.
+  // A secured server rejects requests without TLS.
   if (status === FORBIDDEN) return { door: 'closed', ca: [] }
   if (status === NO_PAGE) return 'released'
   return status === 200 ? doorSchema.parse(JSON.parse(body)) : 'silent'
 }
 
-/** Whom a server admits; null: it does not answer. */
+/** Returns a server's authentication mode, or null if it does not respond. */
 export async function doorAt(address: string, trust?: Trust, reach?: Reach): Promise<DoorAnswer['door'] | null> {
   const state = await askDoor(address, trust, reach)
   if (state === 'silent') return null
   return state === 'released' ? 'open' : state.door
 }
 
-/** Asks an open server. Throws a CliError with its words. */
+/** Sends a request to an unsecured server. On failure, throws a CliError with the server's message. */
 export async function askOpen<T extends z.ZodType>(
   address: string,
   path: '/request' | '/certificate',

@@ -1,5 +1,5 @@
-// What an operator is told about the certificates of a cluster: those that end soon, since nothing
-// could renew them, and how far the CA is replaced.
+// Findings about a cluster's certificates: those that expire soon because they were not renewed, and the progress of a
+// CA rotation.
 import type { ShownCertificate } from '@coppice/authority'
 import type { Finding } from '@coppice/lookout/words'
 import type { Trust } from '@coppice/runtime'
@@ -13,14 +13,14 @@ interface Seen extends Pick<ShownCertificate, 'endsMs' | 'cas'> {
 }
 
 const NAME = 'certificate'
-/** Servers renew themselves 10 days before the end. */
+/** Servers renew their certificates 10 days before they expire. */
 const SOON_MS = 7 * 86_400_000
 
 export async function certificateFindings(servers: readonly Server[], trust: Trust): Promise<Finding[]> {
   const { shownCertificate } = await import('@coppice/authority')
   const seen = await Promise.all(
     servers.map(async ({ id, address }) => {
-      // Who does not answer is named elsewhere.
+      // Servers that do not respond are reported elsewhere.
       const certificate = await shownCertificate(address, trust).catch(() => undefined)
       return certificate === undefined ? [] : [{ id, ...certificate }]
     }),
@@ -39,7 +39,7 @@ export function endingSoon(seen: readonly Seen[], nowMs: number): Finding[] {
     }))
 }
 
-/** Servers show two CAs between the two steps of a replacement, the old one first. */
+/** Between the two steps of a rotation, servers present two CAs, the old one first. */
 export function replacementOf(seen: readonly Seen[]): Finding[] {
   const between = seen.find(({ cas }) => cas.length > 1)
   if (between === undefined) return []

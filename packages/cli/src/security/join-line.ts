@@ -1,5 +1,5 @@
-// The line with which a machine joins: `coppice://…?ca=…#join-…`. It holds a secret, so it comes from
-// a file, the environment or stdin, never as an argument.
+// The line with which a host joins: `coppice://…?ca=…#join-…`. The line holds a secret, so it is read from a file, the
+// environment or stdin, and never from an argument.
 import { createInterface } from 'node:readline'
 import type { JoinLine } from '@coppice/authority'
 import { parseClusterUrl } from '@coppice/clerk'
@@ -13,7 +13,7 @@ import { readText } from '../base/text-file.js'
 
 const VARIABLE = 'COPPICE_JOIN'
 
-/** What programs need beside their token. */
+/** Returns the cluster URL that applications need in addition to their token. */
 export function urlOf(
   configServers: readonly string[],
   { rootFingerprints }: Pick<Credentials, 'rootFingerprints'>,
@@ -22,12 +22,12 @@ export function urlOf(
   return `coppice://${configServers.join()}${group === DEFAULT_GROUP ? '' : `/${group}`}?ca=${rootFingerprints.join()}`
 }
 
-/** A new line, with a secret of its own. */
+/** Creates a join line with a new secret. */
 export async function newJoinLine(admin: AdminClient, url: string, uses?: JoinUses): Promise<string> {
   return `${url}#${await joinSecret(admin, uses)}`
 }
 
-/** `file`: of --from. Throws a usage error that says what is missing, and never the line itself. */
+/** `file` is the value of --from. A usage error describes what is missing, and never quotes the line. */
 export async function joinLineFrom(file: string | undefined): Promise<JoinLine> {
   const fromEnv = process.env[VARIABLE]
   if (file !== undefined) return parsed(readText(file), file)

@@ -14,7 +14,7 @@ export interface OldCaClient {
   readonly group: string
   /** The name of its token, or else the fingerprint; null when it has no token. */
   readonly token: string | null
-  /** `unknown`: an older client or an HTTP client, which does not say which CAs it trusts. */
+  /** `unknown`: an older client or an HTTP client, which does not report the CAs that it trusts. */
   readonly trusts: 'old' | 'unknown'
   readonly connected: boolean
   readonly lastSeen: string

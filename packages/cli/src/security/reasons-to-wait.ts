@@ -1,10 +1,10 @@
-// Why a cluster is not closed yet: servers that could not follow, clients that would be refused.
+// The reasons not to secure a cluster yet: servers that are not ready, and clients that would be rejected.
 import type { AdminClient } from '@coppice/clerk'
 import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
 import type { DoorOf } from './secure-cluster.js'
 import { isOpen } from './secure-cluster.js'
 
-/** Servers whose programs are older than certificates. */
+/** Throws if a server runs a version without support for certificates. */
 export function refuseReleased(doors: readonly DoorOf[]): void {
   const released = doors.filter(({ door }) => door === 'released').map(({ id }) => id)
   if (released.length === 0) return
@@ -14,7 +14,7 @@ export function refuseReleased(doors: readonly DoorOf[]): void {
   )
 }
 
-/** Whoever would be locked out; with their number, or by name. */
+/** Throws if servers or clients would be locked out. The error names the servers and counts the clients. */
 export async function refuseLosses(admin: AdminClient, doors: readonly DoorOf[]): Promise<void> {
   const open = doors.filter(({ door }) => isOpen(door)).map(({ id }) => id)
   const silent = doors.filter(({ door }) => door === 'silent').map(({ id }) => id)

@@ -1,6 +1,6 @@
-// Turns a running open cluster into a closed one, from the machine of a config server, whose
-// directory keeps the CA. First every server gets a certificate and takes both plain and TLS; then
-// their doors close. Each step looks at what is there, so that it can be given again.
+// Secures a running cluster from the host of a config server, whose directory stores the CA. First every server gets a
+// certificate and accepts both plain and TLS connections; then the servers start to require TLS. Each step checks the
+// current state, so it can be repeated.
 import type { Authority } from '@coppice/authority'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
@@ -10,7 +10,7 @@ import { doorSchema, requestIn, requestSchema } from '@coppice/server/internal/s
 import { askDoor, askOpen } from './ask-door.js'
 import type { DoorState } from './ask-door.js'
 
-/** A server with its door. */
+/** A server and its authentication mode. */
 export interface DoorOf {
   readonly id: string
   readonly address: string
@@ -19,7 +19,7 @@ export interface DoorOf {
 }
 
 const POLL_MS = 100
-/** It takes TLS as soon as its answer has left. */
+/** The timeout for a server to switch to TLS, which it does as soon as it has sent its response. */
 const SWITCH_MS = 10_000
 
 export function doorsOf({ configServers, servers }: ConfigState): Promise<DoorOf[]> {
@@ -30,7 +30,7 @@ export function doorsOf({ configServers, servers }: ConfigState): Promise<DoorOf
   return Promise.all(all.map(async ({ id, address, role }) => ({ id, address, role, door: await askDoor(address) })))
 }
 
-/** Whether an open config server of these runs with this data directory. */
+/** Whether one of the unsecured config servers runs with this data directory. */
 export async function isDirectoryOfOne(dataDir: string, doors: readonly DoorOf[]): Promise<boolean> {
   const open = doors.filter(({ role, door }) => role === 'config' && isOpen(door))
   const requests = await Promise.all(open.map(({ address }) => requestOf(address)))
@@ -38,7 +38,7 @@ export async function isDirectoryOfOne(dataDir: string, doors: readonly DoorOf[]
   return here !== undefined && requests.includes(here)
 }
 
-/** Gives a certificate to each open server. */
+/** Issues a certificate to each unsecured server. */
 export async function certifyAll(
   authority: Authority,
   doors: readonly DoorOf[],
@@ -59,7 +59,7 @@ export async function certifyAll(
   }
 }
 
-/** Closes the door of each server that is not closed. */
+/** Makes each server that still accepts plain connections require TLS. */
 export async function closeAll(
   credentials: Credentials,
   doors: readonly DoorOf[],

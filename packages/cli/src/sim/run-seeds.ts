@@ -1,4 +1,4 @@
-// Many seeds on several threads: each takes every n-th seed and reports results as they come.
+// Runs many seeds on several threads. Each thread takes every n-th seed and reports each result when it is ready.
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import type { RunResult } from '@coppice/sim'
@@ -7,11 +7,11 @@ export interface SeedRange {
   readonly from: number
   readonly runs: number
   readonly untilMs: number | undefined
-  /** Threads; undefined: as many as the machine has cores, up to a bound. */
+  /** The number of threads. Default: one per CPU core, up to MAX_WORKERS. */
   readonly workers: number | undefined
 }
 
-/** What a worker gets. */
+/** The seeds that one worker runs. */
 export interface WorkerTask {
   readonly first: number
   readonly end: number

@@ -1,11 +1,11 @@
-// A transaction as a file (coppice txn): JSON, checked by zod; a mistake names its place.
+// The file format of `coppice txn`: JSON that zod validates. An error gives the location of the mistake.
 import { problemOfText } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { durationSchema } from '../base/settings.js'
 import { parseJsonText } from '../base/text-file.js'
 
-// Text with half a character would be written as other text.
+// A string with a lone surrogate would be stored as a different string.
 const words = z.string().refine((text) => problemOfText(text) === undefined, {
   error: ({ input }) => problemOfText(String(input)) ?? 'is no text',
 })
@@ -40,7 +40,7 @@ const script = z.strictObject({
   idempotencyKey: words.min(1).optional(),
   idempotencyTtl: durationSchema.optional(),
   if: z.array(condition).default([]),
-  // A list is called by nobody, so no `await` takes the script for a promise.
+  // `then` is an array and not a function, so `await` does not mistake the script for a promise.
   // oxlint-disable-next-line unicorn/no-thenable
   then: z.array(step).default([]),
   else: z.array(step).default([]),
@@ -49,7 +49,7 @@ const script = z.strictObject({
 export type TxnScript = z.output<typeof script>
 export type TxnStep = z.output<typeof step>
 
-/** Throws a usage error that names what is wrong. `name`: of the file, for the error. */
+/** Throws a usage error that describes the problem. `name` identifies the file in that error. */
 export function parseTxnScript(source: string, name: string): TxnScript {
   const parsed = script.safeParse(parseJsonText(source, name))
   if (!parsed.success) throw new CliError(EXIT.usage, `${name}: ${z.prettifyError(parsed.error)}`)

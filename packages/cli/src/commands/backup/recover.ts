@@ -31,13 +31,13 @@ export function addRecover(program: Command): void {
     .command('recover')
     .description('rebuild the cluster on this host after most hosts were lost')
     .argument('[config-dir]', 'for servers that were started one by one: the data directory of a config server')
-    .argument('[replica-dir]', 'and that of a replica')
+    .argument('[replica-dir]', 'the data directory of a replica')
     .option('--dry-run', 'print the plan and change nothing')
     .option('--yes', 'do not ask for confirmation')
     .option('--allow-data-loss', 'go ahead although this host is known to lack acknowledged writes')
     .option('--force', 'go ahead although enough config servers answer to form a quorum')
     .option('--no-start', 'do not run the servers afterwards')
-    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',
       `

@@ -1,4 +1,4 @@
-// coppice restore: the data of the first replica of a new cluster, from a backup.
+// coppice restore: restores a backup file into the first replica of a new cluster.
 import { existsSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isName } from '@coppice/protocol'
@@ -21,11 +21,11 @@ interface RestoreFlags {
 export function addRestore(program: Command): void {
   program
     .command('restore')
-    .description('begin a new cluster with a backup')
+    .description('restore a backup file into the first replica of a new cluster')
     .argument('<file>', 'a file of "coppice backup": a path or s3://BUCKET/KEY; - reads stdin')
     .argument('[directory]', `data directory of the new cluster's first replica (default: DATA/${FIRST_REPLICA})`)
-    .option('--id <id>', 'name of that replica (default: the last part of the directory)', idOption)
-    .option('--above <index>', 'the highest index that anybody may remember, if it is above 2^44', countOption(0))
+    .option('--id <id>', 'id of that replica (default: the last component of the directory)', idOption)
+    .option('--above <index>', 'the highest index that any client may have seen, if it is above 2^44', countOption(0))
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .addHelpText(
@@ -61,7 +61,7 @@ Examples:
     })
 }
 
-/** What runs here has data of its own. */
+/** Throws if the directory already belongs to a dev cluster or a host. */
 function refuseSecondCluster(directory: string): void {
   const file = [CLUSTER_FILE, MACHINE_FILE].find((name) => existsSync(join(directory, name)))
   if (file === undefined) return

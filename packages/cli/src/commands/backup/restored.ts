@@ -1,5 +1,6 @@
-// coppice reset-cluster-id: data that was brought back from a backup becomes a cluster of its own. Indexes, epochs and ids of clients that
-// were used after the backup will be used again, so nobody who knew the newer data may take the two for one.
+// coppice reset-cluster-id: gives restored copies of data directories a new cluster id. Indexes, epochs and client ids
+// that were used after the backup will be reused, so a peer that knew the newer data must not mistake the two clusters
+// for one.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoredCluster } from '@coppice/runtime/server'
@@ -19,13 +20,14 @@ export function addRestored(program: Command): void {
 function define(subcommand: Command): void {
   subcommand
     .description('give restored copies of all data directories a new cluster id, before their servers start')
-    .argument('<directory...>', 'of config servers and replicas, or that of a dev cluster for all in it')
-    .requiredOption('--as <name>', 'of the new cluster, the same for all its directories; never used before', idOption)
+    .argument('<directory...>', 'data directories of config servers and replicas, or the directory of a dev cluster')
+    .requiredOption('--as <name>', 'the new cluster id: the same for all directories, and never used before', idOption)
     .addHelpText(
       'after',
       `
-What was written after the backup is gone. Clients that knew it are refused (WRONG_CLUSTER) and must be started again; so are servers
-with newer data. The command can be repeated. Its former name, "restored", is deprecated.
+Writes made after the copies were taken are lost. Clients of the old cluster are rejected (WRONG_CLUSTER) and must be
+restarted; servers with newer data are rejected too. The command can be repeated. Its former name, "restored", is
+deprecated.
 
 Examples:
   coppice reset-cluster-id --as after-the-fire /var/lib/coppice/c1 /var/lib/coppice/r1
@@ -45,20 +47,20 @@ function serversIn(directory: string): string[] {
   const dev = readClusterFile(directory)
   if (dev === undefined) return [directory]
   const all = [...dev.configServers, ...dev.replicas].map(({ id }) => join(directory, id))
-  // A replica that never ran has none.
+  // A replica that never ran has no directory.
   return all.filter((each) => existsSync(each))
 }
 
-/** Nothing is changed unless all can be. */
+/** Opens and checks all directories before it changes any. */
 async function renameAll(directories: readonly string[], to: string): Promise<void> {
   const stores: StoredCluster[] = []
   try {
     for (const directory of directories) stores.push(await openStore(directory))
-    // Some may have been renamed before, by a command that was interrupted.
+    // An interrupted earlier run may have renamed some of them already.
     const old = new Set(stores.map(({ clusterId }) => clusterId).filter((id) => id !== '' && id !== to))
     if (old.size > 1)
       throw new CliError(EXIT.conditionNotMet, `these are directories of several clusters: ${[...old].join(', ')}`)
-    // A store that knows no cluster yet is told by its config servers.
+    // A store without a cluster id will receive it from its config servers.
     for (const store of stores) if (store.clusterId !== '') await store.rename(to)
   } finally {
     for (const store of stores) await store.close()

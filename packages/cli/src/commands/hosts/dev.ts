@@ -1,5 +1,4 @@
-// coppice dev: a whole cluster on this machine as separate processes, in the foreground until
-// Ctrl-C.
+// coppice dev: runs a whole cluster on this host as separate processes, in the foreground until Ctrl-C.
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { EpochSummary } from '@coppice/protocol'
@@ -39,28 +38,29 @@ interface DevFlags {
 export function addDev(program: Command): void {
   program
     .command('dev')
-    .description('run a whole cluster on this machine, as separate processes, until Ctrl-C')
+    .description('run a whole cluster on this host, as separate processes, until Ctrl-C')
     .option('--config-servers <n>', `config servers: 1, 3 or 5 (default ${DEFAULTS.configServers})`, countOption(1))
     .option('--replicas <n>', `members of the group (default ${DEFAULTS.replicas})`, countOption(1))
-    .option('--spares <n>', `further replicas that stand by (default ${DEFAULTS.spares})`, countOption(0))
+    .option('--spares <n>', `spare replicas (default ${DEFAULTS.spares})`, countOption(0))
     .option(
       '--port <n>',
       `config servers listen from port + 1, replicas from port + 11; 0: free ports (default ${DEFAULTS.port})`,
       countOption(0),
     )
-    .option('--zones <name,…>', 'zones of the replicas, one after the other', zonesOption)
-    .option('--restart-after <duration>', 'start a process that died again after this time', durationOption, 2_000)
-    .option('--allow-origin <url,…>', 'web pages that may speak with the servers: http://localhost:8080')
-    .option('--machine <file>', 'host the machine that this module defines, in place of the key-value store')
-    .option('--machines <dir>', 'where the machines of further groups are (default: here)')
-    .option('--demo', 'run the bank demo beside it')
-    .option('--restore <file>', 'begin a new cluster with a backup; - reads stdin')
+    .option('--zones <name,…>', 'zones, assigned to the replicas round-robin', zonesOption)
+    .option('--restart-after <duration>', 'delay before a process that died is restarted', durationOption, 2_000)
+    .option('--allow-origin <url,…>', 'origins of web pages that may connect to the servers: http://localhost:8080')
+    .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
+    .option('--machines <dir>', 'directory with the state machines of additional groups (default: the current one)')
+    .option('--demo', 'also run the bank demo')
+    .option('--restore <file>', 'start a new cluster from a backup file; - reads stdin')
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .addHelpText(
       'after',
       `
-A second start on the same --data continues the same cluster, on the same ports. Logs are in DATA/logs. "coppice group create" begins
-further groups; it takes the files of machines from the directory where this command was started, or from --machines.
+Starting again with the same --data resumes the same cluster on the same ports. Logs are in DATA/logs. "coppice group
+create" adds groups; their state machine modules are loaded from the directory in which this command was started, or
+from --machines.
 
 Examples:
   coppice dev
@@ -77,7 +77,7 @@ async function runDev(command: Command): Promise<void> {
   const settings = settingsFor(command)
   const flags = command.opts<DevFlags>()
   const dataDir = resolve(settings.data)
-  // Its servers find it in their environment.
+  // The servers inherit these settings through the environment.
   if (settings.machine !== undefined) process.env['COPPICE_MACHINE'] = resolve(settings.machine)
   process.env['COPPICE_MACHINES'] = resolve(settings.machines ?? '.')
   const { lockDataDir } = await import('@coppice/runtime/lock')
@@ -120,7 +120,7 @@ async function runDev(command: Command): Promise<void> {
   if (!ending.begun) {
     void watchEpochs(addresses, settings.group, watcher.signal, (first) => {
       announce(settings.output === 'json', layout, dataDir, settings.dataGiven ? settings.data : undefined, first)
-      // Only told for people: a cluster that cannot tell it goes on.
+      // The list of groups is informational, so a failure to fetch it is ignored.
       void noteGroups({ ...settings, config: addresses }).catch(() => undefined)
       if (flags.demo === true) demo = startDemo(addresses)
     })
@@ -141,7 +141,7 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
       EXIT.usage,
       `the cluster in ${dataDir} cannot be changed by flags: ${conflict}; use another --data`,
     )
-  // Children of a dev that was killed stop by themselves; their ports are free a moment later.
+  // The children of a killed `coppice dev` exit automatically, and their ports are free a moment later.
   const deadline = performance.now() + LEFTOVER_WAIT_MS
   while ([...existing.configServers, ...existing.replicas].some(isRunning) && performance.now() < deadline)
     await sleep(100)
@@ -154,7 +154,7 @@ function definedOf({ configServers, replicas, spares, port, zones }: DevFlags): 
   )
 }
 
-/** Calls `onFirst` once the group runs with all its members, and tells of every epoch after it. */
+/** Calls `onFirst` once the group runs with all its members, and prints every later epoch. */
 async function watchEpochs(
   addresses: readonly string[],
   group: string,
@@ -173,7 +173,7 @@ async function watchEpochs(
     const { state } = view ?? {}
     if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
       const news = state.history.filter((each) => each.epoch > epoch).sort((x, y) => x.epoch - y.epoch)
-      // What it cost is known a moment later.
+      // The write pause of an epoch is recorded a moment after it starts.
       waited = epoch >= 0 && news.at(-1)?.writePauseMs === null && !waited
       if (!waited) {
         if (epoch < 0) onFirst(news.at(-1))
@@ -189,7 +189,7 @@ async function watchEpochs(
   }
 }
 
-/** Those that were created while it ran before. */
+/** Prints the groups that were created in earlier runs. */
 async function noteGroups(settings: Settings): Promise<void> {
   const groups = await groupsNow(settings, FORM_TIMEOUT_MS)
   if (groups.size > 1) note(`groups: ${[...groups.keys()].join(', ')}`)
@@ -220,7 +220,7 @@ function announce(
     note(`epoch ${first.epoch}: primary ${first.members[0]}, members ${first.members.join(', ')}`)
   print(paint('green', `ready: coppice://${config.join(',')}`))
   print(`look:  ${page}`)
-  // A machine of one's own has calls of its own.
+  // The `kv` commands do not apply to a custom state machine.
   if (process.env['COPPICE_MACHINE'] !== undefined) return
   print(`try:   npx coppice${flag} kv put hello world && npx coppice${flag} kv get hello && npx coppice${flag} status`)
 }

@@ -1,4 +1,4 @@
-// coppice init: the first machine of a new, closed cluster.
+// coppice init: sets up the first host of a new, secured cluster.
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
@@ -27,26 +27,27 @@ interface InitFlags extends MachineFlags {
 
 export function addInit(program: Command): void {
   addMachineOptions(program.command('init'))
-    .description('set up the first machine of a new cluster, and run its servers')
+    .description('set up the first host of a new cluster, and run its servers')
     .requiredOption(
       '--listen <host>',
-      'where others reach this machine; HOST:PORT for other ports than 7101 and 7111',
+      'the address at which others reach this host; use HOST:PORT for ports other than 7101 and 7111',
       placeOption,
     )
-    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .option(
       '--restore <file>',
       'start from a backup file: a path, s3://BUCKET/KEY, a directory of scheduled backups, or - for stdin; may be repeated',
       (path: string, before: string[] = []) => [...before, path],
     )
     .option('--identity <file>', 'the private key of an encrypted backup file')
-    .option('--above <index>', 'with --restore: the highest index that anybody may remember', countOption(0))
+    .option('--above <index>', 'with --restore: the highest index that any client may have seen', countOption(0))
     .option('--force', 'with --restore: go ahead although the old cluster still answers')
     .addHelpText(
       'after',
       `
-It makes the cluster's own certificate authority, and prints what the others need: the line for "coppice join" on the other machines, good
-for 24 hours and 8 of them, and the URL, a token for administrators and a token for applications. Later the machine is started with "coppice run".
+The command creates the cluster's certificate authority. It prints the line that other hosts need for "coppice join"
+(valid for 24 hours and 8 hosts), the cluster's URL, a token for administrators and a token for applications.
+Afterwards, start the host with "coppice run".
 
 Examples:
   coppice init --listen 10.0.0.1
@@ -107,7 +108,7 @@ async function linesFor(
 ): Promise<{ join: string; url: string; token?: string; appToken?: string }> {
   try {
     const join = await newJoinLine(admin, url)
-    // What was restored may have one.
+    // A restored cluster may already have tokens.
     const token = await firstToken(admin)
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {

@@ -1,4 +1,4 @@
-// coppice invite: another line for machines that join, when that of `init` is over.
+// coppice invite: prints a new join line, for use after the one from `init` has expired.
 import { resolve } from 'node:path'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
@@ -17,9 +17,9 @@ interface InviteFlags {
 export function addInvite(program: Command): void {
   program
     .command('invite')
-    .description('print a new line for "coppice join", on a machine of the cluster')
-    .option('--machines <n>', 'how many may join with it (default: 8)', countOption(1))
-    .option('--expires <duration>', 'for how long it is good (default: 24h)', durationOption)
+    .description('print a new line for "coppice join"; run it on a host of the cluster')
+    .option('--machines <n>', 'the number of hosts that may join with it (default: 8)', countOption(1))
+    .option('--expires <duration>', 'how long the line is valid (default: 24h)', durationOption)
     .addHelpText('after', '\nExample:\n  coppice invite --machines 1 --data /var/lib/coppice')
     .action(async (flags: InviteFlags, command: Command) => {
       // Here --machines is a number of hosts, and not the setting that names a directory of state machines.

@@ -1,4 +1,4 @@
-// coppice join: makes this machine a part of a cluster, and runs what it is there.
+// coppice join: adds this host to a cluster and runs its servers.
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -23,15 +23,16 @@ interface JoinFlags extends MachineFlags {
 
 export function addJoin(program: Command): void {
   addMachineOptions(program.command('join'))
-    .description('make this machine a part of a cluster, and run its servers')
-    .option('--from <file>', 'where the line of "coppice init" or "invite" stands (default: COPPICE_JOIN, else stdin)')
-    .option('--listen <host>', 'where others reach this machine (default: as it speaks to them)', placeOption)
-    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .description('add this host to a cluster, and run its servers')
+    .option('--from <file>', 'file with the line that "coppice init" or "invite" printed (default: COPPICE_JOIN, else stdin)')
+    .option('--listen <host>', 'the address at which others reach this host (default: the one from which it connects to them)', placeOption)
+    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',
       `
-The machine checks that the cluster has the certificate which the line names, before it says the secret in it. Its private keys never
-leave it. It runs a replica, and a config server while the cluster has fewer than three. Later it is started with "coppice run".
+The host verifies the cluster's certificate against the CA in the line before it sends the line's secret. Its private
+keys never leave it. It runs a replica, and also a config server if the cluster has fewer than three. Afterwards, start
+the host with "coppice run".
 
 Examples:
   coppice join                                       and paste the line

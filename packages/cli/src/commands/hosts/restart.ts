@@ -1,4 +1,4 @@
-// coppice restart: restarts the processes of a cluster one after the other, while clients go on.
+// coppice restart: restarts the servers of a cluster one at a time, while the cluster keeps serving.
 import type { GroupView } from '@coppice/clerk'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
@@ -26,22 +26,24 @@ interface RestartFlags {
 export function addRestart(program: Command): void {
   program
     .command('restart [ids...]')
-    .description('restart all servers, or these, one after the other, while clients go on')
+    .description('restart all servers, or the given ones, one at a time while the cluster keeps serving')
     .option(
       '--exec <command>',
-      'restarts one server; {id}, {host}, {port}, {address}, {kind} stand for its own (default: "coppice dev" restarts it)',
+      'shell command that restarts one server, with the placeholders {id}, {host}, {port}, {address} and {kind} (default: "coppice dev" restarts it)',
     )
-    .option('--within <duration>', 'for each step, until the cluster is whole again', durationOption, DEFAULT_WITHIN_MS)
+    .option('--within <duration>', 'time that each step may take until the cluster is healthy again', durationOption, DEFAULT_WITHIN_MS)
     .option('--dry-run', 'only print the plan')
     .addHelpText(
       'after',
       `
-Config servers first, their leader last; then spares and backups; the primary hands over and is restarted last. Each step begins only while
-the cluster is whole: all config servers and members answer, one leads, the group has all its members in one epoch, each with a lease, and
-every other group has all of its members.
-Otherwise nothing is restarted (exit code 4), or no further server (exit code 1): what is wrong and how to go on is said. A spare that does
-not answer is left out. A second restart of the group meanwhile is refused (exit code 4). The command must end its server by SIGTERM, as systemd does, and start it again; a member then leaves its group
-before it ends, and comes back with what it missed.
+Config servers restart first, with their leader last. Spares and backups follow. The primary hands over and restarts
+last. A step starts only while the cluster is healthy: all config servers and members respond, there is a config leader,
+the group has all its members in one epoch, each with a lease, and every other group has all its members. Otherwise the
+command restarts nothing (exit code 4) or no further server (exit code 1), and prints the problem and how to continue. A
+spare that does not respond is skipped. A concurrent restart of the same group is rejected (exit code 4).
+
+The --exec command must stop its server with SIGTERM, as systemd does, and start it again. A member then leaves its
+group before it exits, and catches up when it returns.
 
 Examples:
   coppice restart --dry-run
@@ -53,7 +55,7 @@ Examples:
       const settings = settingsFor(command)
       const { exec, dryRun, within } = command.opts<RestartFlags>()
       const isJson = settings.output === 'json'
-      // How is known before the cluster is asked anything; a plan needs no way to carry it out.
+      // The restart method is validated before the cluster is contacted. A dry run needs none.
       const restart: Restart | undefined =
         exec !== undefined ? restartByCommand(exec) : dryRun === true ? undefined : restartByDev(settings)
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
@@ -79,7 +81,7 @@ Examples:
     })
 }
 
-/** Those named, or all, in their order. */
+/** Returns the named servers, or all servers, in restart order. */
 function chosenOf(health: Health, ids: readonly string[]): Target[] {
   const targets = targetsOf(health)
   for (const id of ids)
@@ -94,7 +96,7 @@ function chosenOf(health: Health, ids: readonly string[]): Target[] {
   return ids.length === 0 ? targets : targets.filter(({ id }) => ids.includes(id))
 }
 
-/** What the operator should know beforehand. */
+/** Warnings that the operator should see before the restart. */
 function remarks({ state, servers }: Health, chosen: readonly Target[]): string[] {
   const lines = servers
     .filter(({ status }) => status === undefined)

@@ -1,4 +1,4 @@
-// coppice run: what this machine is in its cluster, at every start after the first.
+// coppice run: starts the servers of a host that `init` or `join` has set up.
 import { resolve } from 'node:path'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runMachine, withDirectory, writeMachine, type MachineServer } from '@coppice/server/internal/host'
@@ -14,14 +14,14 @@ import type { Place } from '../../host/place.js'
 
 export function addRun(program: Command): void {
   addMachineOptions(program.command('run'))
-    .description('run the servers of this machine, as "init" or "join" set it up')
-    .option('--listen <host>', 'when this machine has got another address', placeOption)
-    .option('--peers <id=host:port,…>', 'the config servers, when they have all got other addresses', namedAddresses)
-    .option('--log-level <level>', 'of the servers (default: info, on a terminal warn)', logLevelOption)
+    .description('run the servers of this host, as set up by "init" or "join"')
+    .option('--listen <host>', 'the new address of this host, if it has changed', placeOption)
+    .option('--peers <id=host:port,…>', 'the new addresses of the config servers, if all of them have changed', namedAddresses)
+    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',
       `
-One line for every machine of a cluster, in its unit file: what the machine runs stands in DATA/machine.json.
+Use the same command in the unit file of every host. DATA/machine.json records which servers the host runs.
 
 Examples:
   coppice run --data /var/lib/coppice

@@ -46,8 +46,8 @@ interface ServerFlags {
 }
 
 /**
- * How long a replica that is told to end waits for its group to go on without it; a part of the
- * deadline for ending in order.
+ * How long a replica waits after SIGTERM for its group to continue without it. This is part of the deadline for a
+ * graceful shutdown.
  */
 const LEAVE_MS = 5_000
 
@@ -55,13 +55,13 @@ export function addServer(program: Command): void {
   const server = program.command('server').description('run one server in this process')
   const common = (command: Command): Command =>
     command
-      .requiredOption('--id <id>', 'name of this server, unique in the cluster', idOption)
-      .requiredOption('--listen <host:port>', 'where it listens', addressOption)
-      .option('--advertise <host:port>', 'where others reach it (default: where it listens)', addressOption)
-      .option('--ca <file>', 'trusted CAs, where certificates come from elsewhere; with --cert and --key')
-      .option('--cert <file>', 'certificate of this server for the name coppice://CLUSTER/ROLE/ID, and those above it')
-      .option('--key <file>', 'its private key')
-      .option('--allow-origin <url,…>', 'web pages that may speak with this server: https://HOST')
+      .requiredOption('--id <id>', 'id of this server, unique in the cluster', idOption)
+      .requiredOption('--listen <host:port>', 'the address to listen on', addressOption)
+      .option('--advertise <host:port>', 'the address at which others reach this server (default: that of --listen)', addressOption)
+      .option('--ca <file>', 'trusted CAs, if you supply your own certificates; needs --cert and --key')
+      .option('--cert <file>', 'certificate chain of this server, for the name coppice://CLUSTER/ROLE/ID')
+      .option('--key <file>', 'the private key of that certificate')
+      .option('--allow-origin <url,…>', 'origins of web pages that may connect to this server: https://HOST')
       .option('--log-level <level>', LOG_LEVELS.join(', '), logLevelOption, 'info')
 
   common(server.command('configsvc'))
@@ -69,11 +69,11 @@ export function addServer(program: Command): void {
     .option('--peers <id=host:port,…>', 'all config servers of a new cluster, this one included', namedAddresses)
     .option(
       '--join <host:port,…>',
-      'config servers of a running cluster, which this one is to be added to',
+      'config servers of the running cluster that this server will be added to',
       someAddresses,
     )
     .option('--restored-from <cluster>', 'the cluster id that "coppice restore" printed; metrics then keep their label')
-    .option('--wanted <n>', 'members that a group shall have', countOption(1), 3)
+    .option('--wanted <n>', 'target number of members of a group', countOption(1), 3)
     .option(
       '--affinity <mode>',
       `${AFFINITY_MODES.join(' or ')}: whether primaries follow their writers`,
@@ -82,10 +82,11 @@ export function addServer(program: Command): void {
     .addHelpText(
       'after',
       `
-Give every config server of a new cluster the same --peers; one that joins a running cluster gets --join instead, and has no vote until
-"coppice configsvc add" or "replace" names it. Both are read at the first start only: later the config servers are those that the data
-directory knows. The directory of --data belongs to this server alone. --wanted and --affinity are for groups that are formed while this
-server leads; of a group that runs, "coppice affinity" changes the latter.
+Give every config server of a new cluster the same --peers. A server for a running cluster gets --join instead, and has
+no vote until "coppice configsvc add" or "replace" names it. Both options are read only at the first start; afterwards
+the list of config servers comes from the data directory. Each server needs its own --data directory. --wanted and
+--affinity apply to groups that form while this server is the leader; "coppice affinity" changes the affinity of a
+running group.
 
 Example:
   coppice server configsvc --id c1 --listen 10.0.0.1:7101 --peers c1=10.0.0.1:7101,c2=10.0.0.2:7101,c3=10.0.0.3:7101 --data /var/lib/coppice/c1
@@ -112,11 +113,11 @@ Example:
     .description('run a replica that hosts the key-value store')
     .option(
       '--clock-error <duration>',
-      "how wrong this machine's clock can be at the most: lets clients ask for the time",
+      "maximum error of this host's clock; lets clients ask for the time",
     )
     .option('--mergeables <file>', 'module with your own types and rules for mergeable values')
-    .option('--machine <file>', 'host the machine that this module defines, in place of the key-value store')
-    .option('--machines <dir>', 'take the machines of further groups from here (see "coppice group create")')
+    .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
+    .option('--machines <dir>', 'directory with the state machines of additional groups (see "coppice group create")')
     .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
     .option('--no-adopt-groups', 'do not start hosting the additional groups that the other replicas host')
     .option('--backup-to <dir>', 'write backups of the cluster into DIR/ID; DIR may be s3://BUCKET/PREFIX')
@@ -125,15 +126,15 @@ Example:
       "encrypt them for these public keys, and include the key of the cluster's CA",
     )
     .option('--backup-plaintext-ca-key', 'include the key of the CA although they are not encrypted')
-    .option('--backup-every <duration>', 'how often (default 1h)')
-    .option('--backup-keep <n>', `how many of the newest stay (default ${BACKUP_KEEP})`)
-    .option('--history <size>', 'memory for what keys were before; 0: none (default: 128MiB)')
+    .option('--backup-every <duration>', 'interval between backups (default 1h)')
+    .option('--backup-keep <n>', `the number of backup files to keep (default ${BACKUP_KEEP})`)
+    .option('--history <size>', 'memory for past versions of keys; 0 disables the history (default: 128MiB)')
     .addHelpText(
       'after',
       `
---config names the config servers as HOST:PORT,… or ID=HOST:PORT,…; one that answers is enough, and later the data directory knows them,
-also those that took the place of others. The directory of --data belongs to this replica alone. With --zone (a data centre, a rack) clients
-of that zone read here.
+--config lists the config servers as HOST:PORT,… or ID=HOST:PORT,…. One that responds is enough; afterwards the replica
+keeps the list in its data directory, including replacements. Each replica needs its own --data directory. With --zone
+(a data centre or rack), clients in that zone read from this replica.
 
 Example:
   coppice server replica --id r1 --listen 0.0.0.0:7111 --advertise 10.0.0.4:7111 --config 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101 --data /var/lib/coppice/r1`,
@@ -205,7 +206,7 @@ async function runServer(
   start: Start,
 ): Promise<void> {
   const flags = command.opts<ServerFlags>()
-  // Before config servers are waited for.
+  // Validate the address before the server waits for the config servers.
   const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
   if (problem !== undefined) throw new CliError(EXIT.usage, `--${problem}`)
   const { createLogger, onShutdownSignals, tuneCollector } = await import('@coppice/runtime/server')
@@ -213,13 +214,14 @@ async function runServer(
   const group = role === 'replica' ? { group: settings.group } : {}
   const logger = createLogger({ id: flags.id, role, level: flags.logLevel, ...group })
   const running = await start(settings, flags, logger).catch((error: unknown) => {
-    // What is wrong with the options, by the name of the option.
+    // The message of a RangeError starts with the name of the invalid option.
     if (error instanceof RangeError) throw new CliError(EXIT.usage, `--${error.message}`)
     throw error
   })
   removeCrashReason(settings.data)
   onShutdownSignals(async (signal) => {
-    // SIGTERM ends this server; Ctrl-C, and the end of a dev cluster, end all of them.
+    // SIGTERM stops only this server, so it leaves its group first. Ctrl-C and the shutdown of a dev cluster stop all
+    // servers.
     if (signal === 'SIGTERM') await running.leave?.(LEAVE_MS)
     await running.stop()
   })
@@ -227,7 +229,7 @@ async function runServer(
   else print(`${flags.id} listens on ${running.address}`)
   attachToParent(() => {
     void running.stop().then(() => process.exit(EXIT.ok))
-    // A parent that is gone waits for nobody; neither does the port.
+    // The parent is gone and the port must be freed, so do not wait for a shutdown that hangs.
     setTimeout(() => process.exit(EXIT.error), 5_000).unref()
   })
   const { exitCode, reason } = await running.stopped

@@ -1,4 +1,4 @@
-// coppice doctor: what is wrong with a cluster, why, and the next command.
+// coppice doctor: prints the problems of a cluster, their causes, and the next command to run.
 import { findingsOf, type Finding } from '@coppice/lookout/words'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'

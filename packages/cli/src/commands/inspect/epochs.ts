@@ -1,4 +1,4 @@
-// coppice epochs: the configurations of the group, newest last, with what each change cost.
+// coppice epochs: lists the configurations of the group, newest last, with the cost of each change.
 import type { CatchUp, EpochSummary } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
@@ -9,17 +9,19 @@ const DEFAULT_TIMEOUT_MS = 10_000
 export function addEpochs(program: Command): void {
   program
     .command('epochs')
-    .description('each epoch: members, primary, cause, start, how each member caught up, write and read pause')
+    .description('list the epochs with their members, cause, start index, catch-up, and write and read pauses')
     .addHelpText(
       'after',
       `
-caught up    none: it had all; delta: entries of the log; full: a snapshot and the log behind it. With what was shipped and how long that
-             took; "ahead" is the part that was shipped before anything stopped
-cause        bootstrap, failover, restore (members come back), operator, leave (a member goes down), affinity (the primary follows its writers)
-write pause  from when the epoch before could commit nothing more (in a failover: since its member was last heard) until the new
-             primary admits writes
-read pause   the part of it in which no member held a lease: from the last one that gave up its own until the first new grant
-Times are by the config leader's clock. "?" is not known yet, or never, because the leader or the epoch ended before.
+caught up    none: the member had everything; delta: log entries; full: a snapshot and the log after it. The size and
+             duration of the transfer follow; "ahead" is the part that was transferred before writes paused
+cause        bootstrap, failover, restore (members return), operator, leave (a member shuts down), affinity (the
+             primary follows its writers)
+write pause  from when the previous epoch could no longer commit (in a failover: from the failed member's last
+             message) until the new primary admits writes
+read pause   the part of the write pause in which no member held a lease: from the last release to the first new grant
+Times are on the config leader's clock. "?" means not known yet, or never measured because the leader or the epoch
+changed first.
 
 Example:
   coppice epochs -o json | jq ".epochs[-1]"`,

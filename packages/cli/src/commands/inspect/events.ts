@@ -1,4 +1,4 @@
-// coppice events: what happened at all servers, in one order.
+// coppice events: prints the events of all servers in time order.
 import { CliError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { httpWayTo } from '../../base/ask-http.js'
@@ -16,14 +16,14 @@ const DEFAULT_NEWEST = 100
 export function addEvents(program: Command): void {
   program
     .command('events')
-    .description('what happened at all servers, in order and in words')
-    .option('-f, --follow', 'go on with what happens, until Ctrl-C')
-    .option('-n, --newest <count>', 'so many of those that happened already', countOption(0), DEFAULT_NEWEST)
+    .description('show the events of all servers in time order')
+    .option('-f, --follow', 'keep printing new events until Ctrl-C')
+    .option('-n, --newest <count>', 'the number of past events to show', countOption(0), DEFAULT_NEWEST)
     .addHelpText(
       'after',
       `
-Each server keeps its newest 1,000 events until it restarts; its log has all of them. Times are by the clock of this machine: what the
-clocks of the servers are off is taken out. With -o json each event is a line.
+Each server keeps its newest 1,000 events until it restarts; its log has all of them. Times are converted to this host's
+clock, which removes the clock skew of the servers. With -o json, each event is one line.
 
 Examples:
   coppice events -n 20
@@ -50,7 +50,7 @@ Examples:
     })
 }
 
-/** Without a config server: those that this machine knows. */
+/** Lists the servers. If no config server responds, the list has only those that this host knows. */
 async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
   const view = await withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup()).catch((error: unknown) => {
     if (exitCodeOf(error) === EXIT.auth) throw error
@@ -72,7 +72,7 @@ function line({ atMs, server, words, name }: SeenEvent): string {
   return `${paint('dim', localTime(atMs))}  ${name === 'error' ? paint('red', text) : text}`
 }
 
-/** As a clock on the wall here shows it, so that lines can be sorted. */
+/** Formats the local time in a form that sorts correctly. */
 function localTime(ms: number): string {
   const at = new Date(ms)
   return new Date(ms - at.getTimezoneOffset() * 60_000).toISOString().slice(0, -1).replace('T', ' ')

@@ -1,4 +1,4 @@
-// coppice status: every process of the cluster with what it says about itself.
+// coppice status: prints the status that each server of the cluster reports.
 import type { AdminClient } from '@coppice/clerk'
 import { availabilityOf, problemsOf, wordsOfFinding } from '@coppice/lookout/words'
 import {
@@ -31,11 +31,11 @@ const DEFAULT_TIMEOUT_MS = 5_000
 const WATCH_MS = 1_000
 const NO_GROUPS: ReadonlyMap<string, GroupFigures> = new Map()
 
-/** One line of the answer; a process that does not answer has only what others know of it. */
+/** One row of the output. For a server that does not respond, the row has only what others know about it. */
 type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'conditions'> & {
   readonly kind: KnownServer['kind']
   readonly role: ProcessStatus['role'] | 'unreachable'
-  /** Where a replica stands, as the register has it; null: it has not said. */
+  /** The replica's zone according to the register, or null if it has none. */
   readonly zone: string | null
   readonly pid: number | null
   readonly uptimeMs: number | null
@@ -44,43 +44,43 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   readonly commitIndex: number | null
   readonly durableIndex: number | null
   readonly lease: ProcessStatus['lease'] | null
-  /** Room on its disk; null: it has not said. */
+  /** The free space on the server's disk, or null if not reported. */
   readonly freeDiskBytes: number | null
-  /** What it may use, and what of that is free; null: it has not said. */
+  /** The server's memory limit and free memory, or null if not reported. */
   readonly memory: MemoryRoom | null
-  /** When they will be full, if they go on to fill up. */
+  /** The estimated time until the disk and the memory are full, at the current rate of growth. */
   readonly fullIn: FullIn
-  /** The version of the machine that its group goes by; null: it has not said. */
+  /** The state machine version that the server's group uses, or null if not reported. */
   readonly machine: string | null
-  /** Whom it admits; null: it does not answer. */
+  /** The server's authentication mode, or null if it does not respond. */
   readonly door: DoorAnswer['door'] | null
-  /** Its clients that a closed cluster would refuse. */
+  /** The number of the server's clients that a secured cluster would reject. */
   readonly lacking: number
 }
 interface Status {
   readonly clusterId: string | null
   readonly group: string
   readonly epoch: number | null
-  /** The machine that the group hosts, and its version. */
+  /** The group's state machine and its version. */
   readonly machine: string | null
   readonly leader: string | null
   readonly primary: string | null
   readonly members: readonly string[]
   /** Whether the primary follows the zone that most writes come from. */
   readonly affinity: Affinity['mode'] | null
-  /** Ids of those that do not answer. */
+  /** The ids of the servers that do not respond. */
   readonly unreachable: readonly string[]
-  /** What is wrong and what to do, in plain words; empty when all is well. */
+  /** Messages that describe each problem and its remedy. Empty when the cluster is healthy. */
   readonly problems: readonly string[]
   readonly processes: readonly Line[]
-  /** All groups of the cluster; empty when no config server tells of them. */
+  /** All groups of the cluster. Empty when no config server lists them. */
   readonly groups: readonly ({ readonly group: string } & GroupFigures)[]
 }
 
 export function addStatus(program: Command): void {
   program
     .command('status')
-    .description('every process with its role, pid, zone, epoch, indexes and lease')
+    .description('show every server with its role, pid, zone, epoch, indexes and lease')
     .option('-w, --watch', 'refresh every second, until Ctrl-C')
     .addOption(new Option('--check', 'exit with a non-zero code when the cluster cannot serve').conflicts('watch'))
     .addHelpText(
@@ -122,15 +122,14 @@ async function check(settings: Settings): Promise<void> {
 }
 
 /**
- * Asks everybody. Without a quorum `failure` says so, and the lines are of those that answer
- * nevertheless.
+ * Queries all servers. Without a quorum, `failure` holds the error, and the rows still show the servers that respond.
  */
 async function statusOf(settings: Settings, options: string): Promise<{ status: Status; failure: unknown }> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const own = await ownOf(settings)
     let failure: unknown
     const view = await admin.getGroup().catch((error: unknown) => {
-      // The servers are there, and have said all that they will say.
+      // The servers are up but reject this client, so further requests are pointless.
       if (exitCodeOf(error) === EXIT.auth) throw error
       failure = error
       return undefined
@@ -139,8 +138,8 @@ async function statusOf(settings: Settings, options: string): Promise<{ status: 
       view === undefined ? NO_GROUPS : allGroups(settings, view).catch(() => NO_GROUPS),
       ...knownServers(settings, view?.state).map((known) => ask(admin, settings.group, known, own)),
     ])
-    // An address in --config that the register does not know is of a config server that was
-    // removed, or waits to be added, or it is nobody's.
+    // An address in --config that is not in the register belongs to a config server that was removed or waits to be
+    // added, or to no server at all.
     const lines = withoutAliases(asked, view?.state, (line) => line).filter(
       ({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable',
     )
@@ -172,17 +171,17 @@ async function statusOf(settings: Settings, options: string): Promise<{ status: 
   })
 }
 
-/** For sentences: a server whose id is not known is called by its address. */
+/** In messages, a server with an unknown id is identified by its address. */
 function named(line: Line): Line {
   return line.id === UNKNOWN ? { ...line, id: line.address } : line
 }
 
-/** How this command comes to the servers. */
+/** How this command connects to the servers. */
 interface Own {
-  /** Whom it believes; undefined: it comes without TLS. */
+  /** The trusted CAs, or undefined to connect without TLS. */
   readonly trust: Trust | undefined
   readonly reach: Reach
-  /** 1 when a closed cluster would refuse it: each server counts it. */
+  /** 1 if a secured cluster would reject this command, which each server then includes in its count of such clients. */
   readonly lacking: 0 | 1
 }
 
@@ -240,7 +239,7 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
   }
 }
 
-/** By the primary's words, or by another's while that does not answer. */
+/** The state machine version that the primary reports, or another server if the primary does not respond. */
 function machineOf(lines: readonly Line[], primary: string | undefined): string | null {
   const told = lines.filter(({ machine }) => machine !== null)
   return (told.find(({ id }) => id === primary) ?? told[0])?.machine ?? null
@@ -251,7 +250,7 @@ function show(settings: Settings, status: Status): void {
     printJson(status)
     return
   }
-  // A column that says nothing is not shown.
+  // The zone column is omitted when no server has a zone.
   const zoned = status.processes.some(({ zone }) => zone !== null)
   const rows = status.processes.map(
     ({ id, role, pid, address, zone, epoch, nextIndex, commitIndex, lease, note: remark }) => [

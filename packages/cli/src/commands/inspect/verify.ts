@@ -1,5 +1,5 @@
-// coppice verify: the state hash of every member at one index; they must be equal. The primary
-// chooses the index; the group goes on meanwhile.
+// coppice verify: checks that all members have the same state hash at one index. The primary chooses the index, and the
+// group keeps serving.
 import type { AdminClient } from '@coppice/clerk'
 import type { ConfigState } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -7,11 +7,11 @@ import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { print, printJson, table } from '../../base/output.js'
 
-/** Several GiB of state, on a machine that has other things to do. */
+/** Enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000
 /**
- * Times that an index is chosen: a member may restart, or another primary follow, while hashes are
- * taken.
+ * The number of attempts, each at a new index. A member may restart, or the primary may change, while hashes are
+ * computed.
  */
 const TRIES = 5
 const PAUSE_MS = 100
@@ -60,7 +60,7 @@ async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise
   )
 }
 
-/** Undefined: a member has none at that index. */
+/** Returns undefined if a member has no hash at that index. */
 async function hashesAt(
   admin: AdminClient,
   state: ConfigState,

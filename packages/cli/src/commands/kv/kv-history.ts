@@ -1,4 +1,4 @@
-// coppice kv history and kv diff: what a key was, and what has changed since a moment.
+// coppice kv history and kv diff: the past versions of a key, and the keys that have changed since a point in time.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { KeyChange } from '@coppice/vkv'
@@ -12,13 +12,13 @@ const DEFAULT_TIMEOUT_MS = 10_000
 
 export function addHistory(kv: Command): void {
   kv.command('history')
-    .description('what a key was, newest version first; exit code 3 when nothing is known of it')
+    .description('list the past versions of a key, newest first; exit code 3 when none is known')
     .argument('<key>')
-    .option('--limit <n>', 'at most so many versions', countOption(1), 100)
+    .option('--limit <n>', 'the maximum number of versions', countOption(1), 100)
     .addHelpText(
       'after',
       `
-The servers remember as much as their --history has room for. "kv get KEY --at VERSION" prints a value whole.
+The servers keep as many versions as fit into their --history. "kv get KEY --at VERSION" prints a full value.
 
 Examples:
   coppice kv history orders/42
@@ -48,13 +48,13 @@ Examples:
 
 export function addDiff(kv: Command): void {
   kv.command('diff')
-    .description('which keys are not what they were')
-    .argument('[prefix]', 'only keys that begin so', '')
+    .description('list the keys that have changed since an index or a time')
+    .argument('[prefix]', 'only keys with this prefix', '')
     .requiredOption('--from <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
     .addHelpText(
       'after',
       `
-Each line begins with + (there was no such key), - (it is gone) or ~ (its value, ttl or session is another).
+Each line begins with + (created), - (deleted) or ~ (the value, ttl or session has changed).
 
 Examples:
   coppice kv diff orders/ --from 10m

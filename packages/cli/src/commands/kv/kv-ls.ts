@@ -1,4 +1,4 @@
-// coppice kv ls and kv count: which keys there are.
+// coppice kv ls and kv count: list and count keys.
 import type { Command } from 'commander'
 import type { RangeOptions } from '@coppice/vkv'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -24,17 +24,17 @@ interface LsFlags extends SpanFlags {
 
 export function addLs(kv: Command): void {
   spanOptions(kv.command('ls'))
-    .description('keys in the order of their bytes')
-    .argument('[prefix]', 'only keys that begin so', '')
-    .option('--limit <n>', 'at most so many; what follows is told on stderr', countOption(1))
-    .option('-r, --reverse', 'the last keys first')
-    .option('-l, --long', 'with version and size')
-    .option('--at <moment>', 'as it was then: an index (a version), or a time ago such as 10m', momentOption)
+    .description('list keys in byte order')
+    .argument('[prefix]', 'only keys with this prefix', '')
+    .option('--limit <n>', 'the maximum number of keys; the option for the next page is printed on stderr', countOption(1))
+    .option('-r, --reverse', 'list in descending order')
+    .option('-l, --long', 'also show the version and size')
+    .option('--at <moment>', 'read at a past point: an index (a version), or a time ago such as 10m', momentOption)
     .addHelpText(
       'after',
       `
-With --limit the JSON form ends with "more", and with "next", the option and the key that give the next page; without --limit all keys are
-printed as they come, each page of 1,000 as it was at one index.
+With --limit, the JSON output ends with "more" and "next", which gives the option and key for the next page. Without
+--limit, all keys are printed as they arrive; each page of 1,000 is read at one index.
 
 Examples:
   coppice kv ls users/ --limit 10
@@ -82,8 +82,8 @@ Examples:
 
 export function addCount(kv: Command): void {
   spanOptions(kv.command('count'))
-    .description('number of keys, at one index')
-    .argument('[prefix]', 'only keys that begin so', '')
+    .description('count keys, at one index')
+    .argument('[prefix]', 'only keys with this prefix', '')
     .addHelpText('after', '\nExamples:\n  coppice kv count\n  coppice kv count users/')
     .action(async (prefix: string, flags: SpanFlags, command: Command) => {
       const settings = settingsFor(command)
@@ -95,10 +95,10 @@ export function addCount(kv: Command): void {
 
 function spanOptions(command: Command): Command {
   return command
-    .option('--start <key>', 'only keys from this one on')
-    .option('--after <key>', 'only keys behind this one')
+    .option('--start <key>', 'only keys at or after this one')
+    .option('--after <key>', 'only keys after this one')
     .option('--end <key>', 'only keys before this one')
-    .option('--through <key>', 'only keys up to this one, and this one')
+    .option('--through <key>', 'only keys at or before this one')
 }
 
 function spanOf(prefix: string, { start, after, end, through }: SpanFlags): RangeOptions<Uint8Array> {

@@ -1,5 +1,4 @@
-// coppice kv merge: a value that was edited elsewhere goes into the store, with what others have
-// made of it meanwhile.
+// coppice kv merge: merges a value that was edited elsewhere with the concurrent changes in the store.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -21,19 +20,19 @@ interface Flags {
 
 export function addMerge(kv: Command): void {
   kv.command('merge')
-    .description('merge an edited value into a key; exit code 4 when that cannot be')
+    .description('merge an edited value into a key; exit code 4 when it cannot be merged')
     .argument('<key>')
-    .requiredOption('--type <type>', 'what it is: text, counter, set, record{title:lww,tags:set}, …')
+    .requiredOption('--type <type>', 'the mergeable type: text, counter, set, record{title:lww,tags:set}, …')
     .requiredOption('--mine <file>', 'the edited value')
-    .option('--base <file>', 'what it was made from; neither this nor --base-version: the key is new')
-    .option('--base-version <n>', 'the same by its version, which "kv get -o json" tells', countOption(1))
-    .option('--type-version <n>', 'of the type, if it has several', countOption(0), 1)
-    .option('--accept <rule>', 'a rule that the replicas have (--mergeables), which may refuse the merged value')
-    .option('--idempotency-key <name>', 'merged once, however often and by whom this is repeated')
+    .option('--base <file>', 'the value before the edit; without this and --base-version, the key is taken to be new')
+    .option('--base-version <n>', 'the version before the edit, as "kv get -o json" shows it', countOption(1))
+    .option('--type-version <n>', 'the version of the type, if it has several', countOption(0), 1)
+    .option('--accept <rule>', 'a rule of the replicas (--mergeables) that may reject the merged value')
+    .option('--idempotency-key <name>', 'merge only once, even if any client repeats the command with this key')
     .addHelpText(
       'after',
       `
-The files have the value as JSON, as "kv get --stored" prints it; of the type text they are that text.
+The files hold the value as JSON, as "kv get --stored" prints it. For the type text, they hold the plain text.
 
 Example:
   coppice kv get notes > base.txt; cp base.txt mine.txt; vi mine.txt

@@ -1,4 +1,4 @@
-// coppice kv undo: keys become again what they were at a moment, after a look at the plan.
+// coppice kv undo: reverts keys to their state at a past point, after showing the plan.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { confirm } from '../../base/confirm.js'
@@ -10,7 +10,7 @@ import { undo } from '../../kv/undo.js'
 import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
-/** Keys that the plan names one by one. */
+/** The maximum number of keys that the plan lists individually. */
 const NAMED = 20
 
 interface Flags {
@@ -22,17 +22,18 @@ interface Flags {
 
 export function addUndo(kv: Command): void {
   kv.command('undo')
-    .description('turn all keys with a prefix back to what they were')
-    .requiredOption('--prefix <text>', 'of the keys; "" is every key')
+    .description('revert all keys with a prefix to an earlier state')
+    .requiredOption('--prefix <text>', 'the prefix of the keys; "" selects every key')
     .requiredOption('--to <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
-    .option('--yes', 'do not ask')
+    .option('--yes', 'do not ask for confirmation')
     .option('--dry-run', 'show the plan, and change nothing')
     .addHelpText(
       'after',
       `
-Keys that were deleted since come back, changed ones get their value back, and new ones are deleted; their versions are new ones. A ttl ends
-when it would have ended. Keys of sessions, and locks, are left alone. What changes after the plan was made stays as it is and is named:
-then the exit code is 8. An undo that was interrupted can be repeated, and can be undone itself.
+Deleted keys are restored, changed keys get their old value, and new keys are deleted. The writes get new versions. A
+key with a ttl expires at its original time. Keys of sessions, and locks, are not touched. A key that changes after the
+plan was made is skipped and listed, and the exit code is 8. An interrupted undo can be repeated, and an undo can itself
+be undone.
 
 Examples:
   coppice kv undo --prefix orders/ --to 10m --dry-run

@@ -1,4 +1,4 @@
-// coppice kv watch: what happens to keys, as it happens.
+// coppice kv watch: prints changes of keys as they are committed.
 import { once } from 'node:events'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db, WatchEvent } from '@coppice/vkv'
@@ -13,15 +13,15 @@ const DEFAULT_TIMEOUT_MS = 10_000
 
 export function addWatch(kv: Command): void {
   kv.command('watch')
-    .description('every change of keys as it is committed, one a line, until Ctrl-C')
-    .argument('[prefix]', 'only keys that begin so', '')
-    .option('--from <n>', 'first version of interest; default: from now on', countOption(1))
-    .option('--exact', 'only this very key')
+    .description('print each committed change of keys, one per line, until Ctrl-C')
+    .argument('[prefix]', 'only keys with this prefix', '')
+    .option('--from <n>', 'the first version to print (default: only new changes)', countOption(1))
+    .option('--exact', 'watch the argument as one key, not as a prefix')
     .addHelpText(
       'after',
       `
-It goes on through failovers and changes of members. --timeout is for its beginning. If changes that --from asks for are kept no more, it
-says from where on they are and ends with 1.
+The watch continues through failovers and membership changes; --timeout applies only to its start. If the changes that
+--from asks for have been compacted, the command prints the oldest available version and exits with code 1.
 
 Examples:
   coppice kv watch users/
@@ -45,7 +45,7 @@ Examples:
 
 type KeyChange = Exclude<WatchEvent<Uint8Array, Uint8Array>, { readonly type: 'sync' }>
 
-/** Waits while stdout takes no more: what is not read is not asked for. */
+/** Waits for stdout to drain, so that a slow reader applies backpressure to the watch. */
 async function printChange(event: KeyChange, json: boolean, signal: AbortSignal): Promise<void> {
   const { type, key, version, next } = event
   const value = event.type === 'put' ? event.value : undefined

@@ -20,7 +20,7 @@ import { addUndo } from './kv-undo.js'
 import { addWatch } from './kv-watch.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
-/** Moving a tree goes on through a failover. */
+/** Long enough for an import or export to continue through a failover. */
 const TRANSFER_TIMEOUT_MS = 60_000
 const CONCURRENCY = 64
 
@@ -45,9 +45,9 @@ function addGet(kv: Command): void {
   kv.command('get')
     .description('print the value of a key; exit code 3 when it is missing')
     .argument('<key>')
-    .option('--stale', 'whatever a replica has at hand; the JSON form says how old it may be')
-    .option('--stored', 'a mergeable value as it is stored, not as readers see it')
-    .option('--at <moment>', 'as it was then: an index (a version), or a time ago such as 10m', momentOption)
+    .option('--stale', 'allow a stale read from any replica; the JSON output gives its maximum age')
+    .option('--stored', 'print a mergeable value in its stored form, not as readers see it')
+    .option('--at <moment>', 'read at a past point: an index (a version), or a time ago such as 10m', momentOption)
     .addHelpText(
       'after',
       '\nExamples:\n  coppice kv get logo.png > logo.png\n  coppice kv get greeting --stale -o json\n  coppice kv get greeting --at 10m',
@@ -70,7 +70,7 @@ function addGet(kv: Command): void {
       }
       const { value, version, ttlMs, ageMs } = entry
       if (settings.output === 'json') {
-        // What is undefined is left out.
+        // Undefined fields are omitted from the JSON.
         printJson({ key, ...jsonField('value', value), version, ttlMs, ageMs })
       } else {
         writeValue(value)
@@ -78,7 +78,7 @@ function addGet(kv: Command): void {
     })
 }
 
-/** The bytes as they are; a terminal gets its line end. */
+/** Writes the bytes unchanged, and adds a newline on a terminal. */
 function writeValue(value: string | Uint8Array): void {
   process.stdout.write(value)
   if (process.stdout.isTTY === true) process.stdout.write('\n')
@@ -94,10 +94,10 @@ function addPut(kv: Command): void {
     .option('--if-absent', 'only if the key is missing')
     .option(
       '--ttl <duration>',
-      'the key is gone so long after; without it the key stays; keep: it ends when it would have',
+      'the key expires after this time (default: never); "keep" keeps its current expiry',
       ttlOption,
     )
-    .option('--idempotency-key <name>', 'written once, however often and by whom this is repeated')
+    .option('--idempotency-key <name>', 'write only once, even if any client repeats the command with this key')
     .addHelpText(
       'after',
       '\nExamples:\n  coppice kv put greeting hello\n  coppice kv put token 4711 --ttl 5m\n  tar c . | coppice kv put backup -\n  coppice kv put logo.png --file logo.png',
@@ -123,10 +123,10 @@ function addPut(kv: Command): void {
 
 function addCondPut(kv: Command): void {
   kv.command('cond-put')
-    .description('write a key only if it has the expected value; exit code 4 when it has not')
+    .description('compare-and-swap: write a key only if it has the expected value; exit code 4 otherwise')
     .argument('<key>')
-    .argument('<expected>', 'the present value; with --absent left out')
-    .argument('[next]', 'the new value; - reads stdin; left out with --delete')
+    .argument('<expected>', 'the current value; omit it with --absent')
+    .argument('[next]', 'the new value; - reads stdin; omit it with --delete')
     .option('--absent', 'only if the key is missing')
     .option('--delete', 'delete the key instead of writing it')
     .addHelpText(
@@ -157,15 +157,15 @@ function addCondPut(kv: Command): void {
 
 function addIncr(kv: Command): void {
   kv.command('incr')
-    .description('add to the whole number that a key has, and print the sum; a missing key has 0')
+    .description('add to the integer in a key, and print the sum; a missing key counts as 0')
     .argument('<key>')
-    .argument('[by]', 'a whole number, also below zero', wholeNumber, 1)
+    .argument('[by]', 'an integer, which may be negative', wholeNumber, 1)
     .option(
       '--ttl <duration>',
-      'of a key that this makes: it is gone so long after its first increment',
+      'if the command creates the key, it expires this long after that first increment',
       durationOption,
     )
-    .option('--idempotency-key <name>', 'added once, however often and by whom this is repeated')
+    .option('--idempotency-key <name>', 'add only once, even if any client repeats the command with this key')
     .addHelpText(
       'after',
       '\nExamples:\n  coppice kv incr visits\n  coppice kv incr stock/42 -- -3\n  coppice kv incr logins/ada --ttl 1m',
@@ -243,23 +243,24 @@ async function deletePrefix(settings: Settings, prefix: string, command: Command
 function addTransfers(kv: Command): void {
   const options = (command: Command): Command =>
     command
-      .option('--prefix <text>', 'before the path of every key', '')
+      .option('--prefix <text>', 'the text that precedes the file path in every key', '')
       .option(
         '--concurrency <n>',
-        'files under way at once; an export writes them one after the other, which is faster',
+        'the number of files imported concurrently; an export writes files sequentially, which is faster',
         countOption(1),
         CONCURRENCY,
       )
   options(kv.command('import'))
     .description('store every file of a directory under its relative path')
     .argument('<dir>')
-    .option('--resume', 'read before writing: what is stored already is not written again')
+    .option('--resume', 'skip files that are already stored with the same content')
     .addHelpText(
       'after',
       `
-Symbolic links and special files are skipped and listed; modes and empty directories are not kept. Files above 16 MiB, or whose path is
-longer than 1 KiB, are left out and listed at the end: then the exit code is 8. It goes on through failovers (--timeout, default 60s,
-is of each file), and can be repeated. The digest covers paths and contents; export prints the same for the same files.
+Symbolic links and special files are skipped and listed; modes and empty directories are not kept. Files above 16 MiB,
+or with a path longer than 1 KiB, are left out and listed at the end, and the exit code is 8. The import continues
+through failovers (--timeout, default 60s, applies to each file) and can be repeated. The digest covers paths and
+contents; an export of the same files prints the same digest.
 
 Example:
   coppice kv import ./photos --prefix photos/`,
@@ -278,7 +279,8 @@ Example:
     .addHelpText(
       'after',
       `
-A key that would lead out of the directory (.., an absolute path, a link in the way) is left out and listed: then the exit code is 8.
+A key that would lead outside the directory (through .., an absolute path or a symbolic link) is left out and listed,
+and the exit code is 8.
 
 Example:
   coppice kv export ./restored --prefix photos/`,

@@ -1,4 +1,4 @@
-// coppice txn: several keys in one operation, from a file.
+// coppice txn: runs a transaction from a file.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { Db, KvEntry, Written } from '@coppice/vkv'
@@ -20,7 +20,7 @@ export function addTxn(program: Command): void {
     .addHelpText(
       'after',
       `
-The file has three lists: "if" (all must hold), "then" (done when they do) and "else" (done when one does not):
+The file has three lists: "if" (conditions), "then" (runs if all of them hold) and "else" (runs otherwise):
 
   {
     "if":   [{ "key": "stock/7", "version": 12 }, { "key": "order/1", "exists": false }],
@@ -28,12 +28,12 @@ The file has three lists: "if" (all must hold), "then" (done when they do) and "
     "else": [{ "get": "stock/7" }, { "get": "order/1" }]
   }
 
-Conditions: exists, version, versionNot, versionBelow, versionAbove, value, valueNot; a missing key has version 0. "valueBase64" gives bytes. Gets show
-what was there before the transaction; a key is written once at the most. A put takes "ttl" ("5m": the key is gone so long after) and "session" (the id
-of one: the key ends with it); without them the key stays.
+Conditions: exists, version, versionNot, versionBelow, versionAbove, value, valueNot; a missing key has version 0. Use "valueBase64" for binary values. Gets return the state before the transaction, and a key can be written only once. A
+put accepts "ttl" (such as "5m", after which the key expires) and "session" (the id of a session with which the key
+expires); without them the key is permanent.
 
-"idempotencyKey" beside the lists names the transaction: however often and by whom the same file is committed, it is done once, and the first answer
-is given again for 24 h, or for "idempotencyTtl". One whose steps only read is read again.
+A top-level "idempotencyKey" makes the transaction execute once, even if any client commits the same file again. Repeats
+get the first result for 24 h, or for "idempotencyTtl". A transaction that only reads is executed again.
 
 Examples:
   coppice txn order.json

@@ -1,4 +1,4 @@
-// coppice elect: runs a command while leading; coppice leader: who leads.
+// coppice elect runs a command as the leader of an election, and coppice leader prints the current leader.
 import { hostname } from 'node:os'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
@@ -11,7 +11,7 @@ import { asHolder, FOREVER_MS, giveBack, graceOption, UNDER_HELP } from './lock.
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
-/** Before it campaigns again after a failure. */
+/** The delay before a new campaign after the leadership was lost. */
 const AGAIN_MS = 1_000
 
 interface ElectFlags {
@@ -23,23 +23,24 @@ interface ElectFlags {
 
 export function addElect(program: Command): void {
   graceOption(program.command('elect'))
-    .description('run a command while leading, and campaign again when the leadership is lost')
-    .argument('<name>', 'of the election')
-    .argument('<command...>', 'after --')
+    .description('run a command as the leader of an election, and campaign again when the leadership is lost')
+    .argument('<name>', 'the name of the election')
+    .argument('<command...>', 'the command to run, after --')
     .option(
       '--ttl <duration>',
-      'others may lead so long after this process was last heard',
+      'the leadership expires this long after its last renewal',
       durationOption,
       DEFAULT_TTL_MS,
     )
-    .option('--value <text>', 'what this candidate says of itself when it leads (default: HOST/PID)')
-    .option('--once', 'end with exit code 4 when the leadership is lost, instead of campaigning again')
+    .option('--value <text>', 'the value that this candidate publishes as the leader (default: HOST/PID)')
+    .option('--once', 'exit with code 4 when the leadership is lost, instead of campaigning again')
     .addHelpText(
       'after',
       `
-Candidates stand in a queue and are woken when it is their turn; nobody polls. The command gets the leader's token in COPPICE_LEADER_TOKEN: it grows
-from leader to leader. When the leadership is lost the command is killed (SIGTERM, then SIGKILL), before anybody else can
-lead, and the campaign begins again. When the command ends by itself the leadership is given up and its exit code is the command's.
+Candidates wait in a queue and are notified in turn, without polling. The command gets the fencing token in
+COPPICE_LEADER_TOKEN; it grows with every leader. When the leadership is lost, the command is killed (SIGTERM, then
+SIGKILL) before another candidate can lead, and the campaign starts again. When the command exits, coppice gives up the
+leadership and exits with the command's exit code.
 
 ${UNDER_HELP}
 
@@ -54,9 +55,9 @@ Examples:
     })
   program
     .command('leader')
-    .description('who leads: its token and what it says of itself; exit code 3 when nobody does')
-    .argument('<name>', 'of the election')
-    .option('-w, --watch', 'go on and print every change, until Ctrl-C')
+    .description("print the leader's fencing token and value; exit code 3 when there is no leader")
+    .argument('<name>', 'the name of the election')
+    .option('-w, --watch', 'keep printing every change until Ctrl-C')
     .addHelpText('after', '\nExamples:\n  coppice leader scheduler\n  coppice leader scheduler -w -o json')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
@@ -97,7 +98,7 @@ async function campaign(
   }
 }
 
-/** One leadership, from the campaign to its end. */
+/** Runs one term, from the campaign to the end of the leadership. */
 async function lead(
   db: Db,
   name: string,

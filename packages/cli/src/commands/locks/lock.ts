@@ -9,25 +9,26 @@ import { runUnder, type Ended } from '../../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
-/** Of a wait without an end. */
+/** The timeout that stands in for an unlimited wait. */
 export const FOREVER_MS = 24 * 3_600_000
 const DEFAULT_GRACE_MS = 10_000
 
-/** Of verbs that run a command under something that is held. */
+/** Adds --grace to a command that runs a child command under a lock or a leadership. */
 export function graceOption(command: Command): Command {
   return command.option(
     '--grace <duration>',
-    'a command that was told to end has so long, then it is killed',
+    'time that the command gets to exit after a termination signal, before it is killed',
     durationOption,
     DEFAULT_GRACE_MS,
   )
 }
 
-/** How such a verb treats its command; for its help. */
-export const UNDER_HELP = `It is kept until the command and all that it started have ended: a shell's end is not the end of its children. Signals are passed on to
-all of them; after SIGTERM, SIGINT or SIGQUIT they have --grace to end. If this process dies itself, by kill -9 too, a second one beside it
-ends the command. What leaves the command's session (a daemon, setsid) is not seen: have it stay in the foreground. On a machine that slept the
-command may run for a moment after it wakes: the token is what keeps its writes out then.`
+/** The help paragraph about the child command, shared by `lock` and `elect`. */
+export const UNDER_HELP = `The lock or leadership is held until the command and all its descendants have exited.
+Signals are forwarded to all of them; after SIGTERM, SIGINT or SIGQUIT they have --grace to exit. If coppice itself
+dies, even by kill -9, a guard process stops the command. A process that leaves the command's session (a daemon, setsid)
+is not tracked, so keep it in the foreground. After a host wakes from sleep, the command may run for a moment without
+the lock; use the fencing token to have such writes rejected.`
 
 interface LockFlags {
   readonly ttl: number
@@ -37,12 +38,12 @@ interface LockFlags {
 
 export function addLock(program: Command): void {
   graceOption(program.command('lock'))
-    .description('run a command while holding a lock; its exit code is the command’s')
-    .argument('<name>', 'of the lock')
-    .argument('<command...>', 'after --')
+    .description("run a command while holding a lock, and exit with the command's exit code")
+    .argument('<name>', 'the name of the lock')
+    .argument('<command...>', 'the command to run, after --')
     .option(
       '--ttl <duration>',
-      'others may take the lock so long after this process was last heard',
+      'the lock expires this long after its last renewal',
       durationOption,
       DEFAULT_TTL_MS,
     )
@@ -50,9 +51,10 @@ export function addLock(program: Command): void {
     .addHelpText(
       'after',
       `
-Those who wait stand in a queue in the store and are woken when the lock is theirs; nobody polls. The command gets the lock's token in
-COPPICE_LOCK_TOKEN: it grows from holder to holder. When the lock is lost the command is killed (SIGTERM, then SIGKILL), before anybody
-else can hold the lock, and the exit code is 4; it is 4 as well when the lock is not free within --wait.
+Waiters queue in the store and are notified in turn, without polling. The command gets the fencing token in
+COPPICE_LOCK_TOKEN; it grows with every holder. When the lock is lost, the command is killed (SIGTERM, then SIGKILL)
+before another process can hold the lock, and the exit code is 4. The exit code is also 4 when the lock is not free
+within --wait.
 
 ${UNDER_HELP}
 
@@ -67,11 +69,14 @@ Examples:
     })
 }
 
-/** Runs a verb that waits for something to hold; `signal` is aborted when this process is told to end. */
+/**
+ * Runs a command that waits for a lock or a leadership. `signal` is aborted when this process receives a termination
+ * signal.
+ */
 export function asHolder(command: Command, work: (db: Db, signal: AbortSignal) => Promise<void>): Promise<void> {
-  // It is meant for the command, also while none runs: Node would open its inspector for it.
+  // SIGUSR1 is meant for the child command, and is ignored while none runs. Node would otherwise open its inspector.
   process.on('SIGUSR1', () => undefined)
-  // A token may come on stdin: while that is waited for, signals must end this process by themselves.
+  // Reading a token from stdin blocks, so it happens while signals still have their default effect.
   const settings = settingsFor(command)
   return interruptible((signal) => withDb(settings, DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
 }
@@ -96,7 +101,10 @@ async function holding(
   }
 }
 
-/** The next holder is told of work that may be half done: of this command, or of the one before if none ran. */
+/**
+ * Releases the lock, or abandons it to warn the next holder of possibly incomplete work: that of this command, or that
+ * of the previous holder if no command ran.
+ */
 export async function giveBack(
   lock: Pick<Lock, 'taken' | 'abandon' | 'release'>,
   ended: Ended | undefined,

@@ -1,4 +1,4 @@
-// coppice locks and coppice unlock: who holds which lock, and the end of a holding.
+// coppice locks and coppice unlock: list the holders of locks, and release a lock by force.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -11,8 +11,8 @@ const DEFAULT_TIMEOUT_MS = 10_000
 export function addLocks(program: Command): void {
   program
     .command('locks')
-    .description('locks that are held or waited for, with their holders; token 0: free, but waited for or not released')
-    .argument('[prefix]', 'only names that begin so', '')
+    .description('list locks with their holders and waiters; token 0 means free, but awaited or not released')
+    .argument('[prefix]', 'only locks with this prefix', '')
     .addHelpText('after', '\nExamples:\n  coppice locks\n  coppice locks orders/ -o json')
     .action(async (prefix: string, _flags, command: Command) => {
       const settings = settingsFor(command)
@@ -34,14 +34,15 @@ export function addLocks(program: Command): void {
 export function addUnlock(program: Command): void {
   program
     .command('unlock')
-    .description('take a lock from whoever holds it; exit code 3 when nobody does')
-    .argument('<name>', 'of the lock')
-    .option('--token <n>', 'only if it is held with this one, as coppice locks shows it')
+    .description('release a lock by force; exit code 3 when it is not held')
+    .argument('<name>', 'the name of the lock')
+    .option('--token <n>', 'only if it is held with this fencing token, as "coppice locks" shows it')
     .addHelpText(
       'after',
       `
-The store refuses what the former holder writes under the lock from then on. Its process learns of it within a quarter of the lock's ttl, so what it
-does elsewhere may go on for that long. The next holder is told that the lock was not released.
+From then on, the store rejects writes with the former holder's fencing token. That process notices within a quarter of
+the lock's ttl, so its work outside the store may continue for that long. The next holder is notified that the lock was
+not released by its holder.
 
 Example:
   coppice unlock nightly --token 4711`,

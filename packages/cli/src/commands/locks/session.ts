@@ -1,4 +1,4 @@
-// coppice session: whose sessions there are, and the end of one.
+// coppice session: lists and revokes sessions.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -9,10 +9,10 @@ import { shownName } from '../../kv/show.js'
 const DEFAULT_TIMEOUT_MS = 10_000
 
 export function addSession(program: Command): void {
-  const session = program.command('session').description('look at sessions, and end them')
+  const session = program.command('session').description('list and revoke sessions')
   session
     .command('ls')
-    .description('all sessions, in the order in which they were opened')
+    .description('list all sessions, oldest first')
     .addHelpText('after', '\nExample:\n  coppice session ls -o json')
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
@@ -31,11 +31,11 @@ export function addSession(program: Command): void {
     })
   session
     .command('revoke')
-    .description('end a session and with it the keys bound to it; exit code 3 when there is none')
-    .argument('<id>', 'as session ls shows it', countOption(1))
+    .description('revoke a session and delete the keys bound to it; exit code 3 when it does not exist')
+    .argument('<id>', 'the id that "coppice session ls" shows', countOption(1))
     .addHelpText(
       'after',
-      '\nIts process learns of it within a third of its ttl.\n\nExample:\n  coppice session revoke 4711',
+      '\nThe owner of the session notices within a third of its ttl.\n\nExample:\n  coppice session revoke 4711',
     )
     .action(async (id: number, _flags, command: Command) => {
       const settings = settingsFor(command)

@@ -1,4 +1,4 @@
-// coppice affinity: whether the primary follows the zone that most writes come from.
+// coppice affinity: sets whether the primary follows the zone that most writes come from.
 import { randomBytes } from 'node:crypto'
 import { DEFAULT_AFFINITY } from '@coppice/protocol'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -16,14 +16,15 @@ const { windowMs, pauseMs, operatorMs } = DEFAULT_AFFINITY
 export function addAffinity(program: Command): void {
   program
     .command('affinity')
-    .description('whether the primary follows the zone that most writes come from')
-    .addArgument(new Argument('<mode>', 'auto, or off: it stays where it is').choices(AFFINITY_MODES))
+    .description('set whether the primary moves to the zone that most writes come from')
+    .addArgument(new Argument('<mode>', 'auto moves the primary; off leaves it where it is').choices(AFFINITY_MODES))
     .addHelpText(
       'after',
       `
-With auto the primary is handed over to a member in the zone that has at least twice the writes of the primary's own zone for
-${windowMs / 1_000} s, at most once in ${pauseMs / 1_000} s, and not within ${operatorMs / 60_000} minutes of a hand-over or reconfiguration by an operator. Replicas and clients say where
-they stand with --zone; of clients that do not, nothing is counted. Such an epoch has the cause "affinity" in "coppice epochs".
+With auto, the primary hands over to a member in a zone that has sent at least twice as many writes as the primary's
+zone for ${windowMs / 1_000} s. This happens at most once in ${pauseMs / 1_000} s, and not within ${operatorMs / 60_000} minutes of an operator's handover or
+reconfiguration. Replicas and clients declare their zone with --zone; writes of clients without a zone are not counted.
+Such an epoch has the cause "affinity" in "coppice epochs".
 
 Example:
   coppice affinity auto`,

@@ -21,9 +21,10 @@ export function addConfigsvc(program: Command): void {
     .addHelpText(
       'after',
       `
-A new config server is started first, with --join and an empty data directory, under an id that no config server had before. It is added
-once it holds all that is chosen; then the one it replaces leaves, which says in "coppice status" that it can be stopped. The cluster
-serves meanwhile. A command that ended without an answer may be given again: it goes on where the first one stopped.
+First start the new config server with --join, an empty data directory, and an id that no config server has had before.
+It is added once it has caught up. Then the server that it replaces leaves, and "coppice status" shows that it can be
+stopped. The cluster keeps serving meanwhile. If the command is interrupted or times out, run it again: it continues
+where it stopped.
 
 Example:
   coppice server configsvc --id c4 --listen 10.0.0.9:7101 --join 10.0.0.1:7101,10.0.0.2:7101 --data /var/lib/coppice/c4
@@ -31,23 +32,23 @@ Example:
     )
   configsvc
     .command('replace')
-    .description('have a new config server take the place of another')
-    .argument('<old-id>', 'the one that leaves; it may be dead', idOption)
-    .requiredOption('--with <id=host:port>', 'the new one, started with --join', namedAddress)
+    .description('replace a config server with a new one')
+    .argument('<old-id>', 'the config server to remove; it may be down', idOption)
+    .requiredOption('--with <id=host:port>', 'the new config server, started with --join', namedAddress)
     .action(async (remove: string, flags: { with: { id: string; address: string } }, command: Command) =>
       change(command, { add: flags.with, remove }),
     )
   configsvc
     .command('add')
     .description('add a config server; an even number tolerates no more failures than one less')
-    .argument('<id=host:port>', 'started with --join', namedAddress)
+    .argument('<id=host:port>', 'the new config server, started with --join', namedAddress)
     .action(async (add: { id: string; address: string }, _flags, command: Command) =>
       change(command, { add, remove: null }),
     )
   configsvc
     .command('remove')
     .description('remove a config server')
-    .argument('<id>', 'the one that leaves; it may be dead', idOption)
+    .argument('<id>', 'the config server to remove; it may be down', idOption)
     .action(async (remove: string, _flags, command: Command) => change(command, { add: null, remove }))
 }
 

@@ -1,4 +1,4 @@
-// coppice group: the groups of a cluster, each a replicated state machine of its own, on the same servers.
+// coppice group: manages the groups of a cluster, which are independent replicated state machines on the same servers.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
@@ -41,13 +41,13 @@ async function create(settings: Settings, group: string, flags: CreateFlags): Pr
 }
 
 export function addGroup(program: Command): void {
-  const group = program.command('group').description('several replicated state machines on the servers of one cluster')
+  const group = program.command('group').description('manage groups: replicated state machines that share the servers of a cluster')
 
   group
     .command('create')
-    .description('begin a group on the replicas that there are, while they run')
+    .description('create a group on the running replicas')
     .argument('<name>', '1–64 of a–z 0–9 . _ -', idOption)
-    .option('--machine <file>', 'the machine that this module defines, in place of the key-value store')
+    .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
     .option('--members <n>', 'members of the group (default: as many as the first group has)', countOption(1))
     .option('--restore <file>', 'start from a backup file: a path or s3://BUCKET/KEY; - reads stdin')
     .option('--source <group>', 'with --restore: the group in the file (default: NAME, or its only group)', idOption)
@@ -55,9 +55,11 @@ export function addGroup(program: Command): void {
     .addHelpText(
       'after',
       `
-Every replica of the cluster hosts the group; those that are no members stand by. Each group has a primary, a log and epochs of its own.
-Clients name it: --group NAME, or group in their options. The file of a machine must be on each server, below the directory that the
-server was started with (--machines; "coppice dev" takes the one where it was started). A relative FILE is looked for there.
+Every replica of the cluster hosts the group, as a member or a spare. Each group has its own primary, log and epochs.
+Clients select it with --group NAME, or with the option "group".
+
+The module of a state machine must be on each server, below its --machines directory (for "coppice dev", the directory
+in which it was started). A relative FILE is resolved there.
 
 Examples:
   coppice group create orders
@@ -74,7 +76,7 @@ Examples:
   group
     .command('extend')
     .description('host a group on the replicas that lack it; replicas also do this when they start')
-    .argument('<name>', 'of the group', idOption)
+    .argument('<name>', 'the name of the group', idOption)
     .addHelpText('after', '\nExample:\n  coppice group extend orders')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
@@ -85,7 +87,7 @@ Examples:
 
   group
     .command('ls')
-    .description('all groups, with their epochs and members')
+    .description('list all groups with their epochs and members')
     .addHelpText('after', '\nExample:\n  coppice group ls -o json')
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
@@ -96,14 +98,14 @@ Examples:
 
   group
     .command('rm')
-    .description('end a group; its servers put its data aside')
-    .argument('<name>', 'of the group', idOption)
-    .option('--yes', 'do it')
+    .description('remove a group; its servers move its data to removed-groups')
+    .argument('<name>', 'the name of the group', idOption)
+    .option('--yes', 'confirm the removal')
     .addHelpText(
       'after',
       `
-Nobody can read or write the group afterwards, and no other group can have its name. The data is moved to removed-groups in the directory of each server,
-and is yours to delete.
+Afterwards the group cannot be read or written, and its name cannot be used again. The data is moved to removed-groups
+in each server's data directory, where you can delete it.
 
 Example:
   coppice group rm orders --yes`,

@@ -11,12 +11,12 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export function addHandover(program: Command): void {
   program
     .command('handover <server>')
-    .description('make this member the primary; the members stay')
+    .description('make this member the primary, without changing the members')
     .addHelpText(
       'after',
       `
-The old primary stops admitting, commits what is in flight and names the new one, which holds what clients send until it leads: writes
-pause for some milliseconds and no call fails.
+The old primary stops admitting writes, commits those in flight, and redirects clients to the new primary, which holds
+their requests until it takes over. Writes pause for a few milliseconds, and no call fails.
 
 Example:
   coppice handover r2`,

@@ -8,7 +8,7 @@ export function addReconfigure(program: Command): void {
     .command('reconfigure')
     .description('move the group to these members; the first is primary')
     .requiredOption('--to <id,id,…>', 'members of the next epoch, primary first')
-    .option('--dry-run', 'say what would happen, and change nothing')
+    .option('--dry-run', 'print the plan and change nothing')
     .addHelpText(
       'after',
       `${CHANGE_HELP}

@@ -13,19 +13,19 @@ export function addReplica(program: Command): void {
     replica
       .command(name)
       .description(what)
-      .option('--dry-run', 'say what would happen, and change nothing')
+      .option('--dry-run', 'print the plan and change nothing')
       .addHelpText('after', `${CHANGE_HELP}\n\nExample:\n  ${example}`)
   const run = (command: Command, change: Change): Promise<void> =>
     changeMembers(settingsFor(command), change, command.opts<{ dryRun?: boolean }>().dryRun ?? false)
 
-  verb('add', 'make spares members; the primary stays', 'coppice replica add r4 --dry-run')
-    .argument('<id...>', 'of registered replicas that are no members', collect)
+  verb('add', 'promote spares to members, without changing the primary', 'coppice replica add r4 --dry-run')
+    .argument('<id...>', 'ids of spares', collect)
     .action((ids: string[], _flags, command: Command) => run(command, { kind: 'add', ids }))
-  verb('remove', 'members become spares; when the primary goes, the next member leads', 'coppice replica remove r3')
-    .argument('<id...>', 'of members', collect)
+  verb('remove', 'demote members to spares; if the primary is removed, the next member takes over', 'coppice replica remove r3')
+    .argument('<id...>', 'ids of members', collect)
     .action((ids: string[], _flags, command: Command) => run(command, { kind: 'remove', ids }))
-  verb('replace', 'put a spare in the place of a member', 'coppice replica replace r3 r4')
+  verb('replace', 'replace a member with a spare', 'coppice replica replace r3 r4')
     .argument('<old>', 'a member', idOption)
-    .argument('<new>', 'a registered replica that is no member', idOption)
+    .argument('<new>', 'a spare', idOption)
     .action((old: string, by: string, _flags, command: Command) => run(command, { kind: 'replace', old, by }))
 }

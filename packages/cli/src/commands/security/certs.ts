@@ -1,4 +1,4 @@
-// coppice certs: the certificates of a cluster's servers, and how their CA is replaced.
+// coppice certs: shows the certificates of a cluster's servers, and rotates their CA.
 import type { ShownCertificate } from '@coppice/authority'
 import type { GroupView } from '@coppice/clerk'
 import { CliError, EXIT } from '@coppice/server/internal/base'
@@ -21,14 +21,14 @@ interface RotateFlags {
 }
 
 export function addCerts(program: Command): void {
-  const certs = program.command('certs').description("certificates of a closed cluster's servers, and their CA")
+  const certs = program.command('certs').description('manage the server certificates and the CA of a secured cluster')
   certs
     .command('ls', { isDefault: true })
     .description("show each server's certificate, and during a CA rotation the clients that still need the old CA")
     .addHelpText(
       'after',
       `
-Servers renew their certificates by themselves, 10 days before they end.
+Servers renew their certificates automatically, 10 days before they expire.
 
 Example:
   coppice certs ls --data /var/lib/coppice`,
@@ -47,20 +47,21 @@ Example:
     })
   certs
     .command('rotate-ca')
-    .description('replace the CA of the cluster while everything goes on')
-    .option('--drop-old', 'the second step: servers and programs that know the old CA alone are refused from then on')
+    .description("replace the cluster's CA while the cluster keeps serving")
+    .option('--drop-old', 'the second step: reject servers and clients that know only the old CA')
     .option('--force', 'with --drop-old: continue even if connected clients still need the old CA')
     .option(
       '--without <id,…>',
-      'servers that are gone for good, or whose key somebody else may have: the new CA is not for them',
+      'lost or compromised servers, which must not get a certificate from the new CA',
       idsOption,
     )
     .addHelpText(
       'after',
       `
-Give it on the machine of a config server, with its data directory. At first every server gets a certificate of the new CA, and programs may
-know the old CA or the new one. When all of them have the address that is printed, --drop-old ends the old CA. Both may be given again and go
-on with what is left; "coppice certs" shows the progress. --drop-old refuses while a connected client has not shown that it trusts the new CA.
+Run the command on the host of a config server, with its data directory. In the first step, every server gets a
+certificate from the new CA, and clients may trust either CA. When all clients use the printed URL, --drop-old retires
+the old CA. Both steps can be repeated and continue where they stopped; "coppice certs" shows the progress. --drop-old
+refuses while a connected client has not shown that it trusts the new CA.
 
 Examples:
   coppice certs rotate-ca --data /var/lib/coppice
@@ -128,7 +129,7 @@ async function refuseLockOut(
   )
 }
 
-/** Words in place of a certificate: why there is none. */
+/** A certificate, or a message that explains why there is none. */
 type Found = ShownCertificate | string
 
 function cellsOf(certificate: Found): string[] {
@@ -153,7 +154,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
-  // A config server in reserve has a certificate, and the register does not know it.
+  // A config server in reserve has a certificate but is not in the register.
   for (const id of without ?? []) if (!known.includes(id)) note(`${id} is no server that runs now; it is left out, too`)
   const [, pending] = credentials.rootFingerprints
   if (dropOld && !force && pending !== undefined) await refuseLockOut(settings, state, pending, without)
@@ -183,7 +184,7 @@ function groupOf(settings: Settings): Promise<GroupView> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())
 }
 
-/** Enough to tell them apart; `-o json` has them in full. */
+/** A prefix that is long enough to distinguish CAs. `-o json` prints full fingerprints. */
 function shortened(fingerprint: string): string {
   return `${fingerprint.slice(0, 'sha256:'.length + 16)}…`
 }

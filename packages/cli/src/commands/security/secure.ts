@@ -1,4 +1,4 @@
-// coppice secure: closes a cluster that runs, while its clients go on.
+// coppice secure: secures a running cluster without interrupting its clients.
 import { randomBytes } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -24,23 +24,24 @@ interface SecureFlags {
 export function addSecure(program: Command): void {
   program
     .command('secure')
-    .description('close a cluster that runs: certificates for its servers, then tokens for its clients')
+    .description('secure a running cluster: certificates for its servers, then tokens for its clients')
     .option('--enforce', 'refuse all clients without TLS and a token from now on')
     .option('--close', 'deprecated name of --enforce')
     .option('--force', 'with --enforce: even if clients or servers would be locked out')
     .addHelpText(
       'after',
       `
-Give it on the machine of a config server, as the user of that server, with its data directory: the cluster's certificate authority is made
-there. At first nobody is refused. "coppice status" tells how many clients still come without TLS or a token; when there are none, --enforce
-refuses such clients. Both may be given again and go on with what is left.
+Run the command on the host of a config server, as that server's user and with its data directory, where the cluster's
+certificate authority is created. At first no client is rejected. "coppice status" shows how many clients still connect
+without TLS or a token; when there are none, run the command with --enforce. Both steps can be repeated and continue
+where they stopped.
 
 Examples:
   coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101
   coppice secure --data /var/lib/coppice/c1 --config 10.0.0.1:7101 --enforce`,
     )
     .action(async (flags: SecureFlags, command: Command) => {
-      // It is the servers' own certificate that may make the first tokens.
+      // Only a server's certificate may create the first tokens, so a configured token is ignored.
       const settings = { ...settingsFor(command), token: undefined }
       const dataDir = directoryOf(settings)
       const credentials = Credentials.open(dataDir)
@@ -92,7 +93,7 @@ async function close(settings: Settings, credentials: Credentials | undefined, f
   else print('the cluster is closed')
 }
 
-/** The config server whose directory is meant: of a dev cluster the first one. */
+/** The data directory of the selected config server. For a dev cluster, this is the first config server. */
 function directoryOf(settings: Settings): string {
   const dev = devCluster(settings)
   const dataDir = resolve(dev === undefined ? settings.data : join(settings.data, dev.configServers[0]!.id))

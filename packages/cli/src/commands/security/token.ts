@@ -18,7 +18,7 @@ import { urlOf } from '../../security/join-line.js'
 import { credentialsIn } from '../../host/own-credentials.js'
 
 const TIMEOUT_MS = 10_000
-/** Machines join by what "init" and "invite" print. */
+/** The scopes that users can request. Only `init` and `invite` create tokens with the scope `join`. */
 const OF_PROGRAMS = SCOPES.filter((scope) => scope !== 'join')
 const UNITS = [
   ['d', 86_400_000],
@@ -91,7 +91,7 @@ Examples:
   token
     .command('rotate')
     .description('give a token a new secret in all of its groups; the previous one stays valid until the next rotation')
-    .argument('<name>', 'of the token')
+    .argument('<name>', 'the name of the token')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const { failures, ...rotated } = await rotateToken(settings, name)
@@ -106,7 +106,7 @@ Examples:
   token
     .command('revoke')
     .description('revoke a token in all of its groups; when this returns, no server accepts it')
-    .argument('<name>', 'of the token')
+    .argument('<name>', 'the name of the token')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const { token: revoked, groups, failures } = await revokeToken(settings, name)

@@ -1,4 +1,4 @@
-// coppice completion: what a shell needs to complete this command.
+// coppice completion: prints the completion script for a shell.
 import { Argument, type Command } from 'commander'
 import { completionScript, SHELLS, type Shell } from '../../completion/shells.js'
 import { completionsOf } from '../../completion/words.js'

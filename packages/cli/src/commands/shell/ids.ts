@@ -1,10 +1,10 @@
-// coppice ids: what shells complete that only the cluster knows. Nobody types it: it says nothing when
-// the cluster does not answer at once.
+// coppice ids: a hidden command that gives completion scripts the ids of servers and sessions. The command prints
+// nothing if the cluster does not respond quickly.
 import { Argument, type Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { LIVE_IDS, type LiveIds } from '../../completion/live-ids.js'
 
-/** Somebody waits at a prompt. */
+/** The timeout is short because a user is waiting at a prompt. */
 const TIMEOUT_MS = 1_000
 const MAX_SESSIONS = 100
 

@@ -1,5 +1,5 @@
-// coppice bench: what the cluster does under a workload. Client processes of their own generate it;
-// this one only tells them and reports.
+// coppice bench: measures the cluster under a workload. Separate client processes generate the load; this process only
+// coordinates them and prints the report.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { InvalidArgumentError } from 'commander'
@@ -43,8 +43,8 @@ export function addBench(program: Command): void {
   bench.addHelpText(
     'after',
     `
-Every workload takes the same options: coppice bench put --help. On a closed cluster it needs a token with the scopes read and write,
-also on the machines of the cluster; its keys begin with bench/:
+Every workload takes the same options: coppice bench put --help. In a secured cluster, the benchmark needs a token with
+the scopes read and write, even on the cluster's own hosts. Its keys begin with bench/:
   COPPICE_TOKEN=$(coppice token create --scope read,write --prefix bench/ --expires 1h) coppice bench put
 
 Examples:
@@ -65,30 +65,31 @@ function addMix(bench: Command, name: MixName): void {
     .option('--poisson', 'open loop: random gaps instead of equal ones')
     .option(
       '--max-outstanding <n>',
-      'open loop: beyond it operations are not sent, but counted',
+      'open loop: maximum operations in flight; further ones are counted but not sent',
       countOption(1),
       50_000,
     )
     .option('--seconds <n>', 'how long to measure', countOption(1), 5)
-    .option('--warmup <duration>', 'not measured', durationOption, 1_000)
+    .option('--warmup <duration>', 'time to run before the measurement starts', durationOption, 1_000)
     .option('--value <bytes>', 'size of a value', countOption(0), 128)
-    .option('--keys <n>', 'different keys', countOption(1), 100_000)
-    .option('--distribution <name>', `of keys: ${DISTRIBUTIONS.join(', ')} (default ${mix.distribution})`, distribution)
-    .option('--load', `write missing keys before (default: ${reads(mix) ? 'yes' : 'no'})`)
-    .option('--no-load', 'do not')
+    .option('--keys <n>', 'the number of distinct keys', countOption(1), 100_000)
+    .option('--distribution <name>', `key distribution: ${DISTRIBUTIONS.join(', ')} (default ${mix.distribution})`, distribution)
+    .option('--load', `write missing keys before the run (default: ${reads(mix) ? 'yes' : 'no'})`)
+    .option('--no-load', 'do not write missing keys before the run')
     .option('--clients <n>', 'client processes that share the callers or the rate', countOption(1), 1)
     .option(
       '--clerks <n>',
-      'clerks of each client process; each reads at a replica of its own choice',
+      'clerks per client process; each chooses its own replica for reads',
       countOption(1),
       1,
     )
-    .option('--seed <n>', 'of the choice of keys', countOption(0), SEED)
+    .option('--seed <n>', 'random seed for the choice of keys', countOption(0), SEED)
     .addHelpText(
       'after',
       `
-Counted are operations that end in the measured time; latencies also of those that are under way when it ends. With --rate the latency
-counts from the planned start, so a pause of the cluster is seen by every operation that should have begun in it.
+Throughput counts the operations that complete in the measured period; latencies also include those in flight at its
+end. With --rate, latency is measured from the scheduled start, so a pause of the cluster affects every operation that
+should have started during it.
 
 Examples:
   coppice bench ${name} --callers 256 --seconds 10
@@ -124,7 +125,7 @@ async function specOf(settings: Settings, name: MixName, flags: BenchFlags): Pro
   const addresses = configAddresses(settings)
   const { group, token, ca, addressMap, proxy } = (await wayTo(settings)).options
   const { timeoutMs: timeout, zone } = settings
-  // The SDK to measure may be older.
+  // Unset options are omitted, because the SDK to measure may be an older one.
   const secure = { ...(ca && { ca }), ...(addressMap && { addressMap }), ...(proxy && { proxy }) }
   const options: CoppiceOptions = { addresses, connect: { group, token, timeout, zone, ...secure } }
   const mix = MIXES[name]

@@ -1,4 +1,4 @@
-// coppice chaos: breaks processes of a dev cluster on purpose.
+// coppice chaos: injects faults into the processes of a dev cluster.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { devCluster, settingsFor, withAdmin } from '../../base/context.js'
@@ -8,11 +8,11 @@ import type { Settings } from '../../base/settings.js'
 import type { ClusterProcess } from '../../dev/cluster-file.js'
 
 export function addChaos(program: Command): void {
-  const chaos = program.command('chaos').description('break processes of a dev cluster')
+  const chaos = program.command('chaos').description('inject faults into the processes of a dev cluster')
   chaos
     .command('kill')
-    .description('kill -9; coppice dev starts it again after a while')
-    .argument('<id>', 'of a config server or replica, or "primary"')
+    .description('kill a server with SIGKILL; "coppice dev" restarts it after a delay')
+    .argument('<id>', 'the id of a config server or replica, or "primary"')
     .option('--no-restart', 'keep it down until "coppice chaos resume ID"')
     .addHelpText(
       'after',
@@ -26,8 +26,8 @@ export function addChaos(program: Command): void {
     })
   chaos
     .command('pause')
-    .description('SIGSTOP: it stands still, with its connections open')
-    .argument('<id>', 'of a config server or replica, or "primary"')
+    .description('suspend a server with SIGSTOP; its connections stay open')
+    .argument('<id>', 'the id of a config server or replica, or "primary"')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const target = await targetOf(settings, name)
@@ -36,8 +36,8 @@ export function addChaos(program: Command): void {
     })
   chaos
     .command('resume')
-    .description('let a paused one go on, and a killed one that is kept down start again')
-    .argument('<id>', 'of a config server or replica')
+    .description('resume a paused server, or restart one that was killed with --no-restart')
+    .argument('<id>', 'the id of a config server or replica')
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const target = await targetOf(settings, name)

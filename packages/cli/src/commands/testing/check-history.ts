@@ -1,4 +1,4 @@
-// coppice check-history: whether a recorded history is linearizable.
+// coppice check-history: checks whether a recorded history is linearizable.
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
@@ -10,14 +10,15 @@ const DEFAULT_TIMEOUT_MS = 60_000
 export function addCheckHistory(program: Command): void {
   program
     .command('check-history')
-    .description('whether a recorded history of reads, writes, cas and appends is linearizable')
+    .description('check whether a recorded history of reads, writes, cas and appends is linearizable')
     .argument('<file>', 'JSON lines in real-time order; - reads stdin')
     .addHelpText(
       'after',
       `
 One event a line: {"process":3,"type":"invoke"|"ok"|"fail"|"info","f":"read"|"write"|"cas"|"append","key":"x","value":…}
-A cas has "value":[old,new]; a read gets its value on ok, null when absent; fail of a cas means that its comparison failed, of anything
-else that it never happened; after info, or without an answer, it may take effect at any later time or never.
+A cas has "value":[old,new]. A read has its value in the ok event, or null if the key is absent. For a cas, fail means
+that the comparison failed; for other operations, that they never took effect. After info, or without a response, an
+operation may take effect at any later time or never.
 
 Prints linearizable (exit code 0), not linearizable with the smallest offending part (4), or unknown when --timeout (default 60s)
 has passed (1). A history that cannot be read is a usage error (2) that names the line.`,
@@ -58,7 +59,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
     })
 }
 
-/** What may be wrong with a line that is not JSON. */
+/** Returns a hint for a line that is not valid JSON. */
 function hint(text: string, line: number): string {
   if (text.trimStart().startsWith('[')) return '; a history is no array: write one event a line'
   const problem = jsonProblem(text.split('\n')[line - 1] ?? '')

@@ -1,4 +1,4 @@
-// coppice sim: the production cores in a simulated world, from one seed.
+// coppice sim: runs the production cores in a deterministic, seeded simulation.
 import { pathToFileURL } from 'node:url'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import type { RunResult } from '@coppice/sim'
@@ -10,7 +10,7 @@ import { note, print, printJson, Progress } from '../../base/output.js'
 import { runSeeds } from '../../sim/run-seeds.js'
 
 const DEFAULT_RUNS = 100
-/** So many exercise everything. */
+/** This many seeds are expected to cover every kind of event. */
 const ENOUGH_SEEDS = 300
 
 interface SimFlags {
@@ -27,17 +27,17 @@ export function addSim(program: Command): void {
   program
     .command('sim')
     .description('run the production code under simulated crashes, partitions, clocks and disks')
-    .option('--seed <n>', 'one seed, with its transcript; with --runs the first of many', countOption(0))
-    .option('--from <n>', 'the first of many seeds', countOption(0))
+    .option('--seed <n>', 'run one seed and print its transcript; with --runs, the first seed', countOption(0))
+    .option('--from <n>', 'the first seed of a range', countOption(0))
     .option('--runs <n>', `seeds to run (default ${DEFAULT_RUNS})`, countOption(1))
     .option('--until <duration>', 'stop after this time, however many seeds ran', durationOption)
     .option('--workers <n>', 'threads (default: one for each core, up to 8)', countOption(1))
-    .option('--coverage', 'say in how many seeds each kind of event occurred; one that never did in 300 is a failure')
+    .option('--coverage', 'print in how many seeds each kind of event occurred; with 300 seeds or more, fail if one never did')
     .option('--mutants', 'switch off one rule of the protocol at a time; each must be caught (source checkout only)')
     .addHelpText(
       'after',
       `
-Exit code 1 and the seed on a violation, or the name of a mutant that survives.
+On a violation or a surviving mutant, the command prints the seed or the mutant's name and exits with code 1.
 
 Examples:
   coppice sim --seed 17
@@ -108,7 +108,7 @@ async function runMany(flags: SimFlags, json: boolean): Promise<number> {
   return failed.length === 0 && !blind ? EXIT.ok : EXIT.error
 }
 
-/** Whether the seeds exercised all that they should; a few of them need not. */
+/** Returns whether the seeds covered every kind of event. Fewer than ENOUGH_SEEDS always pass. */
 function showCoverage(covered: Readonly<Record<string, number>>, seeds: number, json: boolean): boolean {
   if (!json) {
     print('seeds in which it occurred:')
@@ -123,7 +123,7 @@ function showCoverage(covered: Readonly<Record<string, number>>, seeds: number, 
 interface MutantResult {
   readonly name: string
   readonly rule: string
-  /** Caught; for the real code, which comes among them: it holds. */
+  /** True if the mutant was caught. For the unmodified code, which is also in the list, true if it had no violation. */
   readonly ok: boolean
   readonly by: string
   readonly message: string
