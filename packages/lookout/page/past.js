@@ -1,4 +1,4 @@
-// The history of the replicas. It is loaded once, and then extended with the newest row of each update.
+// The history of the replicas, which is loaded once and then extended with the newest row of each update.
 const SPANS = [
   { name: '15 minutes', ms: 15 * 60_000, everyMs: 1_000 },
   { name: '4 hours', ms: 4 * 3_600_000, everyMs: 15_000 },

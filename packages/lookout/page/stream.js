@@ -27,7 +27,7 @@ export function follow(query, onLook, onLost) {
     else onLost(`${who} does not answer, and no other server can be reached from here. Trying again …`)
   }
   setInterval(watch, 1_000)
-  // A refusal closes the stream permanently. Reloading lets the browser ask for the password again.
+  // A rejected request closes the stream permanently. Reloading lets the browser ask for the password again.
   source.addEventListener('error', () => {
     if (source.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), GONE_MS)
   })

@@ -92,7 +92,7 @@ export class Lookout {
     }
   }
 
-  /** Samples the history. The host calls this several times a second. */
+  /** Samples the history. The server calls this several times a second. */
   beat(): void {
     this.#memory.sampler.beat()
   }
@@ -109,7 +109,7 @@ export class Lookout {
     return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
   }
 
-  /** Audits one client connection of the server's wire. */
+  /** Audits one client connection of the wire protocol. */
   readonly observe = (client: ObservedClient): ClientObserver =>
     new Auditor(client, (entry) => this.#record(entry), this.#clients)
 
@@ -163,7 +163,7 @@ export class Lookout {
     return figuresOf(this.#server, this.#epochs.figures, known.length === 0 ? undefined : Math.max(...known))
   }
 
-  /** Records a call that has arrived by another protocol than HTTP/1.1. `from` is the caller's address. */
+  /** Records a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */
   recordCall(who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed'): void {
     this.#record({ group: who.group, actor: actorOf(who, from), action, outcome, details: {} })
   }

@@ -23,23 +23,23 @@ export interface Route {
   readonly method?: 'GET' | 'POST'
   /** The action under which every request is recorded in the audit log. By default, only refusals are recorded. */
   readonly audit?: string
-  /** An error that it throws is sent with status 500. */
+  /** Handles the request. A thrown error is sent with status 500. */
   answer(call: Call): void | Promise<void>
-  /** Only for the route at `HTTP2_PATH`: takes over a connection that speaks HTTP/2. */
+  /** Only for the route at `HTTP2_PATH`: takes over an HTTP/2 connection. */
   http2?(connection: Http2Connection): Promise<void>
 }
 
 /** The path of the route that serves HTTP/2. It is the target of the preface, which no HTTP/1.1 request reaches. */
 export const HTTP2_PATH = '*'
 
-/** Answers with JSON. */
+/** Sends a JSON response. */
 export function sendJson(response: ServerResponse, value: object, status = 200): void {
   response
     .writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' })
     .end(`${JSON.stringify(value)}\n`)
 }
 
-/** Answers with a line of text. */
+/** Sends one line of text as the response. */
 export function sendText(response: ServerResponse, text: string, status = 200): void {
   response
     .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' })

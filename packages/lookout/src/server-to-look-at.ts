@@ -61,13 +61,16 @@ export interface ServerToLookAt {
   clusterId(): ClusterId
   /** The authentication mode: disabled (`open`), permissive (`both`) or strict (`closed`). */
   door(): 'open' | 'both' | 'closed'
-  /** The reason why it cannot serve reads now, or undefined. Without this method, it is ready as soon as it responds. */
+  /**
+   * The reason why the server cannot serve reads now, or undefined. Without this method, the server is ready as soon as
+   * it responds.
+   */
   whyNotReady?(): Promise<string | undefined>
   /** The current statistics. */
   figures(): OwnFigures
   /** The server's certificate; undefined without TLS. */
   certificate(): Certificate | undefined
-  /** The state of its links to other servers. */
+  /** The state of the server's links to other servers. */
   links(): readonly PeerLink[]
   /** Present on replicas. */
   replica?(): ReplicaVitals
@@ -75,7 +78,7 @@ export interface ServerToLookAt {
   ask(who: Shown, question: Question): Promise<Answer>
   /** Reads a group's register; present on config servers. */
   askGroup?(who: Shown, group: GroupName): Promise<ConfigToClient>
-  /** The addresses of the config servers that it knows. */
+  /** The addresses of the config servers that this server knows. */
   configServers(): readonly string[]
   /** Connects to other servers for HTTP requests; undefined when the transport cannot. */
   readonly connect?: Connect | undefined

@@ -11,7 +11,10 @@ const MAX_FILE_BYTES = 8 * 1024 * 1024
 const WINDOW_MS = 60_000
 /** Within one window, refusals are recorded for at most this many different callers and reasons. */
 const MAX_REFUSALS = 30
-/** Refusals have files of their own, so that a stranger cannot push the record of admin actions out of the log. */
+/**
+ * Refusals have separate files, so that an unauthenticated caller cannot push the record of admin actions out of the
+ * log.
+ */
 const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
 
 export type NewAuditEntry = Omit<AuditEntry, 'time' | 'server' | 'suppressed'>
@@ -34,7 +37,7 @@ export class AuditLog {
   }
 
   record(entry: NewAuditEntry): void {
-    // Any stranger can cause these two outcomes, as often as it likes.
+    // Any unauthenticated caller can cause these two outcomes at any rate.
     const isLimited = entry.outcome === 'denied' || entry.outcome === 'unknown'
     if (isLimited && !this.#admits(entry)) return
     const suppressed = this.#suppressed === 0 ? {} : { suppressed: this.#suppressed }

@@ -15,7 +15,10 @@ const MAX_REMEMBERED = 4_096
 export interface KnownClient {
   readonly group: string
   readonly actor: Actor
-  /** The fingerprints of the CAs that it trusts; null when it does not say, as older clients and HTTP clients do not. */
+  /**
+   * The fingerprints of the CAs that the client trusts. Null for older clients and HTTP clients, which do not report
+   * them.
+   */
   readonly trusts: readonly string[] | null
   readonly isConnected: boolean
   readonly lastSeenMs: number

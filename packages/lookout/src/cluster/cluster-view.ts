@@ -34,7 +34,7 @@ export interface SeenServer extends Place {
   readonly status: ProcessStatus | null
   readonly row: readonly number[] | null
   readonly standing: Standing | null
-  /** The reason why it does not respond; null when it responds. */
+  /** The reason why the server does not respond, or null if it responds. */
   readonly silence: string | null
 }
 /** An epoch, with its start time if any server remembers it. */

@@ -21,7 +21,7 @@ export interface Glimpse {
   readonly state?: ConfigState | null
   /** The config leader's view of all groups; present only on the leader. */
   readonly liveness?: Liveness | undefined
-  /** The newest row of its history. */
+  /** The newest row of the server's history. */
   readonly row?: readonly number[] | undefined
   /** Present on replicas. */
   readonly standing?: Standing | undefined

@@ -21,7 +21,7 @@ export interface Place {
 export class KnownServer {
   place: Place
   last: Glimpse | undefined
-  /** The reason why it does not respond; undefined when it responds, or has not had enough time yet. */
+  /** The reason why the server does not respond. Undefined if it responds or has not timed out yet. */
   silence: string | undefined
   readonly #ask: (heard: Heard | undefined) => Promise<Glimpse>
   readonly #onEvents: (of: KnownServer, events: readonly ToldEvent[]) => void
@@ -69,7 +69,7 @@ export function askGlimpse(address: string, group: GroupName, connect: Connect) 
     )
     const { status, body } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
     if (status === 200) return JSON.parse(body) as Glimpse
-    // The first release has no such path.
+    // Version 0.1.0 does not have this path.
     throw new Error(status === 426 ? 'is running, but its version is too old for the dashboard' : body.trim())
   }
 }

@@ -1,4 +1,4 @@
-// Finds failed config servers, and says what the cluster can still do without them.
+// Finds failed config servers, and describes what the cluster can still do without them.
 import { findCondition, type ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
 import { acceptsWrites, type GroupHealth } from './group-health.js'
@@ -65,7 +65,7 @@ export function configServerFindings(
   }))
 }
 
-/** The way out when a quorum of the config servers will never return. */
+/** The remedy when a quorum of the config servers will never return. */
 function recovery({ by }: Context, groups: readonly GroupHealth[]): Remedy | undefined {
   if (by === 'dev') return undefined
   const survivors = groups[0]?.members.up ?? []

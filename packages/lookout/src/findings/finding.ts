@@ -7,7 +7,7 @@ export interface Finding {
   readonly cause: string
   /** The effect on the cluster's users; '' when the cause already states it. */
   readonly effect: string
-  /** What to do next; '' when the problem resolves itself. */
+  /** The operator's next step; '' when the problem resolves itself. */
   readonly next: string
   /** The commands in `next` that can be run exactly as printed, from the place where the cluster was inspected. */
   readonly commands?: readonly string[]

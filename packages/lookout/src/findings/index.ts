@@ -38,7 +38,7 @@ interface Assessment {
   readonly context: Context
 }
 
-/** Findings that already cover what the config leader says in its note. */
+/** Findings that already cover the config leader's note. */
 const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'lost-data'])
 
 /**
@@ -88,8 +88,8 @@ export function findingsOf(looked: LookedAt, by: StartedBy): Finding[] {
 }
 
 /**
- * Says whether the cluster can serve the observer: the config service has a quorum, and every group has all members of
- * its epoch and a primary that the observer can reach.
+ * Returns whether the cluster can serve the observer: the config service has a quorum, and every group has all members
+ * of its epoch and a primary that the observer can reach.
  * @internal
  */
 export function availabilityOf(looked: LookedAt): { readonly hasQuorum: boolean; readonly stopped: readonly string[] } {

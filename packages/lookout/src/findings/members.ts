@@ -1,4 +1,4 @@
-// Finds failed members and spares of a group, and says whether the group keeps serving without them.
+// Finds failed members and spares of a group, and reports whether the group keeps serving without them.
 import { listOf, type Finding } from './finding.js'
 import type { GroupHealth } from './group-health.js'
 import { bringBack, byRemedy, commandOf, manually, removeHosts, run, together, type Context } from './remedies.js'

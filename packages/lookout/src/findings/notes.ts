@@ -5,7 +5,7 @@ import type { Finding } from './finding.js'
 import type { LookedAt } from './looked.js'
 import { commandOf, type Context } from './remedies.js'
 
-/** `isCovered`: other findings already report what the config leader says. `eligible`: the group's usable spares. */
+/** `isCovered`: other findings already cover the config leader's note. `eligible`: the group's usable spares. */
 export function noteFindings(
   { state, servers }: LookedAt,
   isCovered: boolean,

@@ -4,7 +4,7 @@ import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/pro
 import type { Finding } from './finding.js'
 import type { Seen, StartedBy } from './seen.js'
 
-/** What every finding needs to know to word its advice. */
+/** The context that every finding needs to build its advice. */
 export interface Context {
   readonly by: StartedBy
   /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */

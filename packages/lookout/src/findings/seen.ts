@@ -7,19 +7,19 @@ export interface Seen {
   readonly id: NodeId
   readonly kind: 'config' | 'replica'
   readonly role: string
-  /** The last epoch that it has entered; null when that is unknown or may be out of date. */
+  /** The last epoch that the server has entered; null when that is unknown or may be out of date. */
   readonly epoch?: number | null
   /** The server's own note about its condition. */
   readonly note?: string
-  /** The same with codes; read them with `conditionsOf`. */
+  /** The conditions of the note, with codes. Read them with `conditionsOf`. */
   readonly conditions?: readonly StatusCondition[] | undefined
   /** True when the server withheld its status, because no member could verify the observer's token. */
   readonly isWithheld?: boolean
-  /** Free space on its disk, if it has reported it. */
+  /** The free space on the server's disk, if reported. */
   readonly freeDiskBytes?: number | null
   readonly memory?: MemoryRoom | null
   readonly fullIn?: FullIn
-  /** Why it does not respond, if that was investigated. */
+  /** The reason why the server does not respond, if that was investigated. */
   readonly diagnosis?: Diagnosis | undefined
 }
 

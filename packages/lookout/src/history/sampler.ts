@@ -17,11 +17,11 @@ export class Sampler {
     this.#server = server
   }
 
-  /** The host calls it several times a second. */
+  /** Takes a sample if one is due. The server calls this several times a second. */
   beat(): void {
     const now = monotonicMs()
     if (now < this.#nextMs) return
-    // An idle host calls less often, which must not stretch the interval.
+    // An idle server calls less often, which must not stretch the interval.
     this.#nextMs = Math.max(this.#nextMs + EVERY_MS, now + EVERY_MS / 2)
     const { replica } = this.#server.figures()
     // A replica has no statistics while it loads its state.

@@ -29,7 +29,7 @@ async function* paced(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
   for await (const part of parts) {
     yield part
     const now = monotonicMs()
-    // A pause does not earn a burst.
+    // Idle time does not build up credit for a burst.
     nextAt = Math.max(nextAt, now) + part.length / BYTES_PER_MS
     if (nextAt - now >= 1) await new Promise<void>((resolve) => setTimeout(resolve, nextAt - now))
   }
