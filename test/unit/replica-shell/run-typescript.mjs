@@ -10,6 +10,8 @@ const server = await createViteServer({
   server: { middlewareMode: true, ws: false, hmr: false, watch: null },
   optimizeDeps: { noDiscovery: true },
   resolve: { conditions },
+  // Vite would otherwise evaluate the CommonJS package behind `#ws` as if it were one of our modules.
+  plugins: [{ name: 'ws', transform: (code) => code.replace(/from (['"])#ws\1/, "from 'ws'") }],
   ssr: { resolve: { conditions } },
 })
 // The program sees its arguments as if it had been started itself.
