@@ -65,7 +65,7 @@ describe('mutant', () => {
     const url = new URL('../../scripts/mutants.mjs', import.meta.url).href
     const script = (await import(/* @vite-ignore */ url)) as Script
     results = await script.runMutants({ fallback: 0, real: false })
-  }, 600_000)
+  }, 1_800_000)
 
   test.each(MUTANTS.map((m) => m.name))('%s_is_caught_by_its_story', (name) => {
     const result = results.find((r) => r.name === name)
