@@ -58,7 +58,7 @@ test('incr_addsOnce_keepsTheTtl_refusesWhatIsNoNumber', async () => {
   expect(await coppice(['kv', 'incr', 'visits', '--', '-3'])).toMatchObject({ code: 0, out: '-2\n' })
   expect((await coppice(['kv', 'put', 'visits', 'many', '--ttl', 'keep'])).code).toBe(0)
   expect((await coppice(['kv', 'get', 'visits', '-o', 'json'])).out).toContain('"ttlMs":')
-  expect((await coppice(['kv', 'incr', 'visits'])).err).toContain('no whole number')
+  expect((await coppice(['kv', 'incr', 'visits'])).err).toContain('not an integer')
   expect((await coppice(['kv', 'incr', 'visits', 'x'])).code).toBe(2)
 })
 
