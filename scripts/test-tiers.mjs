@@ -1,4 +1,4 @@
-// Assigns every test file to one of three tiers. A new unit test runs in `npm test`, and a new process or fuzz
+// Assigns every test file to a tier. A new unit test runs in `npm test`, and a new process or fuzz
 // test in `npm run test:full`, unless it is listed here.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,17 +11,22 @@ export const PROJECT_DIRS = { unit: ['unit', 'scenario', 'conformance'], fuzz: [
 const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/']
 
 /** Unit tests that take too long for `npm test`. */
-const SLOW = []
+const SLOW = [
+'scenario/deaths.', 'scenario/mutants.', 'scenario/stories.', 'conformance/etcd-differential.', 'unit/cli/machine-bundle.', 'unit/mergeable/no-edit-lost.']
 
 /** The process and fuzz tests of `npm test`. */
 const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
 
+/** End-to-end tests that take minutes each, or install other programs. Only `npm run test:extended` runs them. */
+const EXTENDED = ['backup-alerts', 'doctor-commands', 'drill', 'helm', 'help-examples', 'host-loss', 'installs', 'runtimes'].map((name) => `process/${name}.`)
+
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']
 
-/** The first tier that runs a file: `check`, `test` or `full`. `file` is relative to the test directory. */
+/** The first tier that runs a file: `check`, `test`, `full` or `extended`. `file` is relative to the test directory. */
 function tierOf(file, project) {
   const isIn = (list) => list.some((prefix) => file.startsWith(prefix))
+  if (isIn(EXTENDED)) return 'extended'
   if (project !== 'unit') return isIn(SAMPLE) ? 'test' : 'full'
   if (isIn(SLOW)) return 'full'
   return isIn(FAST) ? 'check' : 'test'
