@@ -51,7 +51,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     const candidates = [...new Set([prefer ?? [], state?.servers.map(({ address }) => address) ?? replicas].flat())]
     const addresses = from === undefined ? await rankReplicas(ofGroup, candidates, prefer) : [from]
     if (addresses.length === 0) {
-      const asked = candidates.length === 0 ? 'no config server tells of any' : candidates.join(', ')
+      const asked = candidates.length === 0 ? 'no config server has listed a replica' : candidates.join(', ')
       throw new CliError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
     }
     const code = await fetchCode(ofGroup, addresses)

@@ -32,7 +32,7 @@ export async function restoreFiles(
   if (group !== undefined && head.group !== group)
     throw new CliError(
       EXIT.conditionNotMet,
-      `${path} is of group ${head.group}, not of ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
+      `${path} holds group ${head.group}, not ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
     )
   const { machine, machines, acceptedChanges } = settings
   const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)

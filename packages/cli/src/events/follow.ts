@@ -77,7 +77,7 @@ export class Follower {
       } catch (error) {
         // If the server is restarting, its own events will report that when it is back.
         const words = (error as Error).message
-        if (problem === '') this.#options.note(`${server.id} at ${server.address} tells nothing now: ${words}`)
+        if (problem === '') this.#options.note(`${server.id} at ${server.address} is not returning events: ${words}`)
         problem = words
         wait = false
         await pause(AGAIN_MS)

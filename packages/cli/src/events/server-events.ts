@@ -58,7 +58,7 @@ export class ServerEvents {
     const { status, body } = await askHttp(this.#server.address, path, this.#way, { withinMs: wait ? WAIT_MS : ASK_MS })
     const answeredAt = Date.now()
     if (status === 401 || status === 403) throw new CliError(EXIT.auth, body.trim())
-    if (status === NO_PAGE) throw new CliError(EXIT.error, 'runs an older version, which tells no events')
+    if (status === NO_PAGE) throw new CliError(EXIT.error, 'runs an older version, which does not report events')
     if (status === NO_GROUP) throw new CliError(EXIT.error, body.trim())
     if (status !== 200) throw new CliError(EXIT.error, `answers with status ${status}`)
     const { id, run: ofRun, nowMs, events } = answerSchema.parse(JSON.parse(body))

@@ -5,7 +5,7 @@ import type { Groups } from './ask-groups.js'
 /** Returns an error message, or undefined if the name is available. */
 export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' | 'ended'>): string | undefined {
   if (here.has(group))
-    return `there is a group ${group} already; for servers that came since: coppice group extend ${group}`
+    return `there is a group ${group} already; to host it on replicas that were added since: coppice group extend ${group}`
   // Clients of the removed group would mistake the new group for it.
   if (ended.includes(group)) return `there was a group ${group}, and a name is used once; choose another one`
   if (here.size + ended.length < MAX_GROUPS) return undefined

@@ -144,7 +144,7 @@ class Folders {
       }
       const real = realpathSync(path, 'buffer')
       const inside = under(this.#real, Buffer.from(folder, 'latin1'))
-      return real.equals(inside) ? undefined : 'a link lies in the way'
+      return real.equals(inside) ? undefined : 'a symbolic link is in the path'
     } catch (error) {
       return `its folder cannot be made: ${(error as Error).message}`
     }

@@ -26,7 +26,7 @@ export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>
     )
   })
   if (lock === undefined) {
-    note('this group has no locks: see to it that nobody else restarts its servers meanwhile')
+    note('this group has no locks: make sure that nobody else restarts its servers meanwhile')
     return work(new AbortController().signal)
   }
   try {

@@ -33,7 +33,7 @@ export function restartByDev(settings: Settings): Restart {
     const now = devCluster(settings)
     const target = [...(now?.configServers ?? []), ...(now?.replicas ?? [])].find((each) => each.id === id)
     if (target === undefined || !isRunning(target))
-      return Promise.reject(new CliError(EXIT.notFound, `${id} is no running process of "coppice dev"`))
+      return Promise.reject(new CliError(EXIT.notFound, `${id} is not a running process of "coppice dev"`))
     process.kill(target.pid, 'SIGTERM')
     return Promise.resolve()
   }
@@ -65,7 +65,7 @@ export function commandFor(template: string, { id, kind, address }: Target): str
   const values: Readonly<Record<string, string>> = { id, kind, host, port: address.slice(at + 1), address }
   return template.replace(PLACEHOLDERS, (_, name: string) => {
     const value = values[name]!
-    if (!PLAIN.test(value)) throw new CliError(EXIT.error, `the ${name} of ${id} cannot stand in a command: ${value}`)
+    if (!PLAIN.test(value)) throw new CliError(EXIT.error, `the ${name} of ${id} is not safe in a shell command: ${value}`)
     return value
   })
 }

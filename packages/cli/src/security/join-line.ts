@@ -40,15 +40,15 @@ function parsed(text: string, source: string): JoinLine {
   if (text.trim() === '')
     throw new CliError(
       EXIT.usage,
-      `nothing came from ${source}: the line that "coppice init" or "invite" printed is wanted`,
+      `${source} is empty: expected the line that "coppice init" or "invite" printed`,
     )
   const wanted = 'the line that "coppice init" or "invite" printed begins with coppice:// and ends with #join-…'
   if (!text.trim().startsWith('coppice://'))
-    throw new CliError(EXIT.usage, `from ${source} came something else: ${wanted}`)
+    throw new CliError(EXIT.usage, `${source} does not contain a join line: ${wanted}`)
   const { configServers, ca, join } = parseClusterUrl(text.trim())
   if (ca !== undefined && join !== undefined) return { configServers, ca, secret: join }
   const missing = ca === undefined ? 'no ?ca=sha256:…' : 'no #join-…'
-  throw new CliError(EXIT.usage, `what came from ${source} has ${missing}: ${wanted}`)
+  throw new CliError(EXIT.usage, `the line from ${source} has ${missing}: ${wanted}`)
 }
 
 async function firstLine(): Promise<string> {

@@ -47,7 +47,7 @@ Examples:
       const settings = settingsFor(command)
       const directory = resolve(given ?? join(settings.data, FIRST_REPLICA))
       const id = flags.id ?? basename(directory)
-      if (!isName(id)) throw new CliError(EXIT.usage, `"${id}" is no name of a replica: give one with --id`)
+      if (!isName(id)) throw new CliError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
       refuseSecondCluster(dirname(directory))
       const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
       const restored = await restoreInto(settings, path, { id, directory, above: flags.above })

@@ -94,7 +94,7 @@ Examples:
             } else {
               note('For applications:')
               print(`COPPICE_URL='${lines.url}'`)
-              note('The tokens that the backup holds are good.')
+              note('The tokens in the backup remain valid.')
             }
           },
         })
@@ -113,6 +113,6 @@ async function linesFor(
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {
     const next = 'start it with "coppice run"; then "coppice invite" and "coppice token create" print what others need'
-    throw new CliError(EXIT.error, `${messageOf(error)}. The machine is set up all the same: ${next}`)
+    throw new CliError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
   }
 }

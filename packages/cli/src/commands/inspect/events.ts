@@ -46,7 +46,7 @@ Examples:
       for (const event of flags.newest === 0 ? [] : events.slice(-flags.newest)) show(event)
       if (flags.follow === true) return follower.follow(servers, () => whoIsThere(settings))
       for (const { server, error } of silent)
-        note(onOneLine(`${server.id} at ${server.address} tells nothing: ${(error as Error).message}`))
+        note(onOneLine(`${server.id} at ${server.address} did not return its events: ${(error as Error).message}`))
     })
 }
 

@@ -77,7 +77,7 @@ async function hashesAt(
       }
       if (answer.state !== 'running') return undefined
       if (performance.now() > until)
-        throw new CliError(EXIT.error, `${id} still takes its hash: give it more --timeout`)
+        throw new CliError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
       await pause()
     }
   }

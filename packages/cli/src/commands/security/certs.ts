@@ -77,7 +77,7 @@ async function list(settings: Settings): Promise<void> {
   if (trust === undefined)
     throw new CliError(
       EXIT.usage,
-      'no CA is known: give --config with the address that has ?ca=, or --data on a machine of the cluster. An open cluster has none: "coppice secure" closes it',
+      'no CA is known: give --config with the URL that has ?ca=, or --data on a host of the cluster. An unsecured cluster has no CA until you run "coppice secure"',
     )
   const { state } = await groupOf(settings)
   const shown = await Promise.all(
@@ -149,7 +149,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (credentials?.name.role !== 'config')
     throw new CliError(
       EXIT.usage,
-      `--data: ${settings.data} is not the directory of a config server with a certificate; the CA lies on their machines`,
+      `--data: ${settings.data} is not the directory of a config server with a certificate; only their hosts store the CA`,
     )
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)

@@ -57,7 +57,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   if (had === undefined && !(await isDirectoryOfOne(dataDir, doors)))
     throw new CliError(
       EXIT.usage,
-      `--data: ${dataDir} is not the directory of a config server that runs on this machine; the CA of the cluster is to lie there`,
+      `--data: ${dataDir} is not the directory of a config server that runs on this machine; the cluster's CA must be stored in such a directory`,
     )
   const { Authority } = await import('@coppice/authority')
   const authority =
