@@ -37,7 +37,8 @@ function reachableFrom(starts, allowed) {
     const isTypes = /\.d\.c?ts$/.test(file)
     for (const [, specifier] of readFileSync(file, 'utf8').replace(COMMENT_LINE, '').matchAll(IMPORT)) {
       const library = /^(@[^/]+\/)?[^/]+/.exec(specifier)[0]
-      if (specifier.startsWith('.')) files.add(join(dirname(file), specifier.replace(/\.js$/, isTypes ? '.d.ts' : '.js')))
+      if (specifier.startsWith('.'))
+        files.add(join(dirname(file), specifier.replace(/\.js$/, isTypes ? '.d.ts' : '.js')))
       else if (!isBuiltin(specifier) && specifier !== '#ws' && !allowed.includes(library))
         throw new Error(`${relative(root, file)} is client code, but imports ${specifier}`)
     }
@@ -66,7 +67,16 @@ export async function packClient(into) {
   const { peerDependencies, peerDependenciesMeta } = full
   const dependencies = Object.fromEntries(LIBRARIES.map((name) => [name, full.dependencies[name]]))
   const about = { name: 'coppice-client', version, description: 'The client of Coppice, without the servers.', license }
-  const manifest = { ...about, type, engines, exports, typesVersions, dependencies, peerDependencies, peerDependenciesMeta }
+  const manifest = {
+    ...about,
+    type,
+    engines,
+    exports,
+    typesVersions,
+    dependencies,
+    peerDependencies,
+    peerDependenciesMeta,
+  }
   const dir = mkdtempSync(join(tmpdir(), 'coppice-client-'))
   try {
     for (const file of [...clientFiles(Object.keys(peerDependencies)), join(root, 'LICENSE')])

@@ -12,13 +12,28 @@ const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/
 
 /** Unit tests that take too long for `npm test`. */
 const SLOW = [
-'scenario/deaths.', 'scenario/mutants.', 'scenario/stories.', 'conformance/etcd-differential.', 'unit/cli/machine-bundle.', 'unit/mergeable/no-edit-lost.']
+  'scenario/deaths.',
+  'scenario/mutants.',
+  'scenario/stories.',
+  'conformance/etcd-differential.',
+  'unit/cli/machine-bundle.',
+  'unit/mergeable/no-edit-lost.',
+]
 
 /** The process and fuzz tests of `npm test`. */
 const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
 
 /** End-to-end tests that take minutes each, or install other programs. Only `npm run test:extended` runs them. */
-const EXTENDED = ['backup-alerts', 'doctor-commands', 'drill', 'helm', 'help-examples', 'host-loss', 'installs', 'runtimes'].map((name) => `process/${name}.`)
+const EXTENDED = [
+  'backup-alerts',
+  'doctor-commands',
+  'drill',
+  'helm',
+  'help-examples',
+  'host-loss',
+  'installs',
+  'runtimes',
+].map((name) => `process/${name}.`)
 
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']

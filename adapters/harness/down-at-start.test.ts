@@ -38,12 +38,20 @@ describe('a store that is down at start', () => {
     const runs = new CoppiceRunCoordinator(url, options)
     const saver = new CoppiceSaver(url, options)
     const limits = { storeClient: db, points: 100, duration: 60 }
-    const app = await NestFactory.createApplicationContext(CoppiceModule.forRoot({ url, ...options }), { logger: false })
+    const app = await NestFactory.createApplicationContext(CoppiceModule.forRoot({ url, ...options }), {
+      logger: false,
+    })
     const warned = once(process, 'warning')
     const agenda = new Agenda({ backend: new CoppiceBackend(url, options) })
     onTestFinished(async () => {
       await Promise.all([db, sessions, locks, runs, app].map((each) => each.close()))
-      await Promise.all([keyv.disconnect(), storage.dispose(), hits.shutdown(), saver.end(), agenda.backend.disconnect()])
+      await Promise.all([
+        keyv.disconnect(),
+        storage.dispose(),
+        hits.shutdown(),
+        saver.end(),
+        agenda.backend.disconnect(),
+      ])
     })
     const calls = [
       () => keyv.set('a', 1),

@@ -28,7 +28,8 @@ await db.kv.putMany(Object.entries(data).map(([key, value]) => ({ key, value: Bu
 describe('data of the last release', () => {
   test('keyv', async () => {
     const on = (Version, options = {}) => new Version({ store: new KeyvCoppice(db), ...options })
-    for (const Version of [Keyv, Keyv6]) expect(await on(Version, { namespace: 'users' }).get('42')).toEqual({ name: 'Ada' })
+    for (const Version of [Keyv, Keyv6])
+      expect(await on(Version, { namespace: 'users' }).get('42')).toEqual({ name: 'Ada' })
     expect(await on(Keyv).get('k'.repeat(1_014))).toBe('longest key')
     const unprefixed = on(Keyv, { namespace: 'bare', useKeyPrefix: false })
     expect(await unprefixed.get('page:1')).toBe('unprefixed')

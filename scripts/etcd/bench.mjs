@@ -60,7 +60,12 @@ async function measureGrpc(store) {
   const frames = { Put: keys.map((key) => frame(key, field(2, VALUE))), Range: keys.map((key) => frame(key)) }
   const call = (method) => (i) =>
     new Promise((resolve, reject) => {
-      const headers = { ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, 'content-type': 'application/grpc', te: 'trailers' }
+      const headers = {
+        ':method': 'POST',
+        ':path': `/etcdserverpb.KV/${method}`,
+        'content-type': 'application/grpc',
+        te: 'trailers',
+      }
       const stream = sessions[i % sessions.length].request(headers)
       let status
       stream.on('trailers', (trailers) => (status = trailers['grpc-status'])).on('error', reject)

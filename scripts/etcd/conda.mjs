@@ -9,7 +9,16 @@ export async function condaPrograms(name, version, packages) {
   const home = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), `${name}-${version}`)
   if (!existsSync(join(home, 'bin'))) {
     if (!isInstalled('micromamba')) return undefined
-    await run('micromamba', ['create', '-q', '-y', '-p', home, '-c', 'conda-forge', ...packages.map((each) => `${each}=${version}`)])
+    await run('micromamba', [
+      'create',
+      '-q',
+      '-y',
+      '-p',
+      home,
+      '-c',
+      'conda-forge',
+      ...packages.map((each) => `${each}=${version}`),
+    ])
   }
   return join(home, 'bin')
 }

@@ -30,7 +30,11 @@ export async function startControlPlane(bin, { addresses, certificate }) {
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
     const child = spawn(join(bin, program), args, { stdio: ['ignore', 'ignore', openSync(log, 'w')] })
     children.push(child)
-    await until(program, async () => child.exitCode !== null || (await api.once('GET', ready)).status === 200, START_TIMEOUT_MS)
+    await until(
+      program,
+      async () => child.exitCode !== null || (await api.once('GET', ready)).status === 200,
+      START_TIMEOUT_MS,
+    )
     if (child.exitCode !== null) throw new Error(`${program} exited: ${readFileSync(log, 'utf8').slice(-3_000)}`)
   }
   const api = apiClient(address, token, ca)

@@ -55,7 +55,10 @@ export const ETCDCTL_CHECKS = {
   },
 
   async 'lock and elect'(etcdctl) {
-    for (const command of [['lock', 'mutex', '--ttl=600'], ['elect', 'office', 'me']]) {
+    for (const command of [
+      ['lock', 'mutex', '--ttl=600'],
+      ['elect', 'office', 'me'],
+    ]) {
       const first = etcdctl.start(command)
       let second
       try {
@@ -76,8 +79,13 @@ export const ETCDCTL_CHECKS = {
     const statuses = JSON.parse(await etcdctl(['endpoint', 'status', '-w', 'json'])).map(({ Status }) => Status)
     assert.equal(statuses.filter(({ header, leader }) => header.member_id === leader).length, 1)
     const healths = JSON.parse(await etcdctl(['endpoint', 'health', '-w', 'json']))
-    assert.deepEqual(healths.map(({ health }) => health), statuses.map(() => true))
-    const hashes = JSON.parse(await etcdctl(['endpoint', 'hashkv', `--rev=${statuses[0].header.revision}`, '-w', 'json']))
+    assert.deepEqual(
+      healths.map(({ health }) => health),
+      statuses.map(() => true),
+    )
+    const hashes = JSON.parse(
+      await etcdctl(['endpoint', 'hashkv', `--rev=${statuses[0].header.revision}`, '-w', 'json']),
+    )
     assert.equal(new Set(hashes.map(({ HashKV }) => HashKV.hash)).size, 1)
   },
 

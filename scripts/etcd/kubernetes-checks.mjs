@@ -51,7 +51,11 @@ export const KUBERNETES_CHECKS = {
     await remove(api, `${MAPS}/${name}`)
     assert.equal((await api.call('GET', `${MAPS}/${name}`)).status, 404)
     const seen = []
-    for await (const { type, object } of eventsAfter(api, `${MAPS}?fieldSelector=metadata.name=${name}`, resourceVersion))
+    for await (const { type, object } of eventsAfter(
+      api,
+      `${MAPS}?fieldSelector=metadata.name=${name}`,
+      resourceVersion,
+    ))
       if (seen.push(`${type} ${object.data.n}`) === 3) break
     assert.deepEqual(seen, ['ADDED 1', 'MODIFIED 2', 'DELETED 2'])
   },
@@ -68,7 +72,7 @@ export const KUBERNETES_CHECKS = {
     }
     assert.deepEqual(namesOf(streamed).sort(), names)
     const paged = []
-    for (let next = '', last = names.length; next !== undefined; ) {
+    for (let next = '', last = names.length; next !== undefined;) {
       const { body } = await api.call('GET', `${list}&limit=5&continue=${next}`)
       paged.push(...body.items)
       next = body.metadata.continue
@@ -104,7 +108,10 @@ export const KUBERNETES_CHECKS = {
     const deployments = '/apis/apps/v1/namespaces/default/deployments'
     const labels = { check: name }
     const template = { metadata: { labels }, spec: { containers: [{ name: 'app', image: 'example.com/app' }] } }
-    await create(api, deployments, { metadata: { name }, spec: { replicas: 3, selector: { matchLabels: labels }, template } })
+    await create(api, deployments, {
+      metadata: { name },
+      spec: { replicas: 3, selector: { matchLabels: labels }, template },
+    })
     const pods = async () => (await api.call('GET', `${DEFAULT}/pods?labelSelector=check=${name}`)).body.items.length
     await until('three Pods', async () => (await pods()) === 3)
     await remove(api, `${deployments}/${name}`)

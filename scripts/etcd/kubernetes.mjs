@@ -53,8 +53,14 @@ async function check(cluster, { api, isRunning }) {
     }
   }
   const counting = countUnderWatch(api, () => isChecking)
-  const [{ writes, longestWriteMs }] = await Promise.all([counting, repeatChecks().finally(() => (isChecking = false)), kill()])
+  const [{ writes, longestWriteMs }] = await Promise.all([
+    counting,
+    repeatChecks().finally(() => (isChecking = false)),
+    kill(),
+  ])
   assert.ok(isRunning(), 'a process of the control plane has exited')
-  console.log(`passed, through ${kills} kills of the primary: ${writes} writes were each watched once and listed at once`)
+  console.log(
+    `passed, through ${kills} kills of the primary: ${writes} writes were each watched once and listed at once`,
+  )
   console.log(`the longest write took ${longestWriteMs} ms`)
 }

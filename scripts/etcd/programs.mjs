@@ -83,12 +83,14 @@ const PROGRAMS = {
 
 async function put([address], entries) {
   const client = jsonClient(address)
-  for (const [key, value] of Object.entries(entries)) assert.ok((await client.call('put', { key: b64(key), value: b64(value) })).header)
+  for (const [key, value] of Object.entries(entries))
+    assert.ok((await client.call('put', { key: b64(key), value: b64(value) })).header)
   client.close()
 }
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PROGRAMS)
-for (const name of names) assert.ok(Object.hasOwn(PROGRAMS, name), `${name} is not one of ${Object.keys(PROGRAMS).join(', ')}`)
+for (const name of names)
+  assert.ok(Object.hasOwn(PROGRAMS, name), `${name} is not one of ${Object.keys(PROGRAMS).join(', ')}`)
 const cluster = await startCoppice({ port: 2_368 })
 try {
   for (const name of names) {

@@ -39,7 +39,8 @@ export async function writeTable(suites) {
   const text = readFileSync(file, 'utf8')
   const from = text.indexOf(BEGIN)
   const to = text.indexOf(END)
-  if (from < 0 || to < from) throw new Error(`docs/adapters.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
+  if (from < 0 || to < from)
+    throw new Error(`docs/adapters.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
   const columns = suites.some(({ underKills }) => underKills !== undefined) ? 6 : 5
   const rows = suites.map(({ adapter, suite, tests, passed, underKills }) => {
     const name = adapter === 'harness' ? 'all' : `[${adapter}](../adapters/${adapter}/README.md)`

@@ -65,7 +65,8 @@ test('watch_thatIsNotRead_delaysNobody_andLosesNothing', async () => {
   slow.stream.pause()
   const value = Buffer.alloc(100_000)
   for (let i = 0; i < 100; i++) await clients[1].call('put', { key: b64('k'), value })
-  const versions = ({ responses }: typeof fast) => responses.flatMap(({ events = [] }) => events).map(({ kv }: typeof fast) => kv.version)
+  const versions = ({ responses }: typeof fast) =>
+    responses.flatMap(({ events = [] }) => events).map(({ kv }: typeof fast) => kv.version)
   await expect.poll(() => versions(fast).length).toBe(100)
   slow.stream.resume()
   await expect.poll(() => versions(slow)).toEqual(versions(fast))
@@ -79,8 +80,16 @@ test('watches_onOneStream_haveTheirOwnIds_andEndOneByOne', async () => {
   await expect.poll(() => responses.length).toBe(5)
   await clients[1].call('put', { key: b64('a') })
   await expect.poll(() => responses.length).toBe(7)
-  const shown = responses.map((each: typeof stream) => `${each.watch_id ?? 0} ${each.cancel_reason ?? Object.keys(each).at(-1)}`)
-  expect(shown.slice(0, 5)).toEqual(['0 created', '1 created', '-1 mvcc: duplicate watch ID provided on the WatchStream', '2 created', '1 canceled'])
+  const shown = responses.map(
+    (each: typeof stream) => `${each.watch_id ?? 0} ${each.cancel_reason ?? Object.keys(each).at(-1)}`,
+  )
+  expect(shown.slice(0, 5)).toEqual([
+    '0 created',
+    '1 created',
+    '-1 mvcc: duplicate watch ID provided on the WatchStream',
+    '2 created',
+    '1 canceled',
+  ])
   expect(shown.slice(5).sort()).toEqual(['0 events', '2 events'])
 })
 
@@ -159,7 +168,9 @@ test('import_copiesKeysAndLeases_andContinuesAboveTheSource', { timeout: 180_000
   const { ID } = await source.call('grant', { TTL: 600 })
   for (let round = 0; round < 4; round++) {
     const put = (i: number) => ({ key: b64(`k\xff${i * round}`), value: b64(`v${round}`), lease: i % 7 === 0 ? ID : 0 })
-    await source.call('txn', { success: Array.from({ length: round === 0 ? 1 : 100 }, (_, i) => ({ request_put: put(i) })) })
+    await source.call('txn', {
+      success: Array.from({ length: round === 0 ? 1 : 100 }, (_, i) => ({ request_put: put(i) })),
+    })
   }
   const { cluster, clients } = await started()
   const [copy] = clients
@@ -177,6 +188,10 @@ test('import_copiesKeysAndLeases_andContinuesAboveTheSource', { timeout: 180_000
   const { revision } = (await copy.call('revoke', { ID })).header
   expect(Number(revision)).toBeGreaterThan(Number(header.revision))
   const leased = kvs.filter(({ lease }: { lease: string }) => lease === ID)
-  const events = leased.map((kv: { key: string }) => ({ type: 'Delete', kv: { key: kv.key, mod_revision: revision }, prev_kv: kv }))
+  const events = leased.map((kv: { key: string }) => ({
+    type: 'Delete',
+    kv: { key: kv.key, mod_revision: revision },
+    prev_kv: kv,
+  }))
   await expect.poll(() => fresh.responses[1]?.events).toEqual(events)
 })

@@ -76,7 +76,10 @@ test('addressThatNobodyCanDial_isRefusedWithTheFlagThatMendsIt', async () => {
   const args = ['--id', 'r8', '--data', dataDir, '--listen', '127.0.0.1:0', '--config', 'c1=127.0.0.1:1']
   const command = [COMMAND, 'server', 'replica', ...args, '--advertise', '0.0.0.0:7111']
   const refused = await new ServerProcess({ id: 'r8', kind: 'replica', address: '', dataDir }, command).runToEnd()
-  expect(refused).toMatchObject({ code: 2, words: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 is a wildcard address/) })
+  expect(refused).toMatchObject({
+    code: 2,
+    words: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 is a wildcard address/),
+  })
 })
 
 test('newReplica_noConfigServerAnswers_saysWhomItWaitsFor_butFirstWhatIsWrong', async () => {

@@ -16,10 +16,13 @@ let cluster: Awaited<ReturnType<typeof startCoppice>>
 beforeAll(async () => void (cluster = await startCoppice({ tls: true })), 300_000)
 afterAll(() => cluster.close())
 
-const createToken = async (...args: string[]) => JSON.parse(await cluster.command('token', 'create', ...args, '-o', 'json'))
+const createToken = async (...args: string[]) =>
+  JSON.parse(await cluster.command('token', 'create', ...args, '-o', 'json'))
 
 function clientWith({ certFile, keyFile, token }: { certFile?: string; keyFile?: string; token?: string }) {
-  const [ca, key, cert] = [cluster.certificate.caFile, keyFile, certFile].map((file) => (file ? readFileSync(file) : null))
+  const [ca, key, cert] = [cluster.certificate.caFile, keyFile, certFile].map((file) =>
+    file ? readFileSync(file) : null,
+  )
   // grpc-js would send the IP address as the server name, which Node deprecates.
   const options = { 'grpc.ssl_target_name_override': 'localhost' }
   const credentials = grpc.credentials.createSsl(ca, key, cert, { checkServerIdentity: () => undefined })
@@ -29,7 +32,15 @@ function clientWith({ certFile, keyFile, token }: { certFile?: string; keyFile?:
 }
 
 test('certificate_hasTheScopesAndPrefixesOfItsToken_untilThatIsRevoked', async () => {
-  const files = await createToken('app', '--scope', 'read,write', '--prefix', 'app/', '--certificate', join(cluster.dir, 'app'))
+  const files = await createToken(
+    'app',
+    '--scope',
+    'read,write',
+    '--prefix',
+    'app/',
+    '--certificate',
+    join(cluster.dir, 'app'),
+  )
   expect(statSync(files.keyFile).mode & 0o077).toBe(0)
   const client = clientWith(files)
   const { responses, stream } = client.watch({ create_request: { key: b64('other') } })
@@ -51,7 +62,9 @@ test('tokenOfACertificate_withoutItsPrivateKey_grantsNothing', async () => {
   const range = { key: b64('a') }
   expect(await clientWith(cluster.certificate).call('range', range)).toHaveProperty('header')
   expect(await clientWith({ token }).call('range', range)).toMatchObject({ error: { code: 16 } })
-  expect(await clientWith({}).call('range', range)).toMatchObject({ error: { message: 'etcdserver: user name is empty' } })
+  expect(await clientWith({}).call('range', range)).toMatchObject({
+    error: { message: 'etcdserver: user name is empty' },
+  })
   const { url } = await createToken('--scope', 'read')
   await expect(connect(url, { token })).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   const plain = grpcClient(cluster.addresses[0])

@@ -71,7 +71,11 @@ test('clientPackage_hasNoNativeCodeNoInstallScriptsAndNoServer', async () => {
   const { contents } = bundle.outputFiles[0]!
   const kib = (bytes: number) => Math.ceil(bytes / 1024)
   const sizeOf = (some: string[]) =>
-    kib(some.map((file) => statSync(join(installed, file))).reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0))
+    kib(
+      some
+        .map((file) => statSync(join(installed, file)))
+        .reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0),
+    )
   const [all, own] = [sizeOf(files), sizeOf(files.filter((file) => file.startsWith('coppice')))]
   const bundled = `${kib(contents.length)} KiB (${kib(gzipSync(contents).length)} KiB gzipped)`
   console.log(`coppice-client: installed ${all} KiB, of which ${own} KiB are its own; bundled ${bundled}`)
@@ -107,6 +111,7 @@ describe('while the CA is replaced', () => {
     expect(newUrl).toMatch(/^coppice:/)
     // Bun hides the new CA's own certificate until the old one is dropped, so its new URL must name both CAs.
     const withBoth = `${oldUrl},${newUrl.slice(newUrl.indexOf('sha256:'))}`
-    for (const url of [oldUrl, runtime === 'bun' ? withBoth : newUrl]) expect(await runClient(runtime, url, token, context), url).toMatchObject(WORKS)
+    for (const url of [oldUrl, runtime === 'bun' ? withBoth : newUrl])
+      expect(await runClient(runtime, url, token, context), url).toMatchObject(WORKS)
   })
 })

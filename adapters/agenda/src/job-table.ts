@@ -39,7 +39,7 @@ export class JobTable {
   async names(): Promise<string[]> {
     const names: string[] = []
     // Each step jumps from the first job of one name to the first job of the next.
-    for (let start: string | undefined = this.#keys.names; start !== undefined; ) {
+    for (let start: string | undefined = this.#keys.names; start !== undefined;) {
       const range: AsyncIterable<string> = this.#kv.keys({ prefix: this.#keys.names, start, limit: 1 })
       start = undefined
       for await (const key of range) {
@@ -95,7 +95,12 @@ export class JobTable {
   }
 
   /** Applies `update` to a job of this name that matches the query. If there is none, inserts `create()`. */
-  upsert(name: string, query: Query, create: () => Job, update: (id: string) => Promise<Job | undefined>): Promise<Job> {
+  upsert(
+    name: string,
+    query: Query,
+    create: () => Job,
+    update: (id: string) => Promise<Job | undefined>,
+  ): Promise<Job> {
     // Earlier releases use the same word for jobs of type `single`, which all processes save when they start.
     const isSingle = queryHash(query) === queryHash({ type: 'single' })
     const gate = this.#keys.one(name, isSingle ? 'single' : queryHash(query))

@@ -5,7 +5,15 @@ import { isSet, type Job } from './records.js'
 type Given = JobParameters<unknown>
 
 /** The fields that a run sets. Saving a job's settings leaves them unchanged. */
-const RUN_FIELDS = ['lockedAt', 'lastRunAt', 'lastFinishedAt', 'failedAt', 'failCount', 'failReason', 'progress'] as const
+const RUN_FIELDS = [
+  'lockedAt',
+  'lastRunAt',
+  'lastFinishedAt',
+  'failedAt',
+  'failCount',
+  'failReason',
+  'progress',
+] as const
 
 /** For a job with an id. Of the fields of its runs, only those about a failure can be changed. */
 export function savedAgain(present: Job, given: Given): Job {

@@ -118,7 +118,8 @@ export class UniqueIndex {
   /** Adds the missing entries of a shape, and removes those that belong to no job. */
   async #rebuild(name: string, fields: readonly string[]): Promise<void> {
     const unclaimed = new Set<string>()
-    for await (const key of this.#kv.keys({ prefix: shapePrefix(name, fields), pageSize: PAGE_SIZE })) unclaimed.add(key)
+    for await (const key of this.#kv.keys({ prefix: shapePrefix(name, fields), pageSize: PAGE_SIZE }))
+      unclaimed.add(key)
     for await (const jobs of this.#jobsNamed(name)) {
       const missing = jobs.map((job) => entryOf(job, fields)).filter((key) => !unclaimed.delete(key))
       if (missing.length > 0) await this.#kv.putMany(missing.map((key) => ({ key, value: '' })))

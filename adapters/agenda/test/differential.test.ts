@@ -35,12 +35,14 @@ function operations() {
   })
   const selection = (random) => [random.pick([filter(random), { notNames: random.some(NAMES, 5) }])]
   const oneJob = (random) => [random.below(1_000)]
-  const onJob = (work) => async (jobs, n, ...args) => {
-    const all = (await jobs.queryJobs()).jobs.sort((a, b) => a.data.serial - b.data.serial)
-    if (all.length === 0) return undefined
-    const { state: _state, ...job } = all[n % all.length]
-    return shown(await work(jobs, job, ...args))
-  }
+  const onJob =
+    (work) =>
+    async (jobs, n, ...args) => {
+      const all = (await jobs.queryJobs()).jobs.sort((a, b) => a.data.serial - b.data.serial)
+      if (all.length === 0) return undefined
+      const { state: _state, ...job } = all[n % all.length]
+      return shown(await work(jobs, job, ...args))
+    }
   const save = async (jobs, job) => shown(await jobs.saveJob(job, undefined))
   const query = async (jobs, options) => {
     const { jobs: found, total } = await jobs.queryJobs(options)
@@ -82,7 +84,13 @@ function operations() {
           ...filter(random),
           ...random.pick([{}, { search: 'REPORT' }, { includeDisabled: false }, { skip: 1, limit: 3 }]),
           state: random.pick([undefined, undefined, 'running', 'queued', 'scheduled', 'failed', 'paused']),
-          sort: random.pick([undefined, {}, { nextRunAt: 'asc' }, { priority: 'desc' }, { name: 'asc', priority: 'asc' }]),
+          sort: random.pick([
+            undefined,
+            {},
+            { nextRunAt: 'asc' },
+            { priority: 'desc' },
+            { name: 'asc', priority: 'asc' },
+          ]),
         },
       ],
       query,
@@ -114,10 +122,14 @@ function shown(job) {
 }
 
 describe('differential', () => {
-  test.skipIf(!REDIS_URL).each(SEEDS)('agreesWithRedisBackend_seed%i', async (seed) => {
-    const reference = new RedisJobRepository({ connectionString: REDIS_URL, keyPrefix: `${fresh()}:` })
-    onTestFinished(() => reference.disconnect())
-    const ours = new CoppiceBackend(db, { prefix: fresh() }).repository
-    await expectSameResults({ ours, reference }, operations(), seed, 250)
-  }, 300_000)
+  test.skipIf(!REDIS_URL).each(SEEDS)(
+    'agreesWithRedisBackend_seed%i',
+    async (seed) => {
+      const reference = new RedisJobRepository({ connectionString: REDIS_URL, keyPrefix: `${fresh()}:` })
+      onTestFinished(() => reference.disconnect())
+      const ours = new CoppiceBackend(db, { prefix: fresh() }).repository
+      await expectSameResults({ ours, reference }, operations(), seed, 250)
+    },
+    300_000,
+  )
 })

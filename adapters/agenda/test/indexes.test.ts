@@ -37,7 +37,8 @@ describe('@coppice/agenda', () => {
     for (const nextRunAt of [new Date(NaN), new Date(-1e12), new Date(8.64e15), null])
       await jobs.saveJob(job({}, { nextRunAt, priority: NaN }))
     expect(await jobs.purgeAllJobs()).toBe(5)
-    for (const index of ['job/', 'name/', 'due/', 'match/']) expect(await db.kv.count({ prefix: prefix + index })).toBe(0)
+    for (const index of ['job/', 'name/', 'due/', 'match/'])
+      expect(await db.kv.count({ prefix: prefix + index })).toBe(0)
   })
 
   test('unique_matchesJobsSavedWithoutIt_andFollowsChangesOfTheirData', async () => {

@@ -25,7 +25,10 @@ export class CoppiceStore extends session.Store {
   readonly #disableTouch: boolean
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */
-  constructor(source?: DbSource, { prefix = 'sess:', ttl, disableTouch = false, ...options }: CoppiceStoreOptions = {}) {
+  constructor(
+    source?: DbSource,
+    { prefix = 'sess:', ttl, disableTouch = false, ...options }: CoppiceStoreOptions = {},
+  ) {
     super()
     requireLibrary('express-session', ['1'], import.meta.url)
     const { db, close } = openOrUse(source, options)

@@ -140,7 +140,10 @@ export class KeyvCoppice extends EventEmitter {
   async #eachKey<T>(keys: readonly string[], batch: (stored: string[]) => Promise<T[]>): Promise<T[]> {
     const layout = this.#layout
     const former = keys.map((key) => layout.former(key))
-    const results = await batch([...keys.map((key) => layout.stored(key)), ...former.filter((key) => key !== undefined)])
+    const results = await batch([
+      ...keys.map((key) => layout.stored(key)),
+      ...former.filter((key) => key !== undefined),
+    ])
     let next = keys.length
     return former.map((key, i) => {
       const fallback = key === undefined ? results[i] : results[next++]

@@ -75,7 +75,10 @@ describe.each([5, 6] as const)('differential', (major) => {
   const redis = () => new KeyvRedis(REDIS_URL)
 
   test.skipIf(!REDIS_URL).each(SEEDS)(`keyv${major}_agreesWithRedis_seed%i`, async (seed) => {
-    const deleteMany = [(random) => [[...new Set(['a', ...random.some(keys)])]], ([keyv], some) => keyv.deleteMany(some)]
+    const deleteMany = [
+      (random) => [[...new Set(['a', ...random.some(keys)])]],
+      ([keyv], some) => keyv.deleteMany(some),
+    ]
     // Keyv 5 itself throws on a key that is not a string.
     const all = major === 6 ? [...keys, 42] : keys
     await expectSameResults(subjects(redis), { ...operationsOf(all, TTLS), deleteMany }, seed)
@@ -117,7 +120,11 @@ describe('differential', () => {
     const prefix = fresh()
     const [users, orders] = ['users', 'orders'].map(
       (namespace) =>
-        new VERSIONS[used].Keyv({ store: new VERSIONS[installed].KeyvCoppice(db, { prefix }), namespace, ttl: HOUR_MS }),
+        new VERSIONS[used].Keyv({
+          store: new VERSIONS[installed].KeyvCoppice(db, { prefix }),
+          namespace,
+          ttl: HOUR_MS,
+        }),
     )
     await users.set('42', 'a user')
     await orders.set('42', 'an order')

@@ -54,7 +54,8 @@ function threadPart(thread: string): string {
 export const keys = {
   thread: (thread: string): string => `${threadPart(thread)}/`,
   head: ({ thread, ns }: Place): string => `${threadPart(thread)}/head/${part(ns)}`,
-  checkpoints: (thread: string, ns?: string): string => `${threadPart(thread)}/at/${ns === undefined ? '' : `${part(ns)}/`}`,
+  checkpoints: (thread: string, ns?: string): string =>
+    `${threadPart(thread)}/at/${ns === undefined ? '' : `${part(ns)}/`}`,
   checkpoint: ({ thread, ns }: Place, id: string): string => `${threadPart(thread)}/at/${part(ns)}/${part(id)}`,
   value: ({ thread, ns }: Place, id: string, channel: string): string =>
     `${threadPart(thread)}/value/${part(ns)}/${part(id)}/${part(channel)}`,

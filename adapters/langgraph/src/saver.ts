@@ -18,7 +18,16 @@ import {
 import { CoppiceError, openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, isHashedKey, requireLibrary } from '@coppice/vkv/adapter'
 import { Fence } from './fence.js'
-import { checkpointOf, decode, encode, isHashedThread, keys, type AboutCheckpoint, type Place, type Stored } from './records.js'
+import {
+  checkpointOf,
+  decode,
+  encode,
+  isHashedThread,
+  keys,
+  type AboutCheckpoint,
+  type Place,
+  type Stored,
+} from './records.js'
 import { PendingWrites } from './writes.js'
 
 type RunnableConfig = Parameters<BaseCheckpointSaver['getTuple']>[0]
@@ -177,7 +186,11 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       ([channel]) => Object.hasOwn(values, channel) && !changed.includes(channel),
     )
     const thread = isHashedThread(place.thread) ? place.thread : undefined
-    const about: AboutCheckpoint = { thread, parent, values: [...inherited, ...changed.map((name) => [name, id] as const)] }
+    const about: AboutCheckpoint = {
+      thread,
+      parent,
+      values: [...inherited, ...changed.map((name) => [name, id] as const)],
+    }
     const channels = changed.map(async (channel) => {
       const [type, value] = await this.serde.dumpsTyped(values[channel])
       return [keys.value(place, id, channel), encode({ about: null, type, data: value })] as const

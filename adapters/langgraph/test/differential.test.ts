@@ -78,14 +78,18 @@ describe('differential', () => {
   const cases = Object.keys(GRAPHS).flatMap((name, i) =>
     SEEDS.map((seed) => [name, ['sync', 'async', 'exit'][(seed + i) % 3], seed] as const),
   )
-  test.each(cases)('%s_%s_agreesWithMemorySaver_seed%i', async (name, durability, seed) => {
-    const prefix = fresh()
-    const compiled = (checkpointer) => GRAPHS[name]().compile({ checkpointer })
-    const inMemory = compiled(new MemorySaver())
-    let graph = compiled(new CoppiceSaver(db, { prefix }))
-    const ours = (n: number) => (n % 5 === 0 ? (graph = compiled(new CoppiceSaver(db, { prefix }))) : graph)
-    await expectSameResults({ ours, reference: () => inMemory }, operationsOf(durability), seed, 30)
-  }, 300_000)
+  test.each(cases)(
+    '%s_%s_agreesWithMemorySaver_seed%i',
+    async (name, durability, seed) => {
+      const prefix = fresh()
+      const compiled = (checkpointer) => GRAPHS[name]().compile({ checkpointer })
+      const inMemory = compiled(new MemorySaver())
+      let graph = compiled(new CoppiceSaver(db, { prefix }))
+      const ours = (n: number) => (n % 5 === 0 ? (graph = compiled(new CoppiceSaver(db, { prefix }))) : graph)
+      await expectSameResults({ ours, reference: () => inMemory }, operationsOf(durability), seed, 30)
+    },
+    300_000,
+  )
 
   test('threadIdsOfAnyLength_areListedAndDeletedSeparately', async () => {
     const ids = [950, 951, 983, 984, 2_000].map((length) => 't'.repeat(length))
@@ -107,7 +111,14 @@ describe('differential', () => {
       const metadata = { source: 'input', step: -1, parents: {} }
       const config = await saver.put({ configurable: { thread_id: 't' } }, emptyCheckpoint(), metadata, {})
       await saver.putWrites(config, [...writes, ['__interrupt__', 'first']], 'task')
-      await saver.putWrites(config, [['channel0', 'too late'], ['__interrupt__', 'second']], 'task')
+      await saver.putWrites(
+        config,
+        [
+          ['channel0', 'too late'],
+          ['__interrupt__', 'second'],
+        ],
+        'task',
+      )
       return (await saver.getTuple(config)).pendingWrites
     }
     const wanted = await pendingWritesOf(new MemorySaver())

@@ -85,7 +85,9 @@ describe('@coppice/langgraph', () => {
     const other = saverOf('overtaken/')
     async function ask(_state, { configurable: { thread_id } }) {
       // Another worker's subgraph writes a checkpoint after this one has read its own.
-      const { config, checkpoint, metadata } = await other.getTuple({ configurable: { thread_id, checkpoint_ns: 'inner' } })
+      const { config, checkpoint, metadata } = await other.getTuple({
+        configurable: { thread_id, checkpoint_ns: 'inner' },
+      })
       await other.put(config, { ...checkpoint, id: `${checkpoint.id}0` }, metadata, {})
       return { said: 'first' }
     }

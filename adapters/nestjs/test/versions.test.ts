@@ -58,14 +58,18 @@ for (const major of [10, 11, 12]) {
 }
 
 describe('@coppice/nestjs', () => {
-  test.each([10, 11, 12])('nest%i_commonJsProject_compilesAndRuns', async (major) => {
-    const cwd = projects[major]
-    // Nest 12 itself has only ECMAScript modules, and needs the newer resolution.
-    const compilerOptions = { ...OPTIONS, ...DECORATORS, ...(major === 12 ? { module: 'nodenext' } : {}) }
-    writeFileSync(join(cwd, 'package.json'), '{}')
-    writeFileSync(join(cwd, 'main.ts'), APP)
-    writeFileSync(join(cwd, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['main.ts'] }))
-    expect((await run(process.execPath, [TSC], { cwd }).catch((error) => error)).stdout).toBe('')
-    expect((await run(process.execPath, ['main.js'], { cwd })).stdout).toBe('paid 2 paid 2000\n')
-  }, 300_000)
+  test.each([10, 11, 12])(
+    'nest%i_commonJsProject_compilesAndRuns',
+    async (major) => {
+      const cwd = projects[major]
+      // Nest 12 itself has only ECMAScript modules, and needs the newer resolution.
+      const compilerOptions = { ...OPTIONS, ...DECORATORS, ...(major === 12 ? { module: 'nodenext' } : {}) }
+      writeFileSync(join(cwd, 'package.json'), '{}')
+      writeFileSync(join(cwd, 'main.ts'), APP)
+      writeFileSync(join(cwd, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['main.ts'] }))
+      expect((await run(process.execPath, [TSC], { cwd }).catch((error) => error)).stdout).toBe('')
+      expect((await run(process.execPath, ['main.js'], { cwd })).stdout).toBe('paid 2 paid 2000\n')
+    },
+    300_000,
+  )
 })

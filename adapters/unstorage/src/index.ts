@@ -42,7 +42,9 @@ export default function coppiceDriver(options: CoppiceDriverOptions = {}): Drive
     getItemRaw: async (key) => decodeRaw(await store.get(key)),
     setItem: (key, value, item: ItemOptions | undefined) => store.set(key, value, ttlMsOf(item)),
     setItems: (items, common: ItemOptions | undefined) =>
-      store.setMany(items.map(({ key, value, options: item }) => ({ key, value, ttlMs: ttlMsOf({ ...common, ...item }) }))),
+      store.setMany(
+        items.map(({ key, value, options: item }) => ({ key, value, ttlMs: ttlMsOf({ ...common, ...item }) })),
+      ),
     setItemRaw: (key, value: unknown, item: ItemOptions | undefined) => store.set(key, encodeRaw(value), ttlMsOf(item)),
     removeItem: async (key) => void (await store.delete(key)),
     getMeta: async (key) => {

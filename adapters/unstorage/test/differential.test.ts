@@ -11,7 +11,15 @@ const db = await connect()
 afterAll(() => db.close())
 
 const LONG_BASE = 'b'.repeat(1_100)
-const KEYS = [...AWKWARD_KEYS, '42', 'dir:a', 'dir:sub:b', `dir:${'z'.repeat(1_100)}`, `${LONG_BASE}:a`, `${LONG_BASE}2:a`]
+const KEYS = [
+  ...AWKWARD_KEYS,
+  '42',
+  'dir:a',
+  'dir:sub:b',
+  `dir:${'z'.repeat(1_100)}`,
+  `${LONG_BASE}:a`,
+  `${LONG_BASE}2:a`,
+]
 const VALUES = ['text', '', '\ufeffwith a BOM', 0, 1.5, true, null, undefined, { a: [1, 'ü'] }, [], new Date(0)]
 const BYTES = new Uint8Array([0, 255, 128, 10, 200])
 const RAW_VALUES = [BYTES, BYTES.subarray(2), Buffer.from('text'), new Uint8Array(), BYTES.buffer, 'text', 'ü', '']
@@ -53,7 +61,11 @@ function operationsOf(ttls: readonly unknown[]) {
 describe('differential', () => {
   test.skipIf(!REDIS_URL).each(SEEDS)('agreesWithRedis_seed%i', async (seed) => {
     const reference = storageOn(redisDriver({ url: REDIS_URL, base: fresh() }))
-    await expectSameResults({ ours: ours(), reference }, operationsOf([undefined, 0, 3_600, '3600', TWENTY_YEARS]), seed)
+    await expectSameResults(
+      { ours: ours(), reference },
+      operationsOf([undefined, 0, 3_600, '3600', TWENTY_YEARS]),
+      seed,
+    )
   })
 
   test.each(SEEDS)('oddTtls_agreesWithMemory_seed%i', async (seed) => {

@@ -24,7 +24,10 @@ export function rootCommand(): Command {
         '--zone <name>',
         'zone of this process: a client reads from a replica in it, and a replica registers in it',
       )
-      .option('--token <text>', 'access token; prefer --token-file or COPPICE_TOKEN, because other users can see arguments')
+      .option(
+        '--token <text>',
+        'access token; prefer --token-file or COPPICE_TOKEN, because other users can see arguments',
+      )
       .option('--token-file <file>', 'read the access token from the first line of this file; - reads stdin')
       .addHelpText(
         'after',

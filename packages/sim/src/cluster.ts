@@ -284,7 +284,12 @@ export class Cluster {
       versionOfStart: (isFirst) => this.#versionOfStart(isFirst),
       makeMachine: this.#makeMachine && ((id) => this.#makeMachine!(this.oracle, id)),
       hasTwoVersions:
-        plan.orderedWrites === true || plan.merges || plan.past || plan.etcd || plan.counts || plan.programs !== 'newest',
+        plan.orderedWrites === true ||
+        plan.merges ||
+        plan.past ||
+        plan.etcd ||
+        plan.counts ||
+        plan.programs !== 'newest',
       leaseMs: plan.params.leaseMs,
       poison: plan.poison,
       onEnd: (host) => this.#onEnd(host),

@@ -21,7 +21,11 @@ export function nodeOf(major: number): string | undefined {
   const program = join(prefix, 'bin', 'node')
   if (existsSync(program)) return program
   if (spawnSync('micromamba', ['--version']).status !== 0) return undefined
-  install('micromamba', ['create', '--quiet', '--yes', '-p', prefix, '-c', 'conda-forge', `nodejs=${major}`], REPOSITORY)
+  install(
+    'micromamba',
+    ['create', '--quiet', '--yes', '-p', prefix, '-c', 'conda-forge', `nodejs=${major}`],
+    REPOSITORY,
+  )
   return program
 }
 

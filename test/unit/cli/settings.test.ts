@@ -28,7 +28,7 @@ describe('settingsOf', () => {
     const settings = settingsOf({}, {}, empty)
     expect(settings).toEqual({
       output: 'table',
-    plaintextCaKey: false,
+      plaintextCaKey: false,
       timeoutMs: undefined,
       config: undefined,
       data: './coppice-data',

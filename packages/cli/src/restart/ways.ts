@@ -65,7 +65,8 @@ export function commandFor(template: string, { id, kind, address }: Target): str
   const values: Readonly<Record<string, string>> = { id, kind, host, port: address.slice(at + 1), address }
   return template.replace(PLACEHOLDERS, (_, name: string) => {
     const value = values[name]!
-    if (!PLAIN.test(value)) throw new CliError(EXIT.error, `the ${name} of ${id} is not safe in a shell command: ${value}`)
+    if (!PLAIN.test(value))
+      throw new CliError(EXIT.error, `the ${name} of ${id} is not safe in a shell command: ${value}`)
     return value
   })
 }

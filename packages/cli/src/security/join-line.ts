@@ -38,10 +38,7 @@ export async function joinLineFrom(file: string | undefined): Promise<JoinLine> 
 
 function parsed(text: string, source: string): JoinLine {
   if (text.trim() === '')
-    throw new CliError(
-      EXIT.usage,
-      `${source} is empty: expected the line that "coppice init" or "invite" printed`,
-    )
+    throw new CliError(EXIT.usage, `${source} is empty: expected the line that "coppice init" or "invite" printed`)
   const wanted = 'the line that "coppice init" or "invite" printed begins with coppice:// and ends with #join-…'
   if (!text.trim().startsWith('coppice://'))
     throw new CliError(EXIT.usage, `${source} does not contain a join line: ${wanted}`)

@@ -86,7 +86,8 @@ async function requestOf(address: string): Promise<string> {
 async function switched(id: string, address: string): Promise<void> {
   const deadline = performance.now() + SWITCH_MS
   while (isOpen(await askDoor(address))) {
-    if (performance.now() > deadline) throw new CliError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
+    if (performance.now() > deadline)
+      throw new CliError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
 }

@@ -73,7 +73,9 @@ export class Endings {
     // An etcd operation ends either a session or nothing.
     const etcd = known && op.etcd.kind === op.kind ? op.etcd : undefined
     const revoked = etcd?.kind === OP_ETCD_REVOKE ? this.#leases.get(etcd.id) : undefined
-    const ended = [known && op.kind === OP_END_SESSION ? op.session : (revoked ?? 0)].filter((id) => this.#sessions.has(id))
+    const ended = [known && op.kind === OP_END_SESSION ? op.session : (revoked ?? 0)].filter((id) =>
+      this.#sessions.has(id),
+    )
     this.#ends(index, [], ended, told)
     for (const { stream, kind, topic } of told) {
       if (stream !== STREAM_KEYS) continue

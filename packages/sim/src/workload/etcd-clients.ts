@@ -79,7 +79,11 @@ export class EtcdClients {
     const guessed = model.versionOf(writes[0]!.key) + (random.chance(0.2) ? 1 : 0)
     const holds = guessed === model.versionOf(writes[0]!.key)
     const list = { requestRange: below(model.prefix) }
-    const txn = { compare: [versionIs(writes[0]!.key, guessed)], success: [...writes.map(stepOf), list], failure: [list] }
+    const txn = {
+      compare: [versionIs(writes[0]!.key, guessed)],
+      success: [...writes.map(stepOf), list],
+      failure: [list],
+    }
     const reply = await this.#call(client, { kind: etcd.OP_ETCD_TXN, floor: 0, txn })
     if (reply.status === etcd.EtcdStatus.BLOCKED) return
     const { succeeded, results } = etcd.readTxnResult(reply.body)

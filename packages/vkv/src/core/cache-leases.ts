@@ -28,7 +28,14 @@ import {
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
 } from './wire/cache-operations.js'
-import { AGENDA_HOLDER, AGENDA_MARK, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from './table/expiry-index.js'
+import {
+  AGENDA_HOLDER,
+  AGENDA_MARK,
+  ID_BYTES,
+  readOrdered,
+  writeOrdered,
+  type ExpiryIndex,
+} from './table/expiry-index.js'
 import { LEASE_REVOKED, STREAM_CACHES } from './wire/changes.js'
 import { readU16 } from './wire/operation-parts.js'
 import { WRITE_BLOCKED } from './wire/replies.js'

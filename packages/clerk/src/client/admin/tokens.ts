@@ -134,7 +134,8 @@ export class Tokens {
 
   get #secrets(): SecretPort {
     const { secrets } = this.#ports
-    if (secrets === undefined) throw refusedCall('INVALID_ARGUMENT', 'this client was created without a source of secrets')
+    if (secrets === undefined)
+      throw refusedCall('INVALID_ARGUMENT', 'this client was created without a source of secrets')
     return secrets
   }
 

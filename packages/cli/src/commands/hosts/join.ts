@@ -24,8 +24,15 @@ interface JoinFlags extends MachineFlags {
 export function addJoin(program: Command): void {
   addMachineOptions(program.command('join'))
     .description('add this host to a cluster, and run its servers')
-    .option('--from <file>', 'file with the line that "coppice init" or "invite" printed (default: COPPICE_JOIN, else stdin)')
-    .option('--listen <host>', 'the address at which others reach this host (default: the one from which it connects to them)', placeOption)
+    .option(
+      '--from <file>',
+      'file with the line that "coppice init" or "invite" printed (default: COPPICE_JOIN, else stdin)',
+    )
+    .option(
+      '--listen <host>',
+      'the address at which others reach this host (default: the one from which it connects to them)',
+      placeOption,
+    )
     .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',

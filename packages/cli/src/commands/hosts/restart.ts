@@ -31,7 +31,12 @@ export function addRestart(program: Command): void {
       '--exec <command>',
       'shell command that restarts one server, with the placeholders {id}, {host}, {port}, {address} and {kind} (default: "coppice dev" restarts it)',
     )
-    .option('--within <duration>', 'time that each step may take until the cluster is healthy again', durationOption, DEFAULT_WITHIN_MS)
+    .option(
+      '--within <duration>',
+      'time that each step may take until the cluster is healthy again',
+      durationOption,
+      DEFAULT_WITHIN_MS,
+    )
     .option('--dry-run', 'only print the plan')
     .addHelpText(
       'after',

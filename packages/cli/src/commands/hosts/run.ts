@@ -16,7 +16,11 @@ export function addRun(program: Command): void {
   addMachineOptions(program.command('run'))
     .description('run the servers of this host, as set up by "init" or "join"')
     .option('--listen <host>', 'the new address of this host, if it has changed', placeOption)
-    .option('--peers <id=host:port,…>', 'the new addresses of the config servers, if all of them have changed', namedAddresses)
+    .option(
+      '--peers <id=host:port,…>',
+      'the new addresses of the config servers, if all of them have changed',
+      namedAddresses,
+    )
     .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',

@@ -57,7 +57,11 @@ export function addServer(program: Command): void {
     command
       .requiredOption('--id <id>', 'id of this server, unique in the cluster', idOption)
       .requiredOption('--listen <host:port>', 'the address to listen on', addressOption)
-      .option('--advertise <host:port>', 'the address at which others reach this server (default: that of --listen)', addressOption)
+      .option(
+        '--advertise <host:port>',
+        'the address at which others reach this server (default: that of --listen)',
+        addressOption,
+      )
       .option('--ca <file>', 'trusted CAs, if you supply your own certificates; needs --cert and --key')
       .option('--cert <file>', 'certificate chain of this server, for the name coppice://CLUSTER/ROLE/ID')
       .option('--key <file>', 'the private key of that certificate')
@@ -111,10 +115,7 @@ Example:
 
   common(server.command('replica'))
     .description('run a replica that hosts the key-value store')
-    .option(
-      '--clock-error <duration>',
-      "maximum error of this host's clock; lets clients ask for the time",
-    )
+    .option('--clock-error <duration>', "maximum error of this host's clock; lets clients ask for the time")
     .option('--mergeables <file>', 'module with your own types and rules for mergeable values')
     .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
     .option('--machines <dir>', 'directory with the state machines of additional groups (see "coppice group create")')

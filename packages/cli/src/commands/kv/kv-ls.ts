@@ -26,7 +26,11 @@ export function addLs(kv: Command): void {
   spanOptions(kv.command('ls'))
     .description('list keys in byte order')
     .argument('[prefix]', 'only keys with this prefix', '')
-    .option('--limit <n>', 'the maximum number of keys; the option for the next page is printed on stderr', countOption(1))
+    .option(
+      '--limit <n>',
+      'the maximum number of keys; the option for the next page is printed on stderr',
+      countOption(1),
+    )
     .option('-r, --reverse', 'list in descending order')
     .option('-l, --long', 'also show the version and size')
     .option('--at <moment>', 'read at a past point: an index (a version), or a time ago such as 10m', momentOption)

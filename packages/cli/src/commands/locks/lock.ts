@@ -41,12 +41,7 @@ export function addLock(program: Command): void {
     .description("run a command while holding a lock, and exit with the command's exit code")
     .argument('<name>', 'the name of the lock')
     .argument('<command...>', 'the command to run, after --')
-    .option(
-      '--ttl <duration>',
-      'the lock expires this long after its last renewal',
-      durationOption,
-      DEFAULT_TTL_MS,
-    )
+    .option('--ttl <duration>', 'the lock expires this long after its last renewal', durationOption, DEFAULT_TTL_MS)
     .option('--wait <duration>', 'how long to wait for the lock (default: until it is free)', durationOption)
     .addHelpText(
       'after',

@@ -41,7 +41,9 @@ async function create(settings: Settings, group: string, flags: CreateFlags): Pr
 }
 
 export function addGroup(program: Command): void {
-  const group = program.command('group').description('manage groups: replicated state machines that share the servers of a cluster')
+  const group = program
+    .command('group')
+    .description('manage groups: replicated state machines that share the servers of a cluster')
 
   group
     .command('create')

@@ -21,7 +21,11 @@ export function addReplica(program: Command): void {
   verb('add', 'promote spares to members, without changing the primary', 'coppice replica add r4 --dry-run')
     .argument('<id...>', 'ids of spares', collect)
     .action((ids: string[], _flags, command: Command) => run(command, { kind: 'add', ids }))
-  verb('remove', 'demote members to spares; if the primary is removed, the next member takes over', 'coppice replica remove r3')
+  verb(
+    'remove',
+    'demote members to spares; if the primary is removed, the next member takes over',
+    'coppice replica remove r3',
+  )
     .argument('<id...>', 'ids of members', collect)
     .action((ids: string[], _flags, command: Command) => run(command, { kind: 'remove', ids }))
   verb('replace', 'replace a member with a spare', 'coppice replica replace r3 r4')

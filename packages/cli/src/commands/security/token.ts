@@ -72,7 +72,9 @@ Examples:
     )
     .action(async (name: string | undefined, flags: CreateFlags, command: Command) => {
       for (const prefix of flags.prefix?.filter((each) => each.endsWith('*')) ?? [])
-        note(`a prefix is not a pattern: this token covers names that begin with ${JSON.stringify(prefix)}, star included`)
+        note(
+          `a prefix is not a pattern: this token covers names that begin with ${JSON.stringify(prefix)}, star included`,
+        )
       const settings = settingsFor(command)
       const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }
       if (flags.certificate !== undefined) {

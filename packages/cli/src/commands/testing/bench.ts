@@ -73,16 +73,15 @@ function addMix(bench: Command, name: MixName): void {
     .option('--warmup <duration>', 'time to run before the measurement starts', durationOption, 1_000)
     .option('--value <bytes>', 'size of a value', countOption(0), 128)
     .option('--keys <n>', 'the number of distinct keys', countOption(1), 100_000)
-    .option('--distribution <name>', `key distribution: ${DISTRIBUTIONS.join(', ')} (default ${mix.distribution})`, distribution)
+    .option(
+      '--distribution <name>',
+      `key distribution: ${DISTRIBUTIONS.join(', ')} (default ${mix.distribution})`,
+      distribution,
+    )
     .option('--load', `write missing keys before the run (default: ${reads(mix) ? 'yes' : 'no'})`)
     .option('--no-load', 'do not write missing keys before the run')
     .option('--clients <n>', 'client processes that share the callers or the rate', countOption(1), 1)
-    .option(
-      '--clerks <n>',
-      'clerks per client process; each chooses its own replica for reads',
-      countOption(1),
-      1,
-    )
+    .option('--clerks <n>', 'clerks per client process; each chooses its own replica for reads', countOption(1), 1)
     .option('--seed <n>', 'random seed for the choice of keys', countOption(0), SEED)
     .addHelpText(
       'after',

@@ -32,7 +32,10 @@ export function addSim(program: Command): void {
     .option('--runs <n>', `seeds to run (default ${DEFAULT_RUNS})`, countOption(1))
     .option('--until <duration>', 'stop after this time, however many seeds ran', durationOption)
     .option('--workers <n>', 'threads (default: one for each core, up to 8)', countOption(1))
-    .option('--coverage', 'print in how many seeds each kind of event occurred; with 300 seeds or more, fail if one never did')
+    .option(
+      '--coverage',
+      'print in how many seeds each kind of event occurred; with 300 seeds or more, fail if one never did',
+    )
     .option('--mutants', 'switch off one rule of the protocol at a time; each must be caught (source checkout only)')
     .addHelpText(
       'after',

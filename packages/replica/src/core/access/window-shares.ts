@@ -28,9 +28,7 @@ export class WindowShares {
     if (token === 0) return true
     this.#release(commitIndex)
     const taken = this.#byToken.get(token)
-    return (
-      taken === undefined || (taken.operations + operations <= MAX_OPERATIONS && taken.bytes + bytes <= MAX_BYTES)
-    )
+    return taken === undefined || (taken.operations + operations <= MAX_OPERATIONS && taken.bytes + bytes <= MAX_BYTES)
   }
 
   /** Charges the entries in [first, end) to this token. */
