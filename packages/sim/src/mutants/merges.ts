@@ -15,7 +15,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       },
     ],
     story: STORY,
-    seeds: 2,
+    seeds: 8,
   },
   {
     name: 'merge takes the present value for the ancestor',
