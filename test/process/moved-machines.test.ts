@@ -40,7 +40,7 @@ test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_an
   await first.stop()
   expect(await first.coppice(['run', '--peers', `c9=${at(72, 1)}`])).toMatchObject({
     code: 2,
-    err: expect.stringContaining('--peers: c9 is no config server'),
+    err: expect.stringContaining('--peers: c9 is not a config server'),
   })
 
   const peers = machines.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
