@@ -52,11 +52,9 @@ export function planDelta(source: DeltaSource, target: DeltaTarget): DeltaPlan {
   }
   if (d === source.next && d === target.next) return { action: 'none', d }
   // D5: T's state can be rebuilt at d only from a snapshot at or below it.
-  if (target.next !== d && target.base > d)
-    return { action: 'full', d, why: 'T cannot roll back to d' }
+  if (target.next !== d && target.base > d) return { action: 'full', d, why: 'T cannot roll back to d' }
   // D6: no source has the entries from d on any more.
-  if (d < source.next && source.base > d)
-    return { action: 'full', d, why: 'S has compacted past d' }
+  if (d < source.next && source.base > d) return { action: 'full', d, why: 'S has compacted past d' }
   if (target.next === 0) return { action: 'full', d, why: 'T holds nothing' }
   return { action: target.next > d ? 'truncate+delta' : 'delta', d, ship: [d, source.next] }
 }
