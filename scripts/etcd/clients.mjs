@@ -60,11 +60,12 @@ export function jsonClient(address) {
 
 let services
 
-/** `credentials`: those of grpc-js. `token` is sent as etcd's clients send it. */
-export function grpcClient(
-  address,
-  { credentials = grpc.credentials.createInsecure(), token = undefined, options = {} } = {},
-) {
+/**
+ * `credentials` are those of grpc-js. `token` is sent as etcd's clients send it.
+ * @param {string} address
+ * @param {{ credentials?: import('@grpc/grpc-js').ChannelCredentials, token?: string | undefined, options?: object }} [settings]
+ */
+export function grpcClient(address, { credentials = grpc.credentials.createInsecure(), token, options = {} } = {}) {
   const protos = createRequire(import.meta.url).resolve('etcd3/proto/rpc.proto')
   services ??= loadSync(protos, { keepCase: true, longs: String, enums: String, bytes: String })
   const client = new grpc.Client(address, credentials, {
