@@ -62,7 +62,7 @@ let services
 
 /**
  * `credentials` are those of grpc-js. `token` is sent as etcd's clients send it.
- * @param {string} address
+ * @param {string | undefined} address
  * @param {{ credentials?: import('@grpc/grpc-js').ChannelCredentials, token?: string | undefined, options?: object }} [settings]
  */
 export function grpcClient(address, { credentials = grpc.credentials.createInsecure(), token, options = {} } = {}) {
