@@ -88,7 +88,14 @@ test('groupCreateRestore_bringsBackOneGroup_underANewName', async () => {
 })
 
 test('groupCreateRestore_readsFormatOne_whichEarlierReleasesWrote', async () => {
-  const response = await fetch(`http://${old.clusterJson.replicas[0]!.address}/backup?group=orders`)
+  // A replica that is a spare of this group has no state to offer.
+  const response = await until('a member of the group', async () => {
+    for (const { address } of old.clusterJson.replicas) {
+      const answer = await fetch(`http://${address}/backup?group=orders`)
+      if (answer.ok) return answer
+    }
+    return undefined
+  })
   const bytes = Buffer.from(await response.arrayBuffer())
   expect(bytes.toString('latin1', 0, 17)).toBe('coppice backup 1\n')
   const ran = await old.coppice(['group', 'create', 'earlier', '--restore', '-', '--members', '2'], { stdin: bytes })
