@@ -27,12 +27,15 @@ const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'pro
 const EXTENDED = [
   'backup-alerts',
   'doctor-commands',
+  'disaster-recovery',
   'drill',
   'helm',
   'help-examples',
   'host-loss',
   'installs',
+  'released-programs',
   'runtimes',
+  's3-backups',
 ].map((name) => `process/${name}.`)
 
 /** The adapters whose suites run in `npm test`. */
