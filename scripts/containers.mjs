@@ -4,7 +4,7 @@
 //
 //   node scripts/containers.mjs [ENGINE [OPTION...]]          (default: docker)
 //
-// It needs "ENGINE compose" or "ENGINE-compose". The options are passed to each build, for example "--build-arg
+// Requires "ENGINE compose" or "ENGINE-compose". The options are passed to each build, for example "--build-arg
 // NODE=localhost/node:22" for another Node image.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'

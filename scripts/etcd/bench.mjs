@@ -3,7 +3,7 @@
 //
 //   node scripts/etcd/bench.mjs [--requests 60000] [--concurrency 192] [--kubernetes]
 //
-// It prints the throughput, and the CPU time that all server processes spent per request (Linux only).
+// The output is the throughput, and the CPU time that all server processes spent per request (Linux only).
 // --kubernetes also measures the store's CPU time per write of a Kubernetes API server.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -113,7 +113,7 @@ export class JobTable {
           if (updated !== undefined) return updated
           continue
         }
-        // Of two processes that found no job, only one passes the gate. The other one searches again.
+        // If two processes found no job, only one passes the gate. The other one searches again.
         const job = asStored(create())
         const txn = this.#kv.txn().dynamic().check(gate, gateVersion).put(gate, job._id, { ttl: '1m' })
         if (await this.#write(job, undefined, job, txn)) return job

@@ -6,7 +6,7 @@
 //   main.backup    a backup file of the group main
 //   facts.json     tokens, the servers' metrics, and results that the release gave
 //
-// It ran under `faketime -f -400d`, so the tests meet expired certificates and old timers from the start.
+// The script ran under `faketime -f -400d`, so the tests meet expired certificates and old timers from the start.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
