@@ -111,7 +111,10 @@ export function removedConfigServers({ formerConfigServers }: ConfigState, seen:
 /** Explains why no config server returned the group's register. */
 export function unknownGroup(all: readonly Seen[], context: Context): Finding[] {
   const seen = all.filter(({ kind }) => kind === 'config')
-  const silent = seen.filter(({ role }) => role === 'unreachable').map(({ id }) => id)
+  const silent = seen
+    .filter(({ role }) => role === 'unreachable')
+    .map(({ id }) => id)
+    .sort()
   const restart = bringBack(silent, silent.length, 'configsvc', context, seen)
   const missing = `Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`
   const found = (cause: string, effect: string, remedy: Remedy): Finding[] => [{ name: NAME, cause, effect, ...remedy }]
