@@ -1,8 +1,10 @@
 #!/usr/bin/env node
 // The command of the package `coppice`, both as it is installed and in a clone.
-import { existsSync } from 'node:fs'
+// It is CommonJS, which Node starts sooner than an ECMAScript module.
+const { existsSync } = require('node:fs')
+const { join } = require('node:path')
 
-const at = (path) => new URL(`../${path}`, import.meta.url)
+const at = (path) => join(__dirname, '..', path)
 const has = (path) => existsSync(at(path))
 
 const NOT_BUILT = `coppice is installed but not built, because the install from git did not run its "prepare" script.
@@ -20,11 +22,10 @@ function fail(message) {
 }
 
 if (has('packages/cli/bin/coppice.js')) {
+  const start = () => require(at('packages/cli/bin/coppice.js'))
   // In a clone, build first if nobody has, or wait for the command that is building.
-  if (has('.build-lock') || !has('dist/index.d.ts') || !has('packages/cli/dist/main.js')) {
-    const { setup } = await import(at('scripts/setup.mjs').href)
-    await setup().catch((error) => fail(error.message))
-  }
-  await import(at('packages/cli/bin/coppice.js').href)
-} else if (has('dist/packages/cli/bin/coppice.js')) await import(at('dist/packages/cli/bin/coppice.js').href)
+  if (has('.build-lock') || !has('dist/index.d.ts') || !has('packages/cli/dist/main.js'))
+    import('../scripts/setup.mjs').then(({ setup }) => setup()).then(start, (error) => fail(error.message))
+  else start()
+} else if (has('dist/packages/cli/bin/coppice.js')) require(at('dist/packages/cli/bin/coppice.js'))
 else fail(NOT_BUILT)

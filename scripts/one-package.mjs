@@ -8,11 +8,12 @@
 // An installed package has no workspaces, so imports between packages are rewritten to relative paths.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, posix, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { withBuildLock } from './package/build-lock.mjs'
+import { bundleCommand, BUNDLER_FILES } from './package/bundle-command.mjs'
 import { cjsShim, declaredExports, genericClasses, loadedExports } from './package/cjs-shim.mjs'
 import {
   adapterDirs,
@@ -27,11 +28,13 @@ import {
 } from './package/entries.mjs'
 import { build, removeRemains } from './prepack.mjs'
 import { root } from './setup.mjs'
-import { putCommandWhole } from './whole-command.mjs'
 
 const DIST = join(root, 'dist')
 const COMMAND = join(DIST, 'packages', 'cli')
-/** A hash of the inputs from which dist/packages was made. */
+/**
+ * A hash of the inputs from which dist/packages was made. Its modification time is when that was last checked, which
+ * packages/cli/bin/coppice.js compares with the time of the last build.
+ */
 const STAMP = join(DIST, 'packages', '.inputs')
 const SPECIFIER = /(\bfrom |\bimport |\bimport\()(['"])(@coppice\/[^'"]+)\2/g
 
@@ -82,12 +85,12 @@ async function copyPackages(dirs) {
   const files = packageFiles(dirs)
   const hash = createHash('sha256')
   for (const [file, content] of files) hash.update(`${relative(root, file)}\0${content}\0`)
-  for (const input of ['package-lock.json', 'scripts/whole-command.mjs']) hash.update(read(join(root, input)))
+  for (const input of [join(root, 'package-lock.json'), ...BUNDLER_FILES]) hash.update(read(input))
   const stamp = hash.digest('hex')
-  if (existsSync(STAMP) && read(STAMP) === stamp) return
+  if (existsSync(STAMP) && read(STAMP) === stamp) return utimesSync(STAMP, new Date(), new Date())
   rmSync(join(DIST, 'packages'), { recursive: true, force: true })
   for (const [file, content] of files) writeIfChanged(file, content)
-  await putCommandWhole(COMMAND)
+  await bundleCommand(COMMAND)
   writeIfChanged(STAMP, stamp)
 }
 

@@ -19,7 +19,7 @@ const filesOf = (dir) => ({
   stamp: join(dir, 'node_modules', '.coppice-lock'),
 })
 
-/** Throws an Error with a readable message if a step fails. */
+/** Returns the path of the bundled command. Throws an Error with a readable message if a step fails. */
 export async function setup() {
   checkNode()
   await withBuildLock(async () => {
@@ -30,6 +30,9 @@ export async function setup() {
     writeForwardingPackage(root)
     writeForwardingEntries(join(root, 'dist'))
   })
+  // That module imports this one.
+  const { makeCommand } = await import('./one-package.mjs')
+  return makeCommand()
 }
 
 function checkNode() {

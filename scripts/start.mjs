@@ -1,13 +1,11 @@
 // `npm start` runs the setup, and then `coppice dev --demo` in the same process, so that signals need no forwarding.
 // Further arguments are passed on: npm start -- --data ./elsewhere
 import { pathToFileURL } from 'node:url'
-import { makeCommand } from './one-package.mjs'
 import { setup } from './setup.mjs'
 
 let command
 try {
-  await setup()
-  command = await makeCommand()
+  command = await setup()
 } catch (error) {
   process.stderr.write(`${error.message}\n`)
   process.exit(1)

@@ -1,56 +1,62 @@
-// Bundles the coppice command into a few files, beside its modules. Node starts the bundle in less than half the time
-// that it needs to resolve and link hundreds of modules.
-import { readFileSync, writeFileSync } from 'node:fs'
+// Bundles the coppice command into one script, which evaluates each module when it is first needed. Node starts it in a
+// fraction of the time that it needs to resolve and link hundreds of modules. command-loader.cjs runs the script.
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, relative, sep } from 'node:path'
-import { root } from './setup.mjs'
+import { directImports, singleExports } from './direct-imports.mjs'
+import { writeIfChanged } from './entries.mjs'
 
 const require = createRequire(import.meta.url)
-/**
- * The libraries that are bundled: small ones without native code or `require` calls. All others are loaded from
- * node_modules.
- */
-const LIBRARIES_WITHIN = /^zod(\/|$)/
-const ENTRY = "'../dist/main.js'"
+/** The libraries that are bundled: small ones without native code. All others are loaded from node_modules. */
+const BUNDLED_LIBRARIES = /^(zod|commander|node-diff3)(\/|$)/
+/** A dynamic import of a library or of a user's file. A script cannot import by itself, so the loader does it. */
+const IMPORT_OUTSIDE = /\bawait import\((?!['"](?:\.|\/|[A-Za-z]:))/g
 
-/**
- * `dir` is the command's package, in which all imports of our packages are relative paths. Returns the path of the
- * program.
- */
-export async function putCommandWhole(dir) {
+/** The files that determine the bundle, apart from the packages. */
+export const BUNDLER_FILES = ['bundle-command.mjs', 'direct-imports.mjs', 'command-loader.cjs'].map(
+  (name) => new URL(name, import.meta.url),
+)
+
+/** `dir` is the command's package, in which all imports of our packages are relative paths. */
+export async function bundleCommand(dir) {
   // esbuild is loaded here, because nothing may be installed yet when this file is imported.
   const { build } = require('esbuild')
-  const outdir = join(dir, 'whole')
-  await build({
-    entryPoints: [join(dir, 'dist', 'main.js')],
-    absWorkingDir: root,
-    outdir,
+  const outdir = join(dir, 'bundle')
+  const { outputFiles } = await build({
+    entryPoints: [join(dir, 'dist', 'run-process.js')],
+    absWorkingDir: dir,
+    write: false,
     bundle: true,
-    splitting: true,
-    format: 'esm',
+    format: 'cjs',
     platform: 'node',
     target: 'node20',
+    banner: { js: "(function (module, require, importOutside, bundleUrl) { 'use strict';" },
+    footer: { js: '})' },
     // Less text is parsed sooner and takes less memory. Names stay, for stack traces.
     minifyWhitespace: true,
     lineLimit: 200,
     legalComments: 'inline',
     logLevel: 'error',
-    plugins: [librariesOutside, oneLanguage, pureIndexFiles, ownPlaces(outdir)],
+    plugins: [singleExports, externalLibraries, oneLanguage, ownModules(outdir)],
   })
-  const program = join(dir, 'bin', 'coppice.js')
-  const code = readFileSync(program, 'utf8')
-  if (!code.includes(ENTRY)) throw new Error(`${relative(root, program)} does not import ${ENTRY}`)
-  writeFileSync(program, code.replace(ENTRY, "'../whole/main.js'"))
-  return program
+  // esbuild escapes the characters of strings, but not those of regular expressions.
+  const code = outputFiles[0].text.replace(/[^\0-\x7f]/g, (char) => `\\u${hex(char)}`)
+  const hash = createHash('sha256').update(code).digest('hex').slice(0, 16)
+  writeIfChanged(join(outdir, 'main.cjs'), `// ${hash}\n${code}`)
+  writeIfChanged(join(dir, 'bin', 'package.json'), JSON.stringify({ type: 'commonjs' }))
+  writeIfChanged(join(dir, 'bin', 'coppice.js'), readFileSync(new URL('command-loader.cjs', import.meta.url), 'utf8'))
 }
 
-const librariesOutside = {
-  name: 'libraries outside',
+const hex = (char) => char.charCodeAt(0).toString(16).padStart(4, '0')
+
+const externalLibraries = {
+  name: 'external libraries',
   setup({ onResolve }) {
     // The command runs on Node, where the runtime's `#ws` is the library itself.
     onResolve({ filter: /^#ws$/ }, () => ({ path: 'ws', external: true }))
-    onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
-      kind === 'entry-point' || LIBRARIES_WITHIN.test(path) ? undefined : { path, external: true },
+    onResolve({ filter: /^(?:[@a-z][^:]*|node:.*)$/ }, ({ path }) =>
+      BUNDLED_LIBRARIES.test(path) ? undefined : { path, external: true },
     )
   },
 }
@@ -65,30 +71,23 @@ const oneLanguage = {
   },
 }
 
-/** Importing a name from an index file of the server package loads the module of that name, and not all others. */
-const pureIndexFiles = {
-  name: 'pure index files',
-  setup({ onResolve }) {
-    onResolve({ filter: /\/server\/dist\/[a-z]+\/index\.js$/ }, ({ path, resolveDir }) => ({
-      path: join(resolveDir, path),
-      sideEffects: false,
-    }))
-  },
-}
-
-/** Each bundled module keeps its original `import.meta.url`, so that it still finds the files beside it. */
-const ownPlaces = (outdir) => ({
-  name: 'own places',
+/** Prepares our own modules. Each keeps its original `import.meta.url`, so that it still finds the files beside it. */
+const ownModules = (outdir) => ({
+  name: 'own modules',
   setup({ onLoad }) {
     const { transform } = require('esbuild')
-    onLoad({ filter: /[\\/]dist[\\/].*\.js$/ }, async ({ path }) => {
-      if (path.includes(`${sep}node_modules${sep}`)) return undefined
-      // esbuild drops the unused parts of zod only if it is imported as a namespace.
-      const code = readFileSync(path, 'utf8').replace("import { z } from 'zod'", "import * as z from 'zod'")
+    const withDirectImports = directImports()
+    const packages = dirname(dirname(outdir))
+    onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => {
+      if (!path.startsWith(`${packages}${sep}`)) return undefined
+      const code = withDirectImports(readFileSync(path, 'utf8'), path)
+        // esbuild drops the unused parts of zod only if it is imported as a namespace.
+        .replace("import { z } from 'zod'", "import * as z from 'zod'")
+        .replace(IMPORT_OUTSIDE, 'await importOutside(')
       if (!code.includes('import.meta.url')) return { contents: code }
       const place = relative(outdir, dirname(path)).split(sep).join('/')
-      const here = `const placeOfThisModule = new URL('${place}/module.js', import.meta.url).href\n`
-      const define = { 'import.meta.url': 'placeOfThisModule' }
+      const here = `const urlOfThisModule = new URL('${place}/module.js', bundleUrl).href\n`
+      const define = { 'import.meta.url': 'urlOfThisModule' }
       return { contents: here + (await transform(code, { define, format: 'esm', target: 'node20' })).code }
     })
   },

@@ -1,2 +1,19 @@
 #!/usr/bin/env node
-import '../dist/main.js'
+// In a clone, starts the bundled command unless a package was compiled after the bundle was made. The bundle starts
+// several times faster than the modules in dist.
+const { readdirSync, statSync } = require('node:fs')
+const { join } = require('node:path')
+
+const packages = join(__dirname, '..', '..')
+const bundled = join(packages, '..', 'dist', 'packages')
+const modified = (...path) => statSync(join(...path), { throwIfNoEntry: false })?.mtimeMs
+
+function isBundleCurrent() {
+  const madeAt = modified(bundled, '.inputs')
+  if (madeAt === undefined) return false
+  const dirs = readdirSync(packages, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  return dirs.every(({ name }) => !(modified(packages, name, 'dist', '.tsbuildinfo') > madeAt))
+}
+
+if (isBundleCurrent()) require(join(bundled, 'cli', 'bin', 'coppice.js'))
+else void import('../dist/main.js')

@@ -1,12 +1,14 @@
-// Entry of the coppice command.
+// Runs the coppice command with the arguments of this process, and sets its exit code.
 import { EXIT } from '@coppice/server/internal/base'
 import { flushed, onLostReader } from './base/output.js'
 import { run } from './run.js'
 
-onLostReader()
-process.exitCode = await run(process.argv)
-// Unread output would keep an interrupted process alive.
-if (process.exitCode === EXIT.interrupted) {
-  await flushed()
-  process.exit()
+export async function runProcess(): Promise<void> {
+  onLostReader()
+  process.exitCode = await run(process.argv)
+  // Unread output would keep an interrupted process alive.
+  if (process.exitCode === EXIT.interrupted) {
+    await flushed()
+    process.exit()
+  }
 }

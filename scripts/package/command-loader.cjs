@@ -1,0 +1,53 @@
+#!/usr/bin/env node
+// Starts the bundled coppice command. V8's compiled code is cached beside the bundle after the first successful run of
+// each command, as Python does with __pycache__. Where that directory is read-only, the bundle is compiled every time.
+const { mkdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs')
+const { createRequire } = require('node:module')
+const { dirname, join } = require('node:path')
+const { pathToFileURL } = require('node:url')
+const { Script } = require('node:vm')
+
+/** Node's exit code for a program that still waits for a promise when nothing is left to settle it. */
+const EXIT_UNSETTLED = 13
+
+const bundle = join(__dirname, '..', 'bundle', 'main.cjs')
+// The bundle is ASCII, and its first line is a comment with its hash. V8 checks only the length of the source.
+const source = readFileSync(bundle, 'latin1')
+const cacheFile = cacheFileFor(process.argv.slice(2))
+const cachedData = cacheFile === undefined ? undefined : withoutFileErrors(() => readFileSync(cacheFile))
+const script = new Script(source, { filename: bundle, cachedData })
+if (cacheFile !== undefined && (cachedData === undefined || script.cachedDataRejected))
+  process.once('exit', (code) => code === 0 && withoutFileErrors(saveCache))
+
+const entry = {}
+script.runInThisContext()(entry, createRequire(bundle), (name) => import(name), pathToFileURL(bundle).href)
+const reportUnsettled = () => (process.exitCode ??= EXIT_UNSETTLED)
+process.once('beforeExit', reportUnsettled)
+void entry.exports.runProcess().then(() => process.off('beforeExit', reportUnsettled))
+
+/** Each command has its own cache, with the functions that it ran. Help runs too few of them. */
+function cacheFileFor(args) {
+  // Every global option takes a value.
+  if (args[0]?.startsWith('-')) return cacheFileFor(args.slice(args[0].includes('=') ? 1 : 2))
+  const words = args.slice(0, args[0] === 'server' ? 2 : 1)
+  if (!/^[a-z][a-z-]*$/.test(words.join('-')) || args.includes('--help') || args.includes('-h')) return undefined
+  const name = [...words, source.slice(3, source.indexOf('\n')), process.versions.v8, process.arch].join('-')
+  return join(dirname(bundle), 'cache', name)
+}
+
+function saveCache() {
+  mkdirSync(dirname(cacheFile), { recursive: true })
+  const temporary = `${cacheFile}.${process.pid}`
+  writeFileSync(temporary, script.createCachedData(), { flush: true })
+  renameSync(temporary, cacheFile)
+}
+
+/** The cache is optional, so a file system error only leaves the command without it. */
+function withoutFileErrors(work) {
+  try {
+    return work()
+  } catch (error) {
+    if (error.code === undefined) throw error
+    return undefined
+  }
+}
