@@ -58,9 +58,9 @@ test('write_whatDoesNotFit_isNamed_andNothingIsWritten', async () => {
   expect(write({ key: other.key })).toThrow('server.key has no key for the certificate in')
   expect(write({ roots: 'nothing' })).toThrow('roots.crt has no certificate')
   const nameless = await ca.issue('one/replica/r1', { uris: ['https://example.org'] })
-  expect(write(nameless)).toThrow('has no URI name coppice://CLUSTER/ROLE/ID')
+  expect(write(nameless)).toThrow('must have exactly one URI name of the form coppice://CLUSTER/ROLE/ID')
   const twice = await ca.issue('one/replica/r1', { uris: ['coppice://one/replica/r1', 'coppice://one/replica/r2'] })
-  expect(write(twice)).toThrow('or several')
+  expect(write(twice)).toThrow('exactly one URI name')
   expect(Credentials.open(dataDir)).toBeUndefined()
 })
 
@@ -103,7 +103,7 @@ test('ofFiles_areReadAgainWhenTheyChange_andWhatCannotBeUsedIsTold', async () =>
   await changeOf(credentials)
   expect(credentials.problem).toContain('has no key for the certificate')
   const warned = await a.log.next()
-  expect(warned['msg']).toContain('new credentials are not used')
+  expect(warned['msg']).toContain('the new TLS credentials cannot be used')
   expect(JSON.stringify(a.log.all)).not.toContain('PRIVATE KEY')
 })
 

@@ -79,7 +79,7 @@ test('messageOverLimit_inFragments_closesBeforeItIsSent', async () => {
 
 test('messageBeforeHello_closesNamingIt', async () => {
   const closed = await refusedWith((raw) => raw.ws.send(Buffer.from('\0{"kind":"status","requestId":1}')), false)
-  expect(closed).toEqual({ code: 1002, reason: 'bad frame: the first frame must be a hello' })
+  expect(closed).toEqual({ code: 1002, reason: 'bad frame: the first frame must be the handshake' })
 })
 
 test('malformedHello_closesNamingTheField', async () => {
@@ -91,7 +91,7 @@ test('wrongProtocolVersion_isRefusedByName', async () => {
   const server = await startReplicaWire('r1')
   const raw = new RawClient(server.address)
   await raw.hello({ version: PROTOCOL_VERSION + 1, role: 'something of the future', group: { also: 'unknown' } })
-  const reason = `protocol version ${PROTOCOL_VERSION + 1} met version ${PROTOCOL_VERSION}`
+  const reason = `protocol version mismatch: one end uses version ${PROTOCOL_VERSION + 1}, the other version ${PROTOCOL_VERSION}`
   expect(jsonOf(await raw.frames.next())).toEqual({ code: 'PROTOCOL_VERSION', reason })
   expect(await raw.closed).toEqual({ code: 1008, reason })
   expect(server.gone.all).toEqual([])
@@ -102,7 +102,10 @@ test('wrongCluster_isRefusedByName_andTheClientLearnsTheCode', async () => {
   const link = wsDialer({ linkKind: 'client-replica', clusterId: () => 'cluster-b' }).dial(server.address)
   const closed = new Inbox<[string, string | undefined]>()
   link.onClose = (reason, refusal) => closed.push([reason, refusal])
-  expect(await closed.next()).toEqual(['cluster cluster-b met cluster cluster-a', 'WRONG_CLUSTER'])
+  expect(await closed.next()).toEqual([
+    'cluster mismatch: one end belongs to cluster cluster-b, the other to cluster cluster-a',
+    'WRONG_CLUSTER',
+  ])
   expect(link.open).toBe(false)
   const line = await server.log.next()
   expect(line).toMatchObject({ event: 'linkRefused', code: 'WRONG_CLUSTER' })
@@ -124,18 +127,21 @@ test('wrongKindOfServer_isRefusedByTheClient', async () => {
 
 test('halfHello_isClosedAfterItsTime', async () => {
   const closed = await refusedWith(() => undefined, false)
-  expect(closed).toEqual({ code: 1002, reason: 'no hello within 3 s' })
+  expect(closed).toEqual({ code: 1002, reason: 'no handshake within 3 s' })
 })
 
 test('unknownStore_isRefusedByName', async () => {
   const refuseStore = ({ id, storeId }: { id: string; storeId: string }) =>
-    id === 'r2' && storeId !== 'store-r2' ? `r2 is registered with another store` : undefined
+    id === 'r2' && storeId !== 'store-r2' ? `r2 is registered with a different data directory` : undefined
   const a = await startReplicaWire('r1', { refuseStore })
   const b = await startReplicaWire('r2', { storeId: 'wiped' })
   b.wire.setAddress('r1', a.address)
   b.wire.send('r1', { kind: 'commit', epoch: 1, commitIndex: 1, nextIndex: 1 })
   expect(await a.log.next()).toMatchObject({ event: 'linkRefused', code: 'UNKNOWN_STORE' })
-  expect(await b.log.next()).toMatchObject({ event: 'linkRefused', reason: 'r2 is registered with another store' })
+  expect(await b.log.next()).toMatchObject({
+    event: 'linkRefused',
+    reason: 'r2 is registered with a different data directory',
+  })
   expect(a.messages.all).toEqual([])
 })
 
@@ -165,9 +171,9 @@ test('takenPort_isNamed', async () => {
 
 test('notAnAddress_isNamed', async () => {
   await expect(startReplicaWire('r1', { listen: 'nonsense' })).rejects.toThrow(
-    "'nonsense' is not an address; write host:port",
+    "'nonsense' is not a valid address; use host:port",
   )
-  const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '' }).dial('not an address')
+  const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '' }).dial('not a valid address')
   const reason = await new Promise<string>((resolve) => (link.onClose = resolve))
-  expect(reason).toContain('not an address')
+  expect(reason).toContain('not a valid address')
 })

@@ -34,7 +34,9 @@ test('request_serverHasLearnedAnotherIdSinceTheHello_isNotServed', async () => {
   const ids = { server: '', client: 'old' }
   const { outcomeOf } = await connected(ids)
   ids.server = 'restored'
-  expect(await outcomeOf(REGISTER)).toBe('cluster old met cluster restored')
+  expect(await outcomeOf(REGISTER)).toBe(
+    'cluster mismatch: one end belongs to cluster old, the other to cluster restored',
+  )
 })
 
 test('request_serverHasLearnedTheSameIdSinceTheHello_isServed', async () => {
@@ -53,7 +55,9 @@ test('request_bothLearnDifferentIdsAfterTheHello_isNotServed', async () => {
   const ids = { server: '', client: '' }
   const { outcomeOf } = await connected(ids)
   Object.assign(ids, { server: 'restored', client: 'old' })
-  expect(await outcomeOf(REGISTER)).toBe('cluster old met cluster restored')
+  expect(await outcomeOf(REGISTER)).toBe(
+    'cluster mismatch: one end belongs to cluster old, the other to cluster restored',
+  )
 })
 
 test('status_serverKnowsNoIdYet_isServed_butNotAnsweredOnceTheIdsDiffer', async () => {
@@ -63,7 +67,7 @@ test('status_serverKnowsNoIdYet_isServed_butNotAnsweredOnceTheIdsDiffer', async 
   const { connection } = await server.clients.next()
   ids.server = 'restored'
   server.wire.reply(connection, { kind: 'config', requestId: 1, leader: '', configuration: null })
-  expect(await events.next()).toBe('cluster restored met cluster old')
+  expect(await events.next()).toBe('cluster mismatch: one end belongs to cluster restored, the other to cluster old')
 })
 
 test('dial_joinedOnly_doesNotOpenToAServerWithoutAnId', async () => {

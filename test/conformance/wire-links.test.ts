@@ -137,7 +137,7 @@ test('simultaneousDials_endInOneConnection', async () => {
   expect((await a.messages.next()).message).toEqual(commit(2))
   // One of the two is given up, for this reason and no other; traffic goes on in both directions.
   const lines = [a.log, b.log].map(async (log) => (await log.next())['reason'])
-  expect(await Promise.race(lines)).toContain('both ends dialed')
+  expect(await Promise.race(lines)).toContain('duplicate connection')
   for (let i = 10; i < 20; i++) {
     a.wire.send('b', commit(i))
     b.wire.send('a', commit(i))
@@ -269,6 +269,6 @@ test('ownName_isRefused_andAMessageToOneselfIsLost', async () => {
   a.wire.send('a', commit(1))
   const raw = new RawClient(a.address)
   await raw.hello({ role: 'replica', id: 'a', storeId: 'another', incarnation: 'x' })
-  expect(await raw.closed).toMatchObject({ code: 1008, reason: 'a is the name of this server' })
+  expect(await raw.closed).toMatchObject({ code: 1008, reason: 'the peer uses the id of this server, a' })
   expect(twin.messages.all).toEqual([])
 })

@@ -90,7 +90,7 @@ test('backup_ofTheOnlyMemberLeft_hasAllThatItHad_alsoWhatNobodyAnswered', async 
   await Promise.all(cluster.processes.filter((each) => each !== left).map((each) => each.kill()))
 
   const { err } = await done(['backup', rest, '--from', left!.address])
-  expect(err).toContain(`there was no primary: it has all that ${left!.id} had`)
+  expect(err).toContain(`there was no primary, so the file has everything on the disk of ${left!.id}`)
   await restore(rest)
   const { kv } = await cluster.connect()
   expect(await kv.getMany(['answered', 'unanswered'])).toEqual(['yes', 'perhaps'])

@@ -80,7 +80,7 @@ test.each(KIND)('wrongClusterId_at_%s_isRefusedByName', async (kind) => {
 test.each(KIND)('wrongProtocolVersion_at_%s_isRefusedByName', async (kind) => {
   const raw = new RawClient((await target(kind)).address)
   await raw.hello({ version: PROTOCOL_VERSION + 7 })
-  const reason = `protocol version ${PROTOCOL_VERSION + 7} met version ${PROTOCOL_VERSION}`
+  const reason = `protocol version mismatch: one end uses version ${PROTOCOL_VERSION + 7}, the other version ${PROTOCOL_VERSION}`
   expect(jsonOf(await raw.frames.next())).toEqual({ code: 'PROTOCOL_VERSION', reason })
   expect((await raw.closed).code).toBe(1008)
 })
@@ -239,6 +239,6 @@ test('checkHistory_ofAnArray_saysWhatIsWanted', async () => {
   writeFileSync(file, JSON.stringify([{ process: 0, type: 'invoke', f: 'get', key: 'k' }], null, 2))
   expect(await runCommand(['check-history', file])).toMatchObject({
     code: 2,
-    err: expect.stringContaining('one event a line'),
+    err: expect.stringContaining('one event per line'),
   })
 })

@@ -146,7 +146,7 @@ test('command_replacesTheCa_whileProgramsChangeTheirAddress', async () => {
     runCommand(['--config', url, 'kv', 'put', 'key', 'value'], { env: { COPPICE_TOKEN: token } })
 
   const begun = await machine.coppice(['certs', 'rotate-ca'])
-  expect(begun).toMatchObject({ code: 0, err: expect.stringContaining('Every server takes part') })
+  expect(begun).toMatchObject({ code: 0, err: expect.stringContaining('All servers have the new CA') })
   const newest = begun.out.trim()
   expect(newest).not.toBe(old)
   for (const url of [old, newest]) expect(await put(url)).toMatchObject({ code: 0 })

@@ -101,7 +101,7 @@ test('token_boundToPrefixes_servesItsKeysLocksAndWatches_andNoOthers', async () 
   expect(await db.kv.get('orders/1')).toBe('tea')
   await db.withLock('orders/lock', async (lock) => lock.kv.put('orders/2', 'milk'))
   expect(await all(db.kv.keys({ prefix: 'orders/' }))).toEqual(['orders/1', 'orders/2'])
-  const names = 'this token is only for names that begin with "orders/"'
+  const names = 'this token allows only names that begin with "orders/"'
   expect(await refusal(db.kv.put('bills/1', 'x'))).toBe(`put "bills/1": ${names}`)
   expect(await refusal(db.kv.get('bills/1'))).toBe(`get "bills/1": ${names}`)
   expect(await refusal(all(db.kv.keys()))).toContain(names)
@@ -128,7 +128,7 @@ test('revoke_endsATokenThatIsInUse_andRotateKeepsTheSecretBefore', async () => {
   expect(await asOperator('token', 'revoke', 'app')).toMatchObject({ code: 0, out: 'token app is revoked\n' })
   expect(await refusal(db.kv.put('a', '4'))).toContain('revoked')
   expect(await refusal(db.kv.get('a'))).toContain('revoked')
-  expect(await watched).toMatch(/revoked|not any more/)
+  expect(await watched).toMatch(/revoked/)
   expect(await refusal(connect(url, { token: second }))).toContain('revoked')
 })
 
@@ -250,5 +250,5 @@ test('tokenLs_namesAllButNoSecret', async () => {
   const listed = (JSON.parse(out) as TokenInfo[]).find(({ id }) => id === 'listed')
   expect(listed).toMatchObject({ scopes: ['write'], prefixes: ['a/', 'b/'], revoked: false, secrets: 2 })
   expect(out).not.toContain(secret)
-  expect((await asOperator('token', 'ls')).out).toMatch(/listed +write +a\/ b\/ +good, ends in 90d +2/)
+  expect((await asOperator('token', 'ls')).out).toMatch(/listed +write +a\/ b\/ +valid, expires in 90d +2/)
 })

@@ -35,17 +35,17 @@ test('mistakes_areNamed_andChangeNothing', async () => {
   const spare = `c9=127.0.0.1:1`
   expect(await configsvc('replace', 'c7', '--with', spare)).toMatchObject({
     code: 3,
-    err: expect.stringContaining('there is no config server c7; they are c1, c2, c3'),
+    err: expect.stringContaining('there is no config server c7; the config servers are c1, c2, c3'),
   })
   expect(await configsvc('replace', 'c1', '--with', `c1=${first[0]}`)).toMatchObject({ code: 2 })
   expect(await configsvc('add', 'c9')).toMatchObject({ code: 2, err: expect.stringContaining('is not ID=HOST:PORT') })
   expect(await configsvc('add', `c2=127.0.0.1:1`)).toMatchObject({
     code: 4,
-    err: expect.stringContaining('c2 is a config server already'),
+    err: expect.stringContaining('c2 is already a config server'),
   })
   expect(await configsvc('add', `r1=127.0.0.1:1`)).toMatchObject({
     code: 4,
-    err: expect.stringContaining('r1 is the name of a replica'),
+    err: expect.stringContaining('the id r1 is already used by a replica'),
   })
   const [unreachable, second] = await Promise.all([
     configsvc('add', spare),
@@ -102,7 +102,7 @@ test('allConfigServersReplaced_oneByOne_underLoad_noCallFails', async () => {
     ServerProcess,
   ]
   const c4 = await cluster.joinConfigServer('c4', first)
-  expect(await noteOf(c4)).toContain('c4 has no vote; it waits to be added')
+  expect(await noteOf(c4)).toContain('c4 has no vote until it is added')
   leader.onEvent = ({ event }) => {
     if (event === 'configServersChanged') void follower.kill()
   }

@@ -51,5 +51,5 @@ test('follow_throughTheDeathAndTheReturnOfAServer', async () => {
 test('nobodyAnswers_isSaid', async () => {
   const { code, err } = await dev.coppice(['events', '--config', '127.0.0.1:1'])
   expect(code).toBe(5)
-  expect(err).toContain('no server tells what happened; 127.0.0.1:1: ')
+  expect(err).toContain('no server returned its events; 127.0.0.1:1: ')
 })

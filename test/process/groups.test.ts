@@ -48,7 +48,7 @@ test('groups_areCreatedOnline_andListed', async () => {
   expect(listed.map(({ group, serving }) => [group, serving])).toEqual(GROUPS.toSorted().map((group) => [group, 3]))
   expect(await command('group', 'create', 'orders')).toMatchObject({
     code: 4,
-    err: expect.stringContaining('there is a group orders already'),
+    err: expect.stringContaining('group orders already exists'),
   })
 })
 
@@ -86,7 +86,9 @@ test('removedGroup_isGone_itsDataIsPutAside_andItsNameIsNotUsedAgain', async () 
   await expect(kv.get('whose')).rejects.toMatchObject({ code: 'NOT_FOUND', message: 'group seats was removed' })
   expect(await command('group', 'create', 'seats')).toMatchObject({
     code: 4,
-    err: expect.stringContaining('there was a group seats, and a name is used once; choose another one'),
+    err: expect.stringContaining(
+      'the name seats belonged to a group that was removed, and cannot be reused; choose another name',
+    ),
   })
   const other = await command('group', 'create', 'seats2', '--members', '2', '-o', 'json')
   // Those two that registered first.
@@ -94,7 +96,7 @@ test('removedGroup_isGone_itsDataIsPutAside_andItsNameIsNotUsedAgain', async () 
   expect(JSON.parse(other.out)).toMatchObject({ group: 'seats2', members: [some, some] })
   expect(await command('group', 'rm', 'nix', '--yes')).toMatchObject({
     code: 3,
-    err: expect.stringContaining('there is no group nix; there is bills, main, orders, seats2'),
+    err: expect.stringContaining('there is no group nix; the groups are bills, main, orders, seats2'),
   })
 })
 

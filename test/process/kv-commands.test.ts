@@ -36,7 +36,7 @@ test('ls_pagesOneAfterTheOther_inBothDirections', async () => {
   expect(listed).toEqual(Array.from({ length: 12 }, (_, i) => `list/${String(i).padStart(2, '0')}`))
   const last = await coppice(['kv', 'ls', 'list/', '--reverse', '--limit', '2', '--long'])
   expect(last.out).toMatch(/^ +\d+ +3 list\/11\n +\d+ +3 list\/10\n$/)
-  expect(last.err).toContain('there are more: --end list/10')
+  expect(last.err).toContain('more keys follow; for the next page, add --end list/10')
   const span = await coppice(['kv', 'ls', '--start', 'list/03', '--end', 'list/05'])
   expect(span).toMatchObject({ code: 0, out: 'list/03\nlist/04\n', err: '' })
   const through = await coppice(['kv', 'ls', '--start', 'list/03', '--through', 'list/05'])
@@ -130,7 +130,7 @@ test('undo_ofADeletedPrefix_planFirst_thenAllIsBack_andAgainNothing', async () =
   await put('a', 'other')
   const undo = ['kv', 'undo', '--prefix', 'undo/', '--to', String(before)]
   const plan = await coppice([...undo, '--dry-run'])
-  expect(plan).toMatchObject({ code: 0, out: expect.stringContaining('restore 4, change back 1, delete 1') })
+  expect(plan).toMatchObject({ code: 0, out: expect.stringContaining('restore 4, revert 1, delete 1') })
   expect((await coppice(undo)).code).toBe(2)
   expect((await coppice(['kv', 'diff', 'undo/', '--from', String(before)])).out).toContain('~ undo/a "1" → "other"')
   expect(await coppice([...undo, '--yes'])).toMatchObject({ code: 0, out: expect.stringContaining('back 6 keys') })
@@ -144,6 +144,6 @@ test('undo_ofADeletedPrefix_planFirst_thenAllIsBack_andAgainNothing', async () =
   expect(versions.at(-1)!.version).toBe(version)
   expect(await coppice(['kv', 'get', 'undo/a', '--at', String(version)])).toMatchObject({ code: 0, out: '1' })
   expect((await coppice(['kv', 'get', 'undo/a', '--at', '99999999'])).err).toContain(
-    'the store at index 99999999 is wanted, but the newest entry',
+    'cannot read the store at index 99999999: the newest entry',
   )
 })

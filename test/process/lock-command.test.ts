@@ -220,11 +220,11 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
     })
     let shown = ''
     terminal.stdout.on('data', (data) => (shown += data))
-    const first = await until('what becomes of the lock', () => /is kept|given back/.exec(shown)?.[0])
+    const first = await until('what becomes of the lock', () => /is held until|given back/.exec(shown)?.[0])
     process.kill(Number(readFileSync(file, 'utf8')), 'SIGTERM')
     await until('the end of its holder', () => shown.includes('given back'))
     terminal.stdin.end('\n')
-    expect(first).toBe('is kept')
+    expect(first).toBe('is held until')
   },
 )
 

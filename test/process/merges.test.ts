@@ -53,7 +53,10 @@ test('merge_ruleOfTheReplicas_refuses_andWhatIsWrongIsNamed', async () => {
   const shown = await coppice('get', 'cost', '-o', 'json')
   expect(JSON.parse(shown.out)).toMatchObject({ key: 'cost', value: 90, type: 'counter' })
   const wrong = await merge('--mine', file('bad', '"a"'))
-  expect(wrong).toMatchObject({ code: 2, err: expect.stringContaining('has no value of counter') })
+  expect(wrong).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('does not contain a valid value of type counter'),
+  })
   const unknown = await merge('--mine', much, '--accept', 'capacity')
   expect(unknown.err).toContain('the servers of this group have no rule capacity')
 })

@@ -60,7 +60,9 @@ test('backupOfAllDirectories_isServedAgain_andWhoKnewNewerDataIsRefused', async 
   restore(cluster.replicas)
   await start(cluster.replicas)
   const config = ['--config', cluster.addresses.join(',')]
-  await until('advice', async () => (await runCommand(['status', ...config])).out.includes('run "coppice restored"'))
+  await until('advice', async () =>
+    (await runCommand(['status', ...config])).out.includes('run "coppice reset-cluster-id"'),
+  )
   await stopAll()
 
   restore(cluster.processes)
@@ -96,7 +98,7 @@ test('allMembersOlder_oneComesBackWithItsNewerData_theAdviceWorks', async () => 
   cpSync(second.dataDir, newer, { recursive: true })
   restore([first, second])
   await start(cluster.processes)
-  await said(/One member with its newer data directory is enough/)
+  await said(/Start at least one member with its newer data directory/)
 
   await second.stop()
   rmSync(second.dataDir, { recursive: true })

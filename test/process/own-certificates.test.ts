@@ -96,6 +96,6 @@ test('oneOfTheThreeFlags_isRefusedByName', async () => {
   const alone = server('config', 'c3', address, ['--peers', `c3=${address}`, '--cert', join(dir, 'c1.crt')])
   expect(await alone.runToEnd()).toMatchObject({
     code: 2,
-    words: expect.stringContaining('--ca, --cert and --key are needed together'),
+    words: expect.stringContaining('--ca, --cert and --key must be given together'),
   })
 })

@@ -82,7 +82,7 @@ test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async (
 
   // One by one, as the next version comes while the cluster serves.
   const restarted = await dev.coppice(['restart'])
-  expect(restarted, restarted.err).toMatchObject({ code: 0, err: expect.stringContaining('has no locks') })
+  expect(restarted, restarted.err).toMatchObject({ code: 0, err: expect.stringContaining('does not support locks') })
   expect(await second.calls.free()).toBe(90)
   await second.close()
 })

@@ -48,7 +48,7 @@ test('recover_fromASpareOrAFormerMember_claimsNoMoreThanItHas', async () => {
   expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/INCOMPLETE.*--allow-data-loss/s) })
   const plan = JSON.parse((await recover(former, '--dry-run', '-o', 'json')).out)
   expect(plan).toMatchObject({ lossless: false, groups: [{ group: 'main', standing: 'former' }] })
-  expect(await recover(member)).toMatchObject({ code: 2, err: expect.stringContaining('give --yes') })
+  expect(await recover(member)).toMatchObject({ code: 2, err: expect.stringContaining('add --yes') })
 })
 
 test('recovery_thatIsInterruptedHalfWay_blocksTheServers_andIsCompletedByTheNextRun', async () => {

@@ -71,7 +71,7 @@ test('secondRestartMeanwhile_isRefused', async () => {
   const [backup] = (await members()).slice(1)
   const both = await Promise.all([1, 2].map(() => dev.coppice(['restart', backup!])))
   expect(both.map(({ code }) => code).sort()).toEqual([0, 4])
-  expect(both.find(({ code }) => code === 4)!.err).toContain('another "coppice restart" of this group is under way')
+  expect(both.find(({ code }) => code === 4)!.err).toContain('another "coppice restart" of this group is in progress')
 })
 
 test('execThatFails_stopsThere_withWhatToDo', async () => {
@@ -79,7 +79,7 @@ test('execThatFails_stopsThere_withWhatToDo', async () => {
   const { code, err } = await dev.coppice(['restart', '--exec', 'echo cannot {id} >&2; exit 3'])
   expect(code).toBe(1)
   expect(err).toContain('exit code 3')
-  expect(err).toContain('go on with: coppice restart c')
+  expect(err).toContain('continue with: coppice restart c')
   expect(err.match(/cannot/g)).toHaveLength(2) // by the command, and in the message
   expect(pidById()).toEqual(before)
 })
@@ -87,7 +87,7 @@ test('execThatFails_stopsThere_withWhatToDo', async () => {
 test('execThatDoesNotRestart_isNoticed', async () => {
   const { code, err } = await dev.coppice(['restart', 'r1', '--exec', ': {id}', '--within', '2s'])
   expect(code).toBe(1)
-  expect(err).toContain('r1 has not ended')
+  expect(err).toContain('r1 has not exited')
 })
 
 test('exec_restartsTheNamedServers', async () => {

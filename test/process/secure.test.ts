@@ -23,7 +23,7 @@ beforeAll(async () => {
   // They are told apart from those that could have a certificate.
   expect(await released.coppice(['secure'])).toMatchObject({
     code: 4,
-    err: expect.stringContaining('know no certificates yet'),
+    err: expect.stringContaining('does not support certificates'),
   })
   await released.signal('SIGTERM')
   await dev.start()
@@ -45,7 +45,7 @@ const plainUrl = (): string => `coppice://${dev.clusterJson.configServers.map(({
 test('close_beforeTheCertificates_isRefused', async () => {
   expect(await dev.coppice(['secure', '--close'])).toMatchObject({
     code: 4,
-    err: expect.stringContaining('"coppice secure" comes first'),
+    err: expect.stringContaining('run "coppice secure" without --enforce first'),
   })
 })
 
@@ -55,14 +55,14 @@ test('secure_underLoad_noCallFails_thenOnlyTokensGoOn', async () => {
   await load.moreWrites()
 
   const { code, out, err } = await dev.coppice(['secure', '-o', 'json'])
-  expect({ code, err: err.replace(/^\w+ takes TLS now\n/gm, '') }).toEqual({ code: 0, err: '' })
+  expect({ code, err: err.replace(/^\w+ now accepts TLS\n/gm, '') }).toEqual({ code: 0, err: '' })
   line = JSON.parse(out) as typeof line
   await load.moreWrites()
 
   // Whoever came before is still there, and would be refused.
   expect(await dev.coppice(['secure', '--close'])).toMatchObject({
     code: 4,
-    err: expect.stringMatching(/locked out: \d+ connections of clients/),
+    err: expect.stringMatching(/locked out: \d+ client connections/),
   })
   await load.finish()
   await before.close()

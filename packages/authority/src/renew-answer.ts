@@ -22,7 +22,8 @@ export async function answerRenew(
       403,
       `the certificate of ${name.id} is not from the CA of this cluster; its host must join the cluster`,
     )
-  if (authority.leavesOut(name.id)) throw new Refusal(403, `${name.id} was left out when the CA was replaced`)
+  if (authority.leavesOut(name.id))
+    throw new Refusal(403, `${name.id} was excluded when the CA was replaced, so it cannot get a certificate`)
   if (!verify('sha256', Buffer.from(request), shown.publicKey, Buffer.from(signature, 'base64')))
     throw new Refusal(403, `the request is not signed with the key of ${name.id}`)
   return { chain: await authority.issue(request, name, hostsFor(request, shown)), roots: authority.roots }

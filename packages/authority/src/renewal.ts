@@ -92,8 +92,8 @@ export class Renewal {
   get #problem(): string {
     const { notBeforeMs, notAfterMs } = this.#options.credentials
     if (this.#nowMs() < notBeforeMs) return `is not valid before ${dayOf(notBeforeMs)}`
-    if (this.#nowMs() >= notAfterMs) return `ended on ${dayOf(notAfterMs)}`
-    return this.#isValid ? `ends on ${dayOf(notAfterMs)}` : `does not name ${this.#options.host?.()}`
+    if (this.#nowMs() >= notAfterMs) return `expired on ${dayOf(notAfterMs)}`
+    return this.#isValid ? `expires on ${dayOf(notAfterMs)}` : `is not valid for ${this.#options.host?.()}`
   }
 
   async #renew(): Promise<void> {
@@ -101,7 +101,7 @@ export class Renewal {
     const { key, request } = await newRequest(this.#options.host?.())
     const renewed = authority?.ready === true ? await this.#byItself(authority, request) : await this.#asked(request)
     credentials.replace({ key, ...renewed })
-    this.#say(`has a new certificate, which ends on ${dayOf(credentials.notAfterMs)}`)
+    this.#say(`has a new certificate, which expires on ${dayOf(credentials.notAfterMs)}`)
   }
 
   async #byItself(authority: Authority, request: string): Promise<{ chain: string; roots: string }> {

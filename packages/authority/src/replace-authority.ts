@@ -118,7 +118,7 @@ async function whyBehind(
   try {
     const { above } = await shownCertificate(address, { credentials })
     const newest = certificatesIn(certificates).map(fingerprintOf)
-    return above.join() === newest.join() ? undefined : `${id} has no certificate of the new CA`
+    return above.join() === newest.join() ? undefined : `${id} has no certificate from the new CA`
   } catch (error) {
     return `${id}: ${(error as Error).message}`
   }

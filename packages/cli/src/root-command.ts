@@ -39,7 +39,7 @@ Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quoru
 8 incomplete (something was left out), 130 interrupted.
 
 Examples:
-  coppice dev                                        a cluster on this machine, until Ctrl-C
+  coppice dev                                        a cluster on this host, until Ctrl-C
   coppice kv put greeting hello && coppice kv get greeting
   coppice status -o json
   coppice lock nightly -- ./backup.sh

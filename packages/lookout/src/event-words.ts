@@ -32,7 +32,8 @@ const WORDS: Readonly<Record<Happened['name'], Words>> = {
   steppedDown: ({ why }) => `stepped down as leader of the config service: ${said(why)}`,
   memberSuspected: ({ id, why }) => `suspects that ${said(id)} has failed: ${said(why)}`,
   attemptBegun: ({ next, detail }) => `starts a reconfiguration to ${listed(next)}: ${said(detail)}`,
-  attemptStep: (fields) => STEPS[said(fields['step'])]?.(fields) ?? `is at the step ${said(fields['step'])}`,
+  attemptStep: (fields) =>
+    STEPS[said(fields['step'])]?.(fields) ?? `reached the reconfiguration step ${said(fields['step'])}`,
   attemptAbandoned: ({ reason, failed }) => `abandoned a reconfiguration: ${said(reason)}${because(failed)}`,
   attemptActivated: ({ epoch, members, tookMs }) =>
     `activated epoch ${said(epoch)} with ${listed(members)}, and ${first(members)} as primary; the change took ${time(tookMs)}`,
@@ -47,7 +48,7 @@ const WORDS: Readonly<Record<Happened['name'], Words>> = {
   // replica
   recovered: ({ epoch, nextIndex }) => `loaded its data: epoch ${said(epoch)}, up to index ${before(nextIndex)}`,
   draining: ({ target }) => `queues new writes until ${said(target)} is the primary of the next epoch`,
-  drainEnded: ({ held }) => `stopped queueing writes after ${said(held)} of them`,
+  drainEnded: ({ held }) => `stopped queueing writes; ${said(held)} were queued`,
   sealed: ({ sealedFor }) => `sealed the previous epoch for epoch ${said(sealedFor)}`,
   entered: ({ start, how }) => `is ready for the next epoch at index ${said(start)} (${CAUGHT_UP[said(how)] ?? '?'})`,
   activated: ({ epoch, members }) => `serves in epoch ${said(epoch)} with ${listed(members)}`,

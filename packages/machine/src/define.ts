@@ -128,10 +128,10 @@ function validateDefinition(
   previous: AnyDefinition | undefined,
 ): string | undefined {
   if (typeof name !== 'string' || !isName(name))
-    return `${JSON.stringify(name)} cannot name a machine: use letters, digits, '-', '_' and '.'`
+    return `${JSON.stringify(name)} is not a valid machine name: use letters, digits, '-', '_' and '.'`
   if (!Number.isInteger(version) || version < 1) return `${name}: version must be a positive integer`
   if (previous !== undefined && (previous.name !== name || previous.version >= version))
-    return `${name}/${version} cannot follow ${previous.name}/${previous.version}`
+    return `${previous.name}/${previous.version} cannot be the previous version of ${name}/${version}`
   if (typeof initial !== 'function') return `${name}: initial must be a function that returns the initial state`
   if (timeLimit !== undefined && positiveDuration(timeLimit) === undefined)
     return `${name}: timeLimit must be a duration such as 500 or '2s', not ${JSON.stringify(timeLimit)}`

@@ -39,7 +39,7 @@ export function dialProblem(address: string): string | undefined {
   if (isEveryInterface(at.host)) return `${address} is a wildcard address, which other hosts cannot connect to`
   if (at.host.includes('*') || isGroupAddress(at.host)) return `${address} is a multicast or broadcast address`
   if (at.port === 0) return `${address} has no port`
-  if (at.host.includes('%')) return `${address} is valid on one host only`
+  if (at.host.includes('%')) return `${address} can be reached only from its own host`
   return undefined
 }
 
@@ -49,7 +49,9 @@ export function dialProblem(address: string): string | undefined {
  */
 export function advertiseProblem(address: string): string | undefined {
   const problem = dialProblem(address)
-  return problem === undefined ? undefined : `advertise: ${problem}; name the address at which others reach this server`
+  return problem === undefined
+    ? undefined
+    : `advertise: ${problem}; give the address at which other hosts reach this server`
 }
 
 /** Multicast or broadcast: no connection can be made to it. */

@@ -13,7 +13,7 @@ export const EMPTY_BYTES = new Uint8Array(0)
 
 /** Reads four bytes at `at`. Throws DecodeError beyond the end. */
 export function readU32(b: Uint8Array, at: number): number {
-  if (at + 4 > b.length) throw new DecodeError('u32 beyond the end')
+  if (at + 4 > b.length) throw new DecodeError('the data ends in the middle of a 32-bit integer')
   return (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0
 }
 
@@ -28,7 +28,7 @@ export function writeU32(b: Uint8Array, at: number, value: number): void {
 /** Reads an integer below 2^53 from eight bytes. */
 export function readU53(b: Uint8Array, at: number): number {
   const high = readU32(b, at + 4)
-  if (high > 0x1f_ffff) throw new DecodeError('integer above 2^53')
+  if (high > 0x1f_ffff) throw new DecodeError('an integer in the data is above the limit of 2^53')
   return high * TWO_32 + readU32(b, at)
 }
 
@@ -123,7 +123,8 @@ export class Reader {
   /** Skips `n` bytes and returns their offset. */
   skip(n: number): number {
     const at = this.at
-    if (n < 0 || n > MAX_MESSAGE_BYTES || at + n > this.end) throw new DecodeError(`${n} bytes beyond the end`)
+    if (n < 0 || n > MAX_MESSAGE_BYTES || at + n > this.end)
+      throw new DecodeError(`the data is truncated: cannot read ${n} more bytes`)
     this.at = at + n
     return at
   }

@@ -66,7 +66,7 @@ export function checkChanges(b: Uint8Array, start: number, end: number): void {
     if (to > end || topicBytes > MAX_TOPIC_BYTES || at + CHANGE_HEADER_BYTES + topicBytes > to)
       throw new DecodeError('a change is longer than its message')
     const index = changeIndex(b, at)
-    if (index < last) throw new DecodeError(`a change of entry ${index} after one of entry ${last}`)
+    if (index < last) throw new DecodeError(`changes are out of order: entry ${index} follows entry ${last}`)
     last = index
     at = to
   }

@@ -33,7 +33,7 @@ export function parseClusterUrl(url: string): ClusterAddress {
     url.slice((proxy ? PROXY_SCHEME : SCHEME).length),
   )!
   const group = path === '' ? DEFAULT_GROUP : path
-  if (!isName(group)) throw wrong(`${quoted(group)} is not the name of a group (1–64 of a–z 0–9 . _ -)`)
+  if (!isName(group)) throw wrong(`${quoted(group)} is not a valid group name (use 1–64 characters from a–z 0–9 . _ -)`)
   const hosts = list.split(',').map((host) => (proxy && /^[^:]+$|\]$/.test(host) ? `${host}:${PROXY_PORT}` : host))
   const address = { configServers: parseAddresses(hosts), group, ...(proxy ? { proxy } : {}) }
   return {
@@ -48,7 +48,7 @@ export function parseAddresses(list: readonly string[]): readonly string[] {
   if (!Array.isArray(list) || !list.every((each) => typeof each === 'string'))
     throw wrong("expected a cluster URL ('coppice://host:port,host:port') or a list of host:port")
   const addresses = list.map((each) => each.trim()).filter((each) => each !== '')
-  if (addresses.length === 0) throw wrong('no address of a config server is given')
+  if (addresses.length === 0) throw wrong('no config server address was given')
   return [...new Set(addresses.map(dialable))]
 }
 

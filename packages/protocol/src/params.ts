@@ -77,7 +77,8 @@ export function holderLeaseMs(params: Params): number {
 /** Why these parameters cannot work together, or undefined. */
 export function paramsProblem(p: Params): string | undefined {
   if (p.failMs < p.leaseMs) return `failMs (${p.failMs}) must be at least leaseMs (${p.leaseMs})`
-  if (p.renewMs * 1.2 * 2 > holderLeaseMs(p)) return `renewMs (${p.renewMs}) must leave two renewals in a lease`
+  if (p.renewMs * 1.2 * 2 > holderLeaseMs(p))
+    return `renewMs (${p.renewMs}) must be short enough for two renewals within leaseMs`
   if (p.sealWaitMs >= p.failMs) return `sealWaitMs (${p.sealWaitMs}) must be below failMs (${p.failMs})`
   return undefined
 }

@@ -87,9 +87,11 @@ export function sealRecord(record: Uint8Array, header: RecordHeader, crc32: Crc3
 
 /** Reads and checks a record's header. Throws DecodeError if the record is truncated or its checksum is wrong. */
 export function openRecord(record: Uint8Array, crc32: Crc32): RecordHeader {
-  if (record.length < RECORD_HEADER_BYTES) throw new DecodeError('record shorter than its header')
-  if (readU32(record, 0) !== record.length - 4) throw new DecodeError('record length differs from its bytes')
-  if (readU32(record, 4) !== crc32(record, CRC_FROM, record.length)) throw new DecodeError('record CRC is wrong')
+  if (record.length < RECORD_HEADER_BYTES) throw new DecodeError('the log record is shorter than its header')
+  if (readU32(record, 0) !== record.length - 4)
+    throw new DecodeError('the length field of the log record does not match its size')
+  if (readU32(record, 4) !== crc32(record, CRC_FROM, record.length))
+    throw new DecodeError('the CRC of the log record does not match')
   return readRecordHeader(record)
 }
 
@@ -179,7 +181,7 @@ export function readRun(r: Reader): Run {
       return { kind: 'abort', index, start, end: start + bytes }
     }
     default:
-      throw new DecodeError(`unknown run kind ${kind}`)
+      throw new DecodeError(`the log record contains a run of unknown kind ${kind}`)
   }
 }
 
@@ -192,10 +194,10 @@ export function entriesOf(run: Run): number {
 export function checkOps(buffer: Uint8Array, start: number, end: number, count: number, maxBytes: number): void {
   let at = start
   for (let i = 0; i < count; i++) {
-    if (at + 4 > end) throw new DecodeError('operation beyond its run')
+    if (at + 4 > end) throw new DecodeError('an operation extends past the end of its run in the log record')
     const n = readU32(buffer, at)
     if (n > maxBytes) throw new DecodeError(`operation of ${n} bytes is above the limit of ${maxBytes}`)
     at += 4 + n
   }
-  if (at !== end) throw new DecodeError('run length differs from its operations')
+  if (at !== end) throw new DecodeError('the length of a run in the log record does not match its operations')
 }

@@ -178,5 +178,5 @@ test('serverWhoseRenewalWasUnderWay_countsAsMissing_whileItHasTheOldCa', async (
   const servers = [{ id: 'r9', address: listener.address }] as unknown as typeof state.servers
   const { missing } = await replaceAuthority(credentials, { ...state, servers }, { do: 'begin' }, () => {})
   await listener.close()
-  expect(missing).toEqual(['r9 has no certificate of the new CA'])
+  expect(missing).toEqual(['r9 has no certificate from the new CA'])
 })

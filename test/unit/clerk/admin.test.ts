@@ -101,7 +101,7 @@ test('status_and_hash_ask_one_server_and_name_a_silent_one', async () => {
   const admin = newAdmin(cluster, 500)
   expect(await cluster.time.until(admin.hash('r1:1', 5))).toEqual({ index: 5, state: 'done', hash: 'abc' })
   const silent = await cluster.time.until(errorOf(admin.status('r1:1', 'replica')))
-  expect(silent).toMatchObject({ code: 'TIMEOUT', message: 'no answer: r1:1: connected, no answer' })
+  expect(silent).toMatchObject({ code: 'TIMEOUT', message: 'no answer: r1:1: connected, but no answer' })
   const absent = await cluster.time.until(errorOf(admin.status('r9:1', 'replica')))
   expect(absent.code).toBe('UNAVAILABLE')
   expect(absent.message).toContain('r9:1: connection refused')

@@ -130,7 +130,7 @@ test('unknown_group_is_named_when_the_call_times_out', async () => {
   }
   const clerk = cluster.newClerk({ group: 'other' })
   const error = await cluster.time.until(errorOf(clerk.submit(bytesOf('a'), { timeoutMs: 500 })))
-  expect(error.message).toContain('knows no group other yet')
+  expect(error.message).toContain('does not know group other yet')
   expect(cluster.heard.length).toBe(0)
   await clerk.close()
 })

@@ -35,10 +35,10 @@ test('parseClusterUrl_takes_fingerprints_and_a_secret_for_joining', () => {
 
 test.each([
   ['http://a:1', 'coppice://'],
-  ['coppice://', 'no address'],
+  ['coppice://', 'no config server address'],
   ['coppice://a', '"a" is not host:port'],
   ['coppice://a:1,b:99999', '"b:99999" is not host:port'],
-  ['coppice://a:1/Not Good', '"Not Good" is not the name of a group'],
+  ['coppice://a:1/Not Good', '"Not Good" is not a valid group name'],
   ['coppice://a:1?ca=sha256:12', '"sha256:12" is not a CA fingerprint'],
   ['coppice://a:1?ca=', 'is not a CA fingerprint'],
   ['coppice://a:1?tls=1', '"ca" and "map" are the only query parameters'],

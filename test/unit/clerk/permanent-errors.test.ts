@@ -61,7 +61,7 @@ test('timeout_isOverloaded_onlyAfterARefusalForLoad', async () => {
 })
 
 test.each([
-  `increment${NOT_YET}the store goes by vkv/3, and this needs vkv/6`,
+  `increment${NOT_YET}the store uses data format vkv/3, but this operation needs vkv/6`,
   'unknown operation 90',
   'unknown query 9',
   'put has unknown flags 32',

@@ -60,12 +60,12 @@ describe('membersAfter', () => {
 
   test.each<[Change, number, string]>([
     [{ kind: 'add', ids: ['r9'] }, EXIT.notFound, 'no replica named r9 has registered; known: r1, r2, r3, r4, r5'],
-    [{ kind: 'add', ids: ['r2'] }, EXIT.conditionNotMet, 'r2 is a member already; spares: r4, r5'],
+    [{ kind: 'add', ids: ['r2'] }, EXIT.conditionNotMet, 'r2 is already a member; spares: r4, r5'],
     [{ kind: 'add', ids: ['r4', 'r4'] }, EXIT.usage, 'r4 is named twice'],
     [{ kind: 'remove', ids: ['r4'] }, EXIT.conditionNotMet, 'r4 is not a member; members: r1, r2, r3'],
-    [{ kind: 'remove', ids: ['r1', 'r2', 'r3'] }, EXIT.conditionNotMet, 'a group keeps one member at least'],
+    [{ kind: 'remove', ids: ['r1', 'r2', 'r3'] }, EXIT.conditionNotMet, 'a group must keep at least one member'],
     [{ kind: 'replace', old: 'r4', by: 'r5' }, EXIT.conditionNotMet, 'r4 is not a member'],
-    [{ kind: 'replace', old: 'r1', by: 'r2' }, EXIT.conditionNotMet, 'r2 is a member already'],
+    [{ kind: 'replace', old: 'r1', by: 'r2' }, EXIT.conditionNotMet, 'r2 is already a member'],
     [{ kind: 'to', ids: ['r1', ''] }, EXIT.usage, 'an id is empty'],
   ])('%j_isRefused', (change, exitCode, words) => {
     const { exitCode: code, message } = refusal(() => membersAfter(state(), change))
@@ -99,13 +99,13 @@ describe('previewOf', () => {
     const cut = members.map(([id]) => says(id, 1_001, { base: 500 }))
     const p = previewOf(state(), ['r1', 'r2', 'r4'], new Map([...cut, says('r4', 1)]))
     expect(p.joining).toEqual([{ id: 'r4', answers: true, how: 'full', bytes: 100 * MiB }])
-    expect(previewText(p)).toContain('joins    r4: learns about 100.0 MiB (a copy of the state) before anything stops')
+    expect(previewText(p)).toContain('joins    r4: copies about 100.0 MiB (the full state) before writes pause')
     expect(previewText(p)).toContain('leaves   r3: stays registered, as a spare')
   })
 
   test('joining_thatHasEverything', () => {
     const p = previewOf(state(), ['r1', 'r2', 'r4'], new Map([...members, says('r4', 1_001)]))
-    expect(previewText(p)).toContain('joins    r4: has everything already')
+    expect(previewText(p)).toContain('joins    r4: is already up to date')
   })
 
   test('spareThatDoesNotAnswer_isAProblem', () => {

@@ -102,14 +102,14 @@ test('processes_ownPidWithAnotherStartTime_isNotIt', async () => {
 test('restartByDev_addressInTheEnvironment_isThatOfTheDirectoryOrAnother', async () => {
   const data = mkdtempSync(join(tmpdir(), 'coppice-restart-'))
   const restart = (url: string) => restartByDev(settingsOf({ data }, { COPPICE_URL: url }, data))
-  expect(() => restart('coppice://127.0.0.1:7101')).toThrow(`there is no cluster of "coppice dev" in ${data}`)
+  expect(() => restart('coppice://127.0.0.1:7101')).toThrow(`there is no "coppice dev" cluster in ${data}`)
   const layout = await newLayout(OPTIONS)
   writeClusterFile(data, layout)
   // It is that cluster, whose processes do not run.
-  expect(() => restart('coppice://127.0.0.1:7102')).toThrow('"coppice dev" does not run')
-  expect(() => restart('coppice://localhost:7101')).toThrow('"coppice dev" does not run')
+  expect(() => restart('coppice://127.0.0.1:7102')).toThrow('"coppice dev" is not running')
+  expect(() => restart('coppice://localhost:7101')).toThrow('"coppice dev" is not running')
   expect(() => restart('coppice://127.0.0.1:7201')).toThrow(
-    `the cluster at 127.0.0.1:7201 is not that of "coppice dev" in ${data}`,
+    `the cluster at 127.0.0.1:7201 is not the "coppice dev" cluster in ${data}`,
   )
 })
 

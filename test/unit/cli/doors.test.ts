@@ -17,12 +17,12 @@ test('isReachable_thisMachineAlone_isNot', () => {
 test('openDoors_onlyThoseThatOthersReach_areNamed', () => {
   expect(doorFindings([seen('c1', '127.0.0.1:7101', 'open'), seen('r1', '10.0.0.1:7111', 'closed')])).toEqual([])
   const [found, ...more] = doorFindings([seen('c1', '10.0.0.1:7101', 'open'), seen('r1', '127.0.0.1:7111', 'open')])
-  expect(found!.cause).toBe('the cluster is open to everybody who reaches 10.0.0.1:7101')
+  expect(found!.cause).toBe('the cluster is not secured: it is open to anyone who can reach 10.0.0.1:7101')
   expect(more).toEqual([])
 })
 
 test('bothDoors_countWhoWouldBeRefused', () => {
   const both = [seen('c1', '10.0.0.1:7101', 'both'), seen('r1', '10.0.0.1:7111', 'both', 2)]
   expect(doorFindings(both)[0]!.effect).toContain('2 at r1')
-  expect(doorFindings([both[0]!])[0]!.effect).toContain('No client that is connected would be refused')
+  expect(doorFindings([both[0]!])[0]!.effect).toContain('All connected clients already use TLS and a token')
 })

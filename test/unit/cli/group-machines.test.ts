@@ -18,9 +18,12 @@ test('fileBelowTheDirectory_isTaken_byEitherName', () => {
 })
 
 test.each([
-  ['../other.ts', `r1 takes machines from ${machines} alone, and ../other.ts is not below it`],
-  ['link.ts', `r1 takes machines from ${machines} alone, and link.ts is not below it`],
-  ['nix.ts', `r1 has no file ${join(machines, 'nix.ts')}: the file of a machine must be on each server`],
+  ['../other.ts', `r1 loads state machines only from ${machines}, and ../other.ts is outside that directory`],
+  ['link.ts', `r1 loads state machines only from ${machines}, and link.ts is outside that directory`],
+  [
+    'nix.ts',
+    `r1 has no file ${join(machines, 'nix.ts')}: the module of a state machine must be in the --machines directory`,
+  ],
 ])('%s_isRefused_withWhy', (file, why) => {
   expect(() => fileIn(machines, file, 'r1')).toThrow(why)
 })

@@ -12,13 +12,15 @@ const endedOf = (count: number) => Array.from({ length: count }, (_, n) => `old$
 
 test('nameOfAnotherGroup_alsoOfOneThatHasEnded_isRefused', () => {
   expect(nameProblem('bills', { here, ended: ['seats'] })).toBeUndefined()
-  expect(nameProblem('orders', { here, ended: ['seats'] })).toContain('there is a group orders already')
-  expect(nameProblem('seats', { here, ended: ['seats'] })).toContain('there was a group seats')
+  expect(nameProblem('orders', { here, ended: ['seats'] })).toContain('group orders already exists')
+  expect(nameProblem('seats', { here, ended: ['seats'] })).toContain(
+    'the name seats belonged to a group that was removed',
+  )
 })
 
 test('groupsThatHaveEnded_countAmongThoseThatAClusterCanHave', () => {
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 3) })).toBeUndefined()
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 2) })).toBe(
-    'a cluster has at most 1024 groups over its lifetime, and 1022 of them were removed; use one that is there, or begin another cluster',
+    'a cluster has at most 1024 groups over its lifetime, and 1022 of them were removed; use an existing group, or create another cluster',
   )
 })

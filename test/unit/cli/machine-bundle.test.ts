@@ -10,7 +10,7 @@ import { loadMachine } from '../../../packages/server/src/machines/own-machine.j
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
 const FIXTURES = inRepository('test/released/machine-bundles')
 const RELEASED = brotliDecompressSync(fs.readFileSync(join(FIXTURES, 'seats-1.7b201c16.mjs.br'))).toString()
-const REFUSAL = 'seats/1 is not what this server ran before'
+const REFUSAL = 'seats/1 has changed since this server last ran it'
 const idIn = (message: string) => /--accept-machine-change (\S+)/.exec(message)![1]!
 
 /** A data directory in which seats/1 has run, and the application, in a directory that it has never been in. */

@@ -100,7 +100,7 @@ test('place_oneHost_twoPorts', () => {
   expect(placeOption('10.0.0.1')).toEqual({ configServer: '10.0.0.1:7101', replica: '10.0.0.1:7111' })
   expect(placeOption('db.example:7200')).toEqual({ configServer: 'db.example:7200', replica: 'db.example:7210' })
   expect(placeOption('fd00::1')).toEqual({ configServer: '[fd00::1]:7101', replica: '[fd00::1]:7111' })
-  expect(() => placeOption('0.0.0.0')).toThrow('at which other machines reach this one')
+  expect(() => placeOption('0.0.0.0')).toThrow('at which other hosts reach this one')
   expect(() => placeOption('10.0.0.1/8')).toThrow('neither HOST nor HOST:PORT')
 })
 

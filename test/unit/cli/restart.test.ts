@@ -104,7 +104,7 @@ describe('lookAt', () => {
   })
   it.each([
     ['config server c2 does not answer', 'c2', 'silent'],
-    ['no config server leads', 'c1', { role: 'configsvc' }],
+    ['the config service has no leader', 'c1', { role: 'configsvc' }],
     ['config server c3: no leader is known', 'c3', { note: 'no leader is known' }],
     ['member r3 does not answer', 'r3', 'silent'],
     ['member r3 holds no lease', 'r3', { lease: 'none' }],
@@ -134,7 +134,7 @@ describe('lookAt_otherGroups', () => {
   }
   it('oneThatLacksAMember_isWaitedFor', async () => {
     expect(await problemsWith({ serving: 2 })).toEqual([
-      'group orders has 2 of 3 members that answer: coppice --group orders status',
+      'only 2 of 3 members of group orders answer; see: coppice --group orders status',
     ])
     expect(await problemsWith({ hasPrimary: 0 })).toEqual(['group orders has no primary now'])
   })
@@ -145,7 +145,7 @@ describe('lookAt_otherGroups', () => {
     const admin = new FakeCluster().admin
     const failing = async (error: Error): Promise<readonly string[]> =>
       (await lookAt({ admin, groups: () => Promise.reject(error) })).problems
-    expect(await failing(new KnowsOneGroup(1, 'c1 runs a version that hosts one group'))).toEqual([])
+    expect(await failing(new KnowsOneGroup(1, 'c1 runs a version that can host only one group'))).toEqual([])
     expect(await failing(new CliError(5, 'c1 does not answer'))).toEqual(['c1 does not answer'])
   })
 })
@@ -173,14 +173,14 @@ describe('rollingRestart', () => {
       return restart(target)
     }
     await expect(run(cluster, ['c2', 'r1', 'r3'])).rejects.toThrow(
-      /r1 was restarted, but .* r1 is not up.*restarted before: c2.*coppice restart r1 r3$/,
+      /r1 was restarted, but .* r1 is not up.*already restarted: c2.*coppice restart r1 r3$/,
     )
     expect(cluster.log).toEqual(['restart c2', 'restart r1'])
   })
   it('processThatGoesOn_wasNotRestarted', async () => {
     const cluster = new FakeCluster()
     cluster.restart = () => Promise.resolve()
-    await expect(run(cluster, ['c2'])).rejects.toThrow('c2 has not ended')
+    await expect(run(cluster, ['c2'])).rejects.toThrow('c2 has not exited')
   })
 })
 
@@ -194,6 +194,6 @@ describe('commandFor', () => {
     expect(() => commandFor('ssh {host}', { ...target, address: '$(reboot):1' })).toThrow('host of r1')
   })
   it('commandThatNamesNoServer_isRefused', () => {
-    expect(() => restartByCommand('systemctl restart coppice')).toThrow('names no server')
+    expect(() => restartByCommand('systemctl restart coppice')).toThrow('must identify the server')
   })
 })

@@ -31,16 +31,18 @@ test('textOfFile_legacyCodePage_namesThePlace', () => {
     'f.json is not UTF-8: byte 0xF6 at line 2, column 13; save it as UTF-8',
   )
   expect(() => textOfFile(Buffer.from('café au lait', 'latin1'), 'f')).toThrow('byte 0xE9 at line 1, column 4')
-  expect(() => textOfFile(Buffer.from('aé').subarray(0, 2), 'f')).toThrow('f is not UTF-8: it ends within a character')
+  expect(() => textOfFile(Buffer.from('aé').subarray(0, 2), 'f')).toThrow(
+    'f is not UTF-8: it ends in the middle of a character',
+  )
 })
 
 test.each([
-  ['{\n  // mine\n  "a": 1 }', 'line 2, column 3: a comment (//)'],
-  ['{ "a": "//", /* b */ "b": 1 }', 'line 1, column 14: a comment (/*)'],
-  ['# mine\n{}', 'line 1, column 1: a comment (#)'],
+  ['{\n  // mine\n  "a": 1 }', 'line 2, column 3: JSON does not allow comments (//)'],
+  ['{ "a": "//", /* b */ "b": 1 }', 'line 1, column 14: JSON does not allow comments (/*)'],
+  ['# mine\n{}', 'line 1, column 1: JSON does not allow comments (#)'],
   ['{ "a": [1, 2,\n] }', 'line 1, column 13: a comma before a closing bracket'],
-  ["{ 'a': 1 }", "line 1, column 3: ' is no quotation mark"],
-  ['{ “a”: 1 }', 'line 1, column 3: “ is no quotation mark'],
+  ["{ 'a': 1 }", "line 1, column 3: ' is not a valid quotation mark"],
+  ['{ “a”: 1 }', 'line 1, column 3: “ is not a valid quotation mark'],
   ['{ "a": "don\'t }', 'line 1, column 8: a string that does not end'],
   ['{\n  "timeout":}', 'line 2, column 13: "}" is not expected there'],
   ['```json\n{}\n```', 'line 1, column 1: "`" is not expected there'],

@@ -39,7 +39,11 @@ test.each([
   ['no JSON', '{', /x\.json is not JSON/],
   ['an unknown list', '{"when":[]}', /"when"/],
   ['an unknown condition', '{"if":[{"key":"a","verson":1}]}', /"verson"[\s\S]*if\[0\]/],
-  ['a condition without any', '{"if":[{"key":"a"}]}', /says nothing of its key[\s\S]*if\[0\]/],
+  [
+    'a condition without any',
+    '{"if":[{"key":"a"}]}',
+    /needs a condition on its key, such as "version", "value" or "exists"[\s\S]*if\[0\]/,
+  ],
   ['a negative version', '{"if":[{"key":"a","version":-1}]}', /if\[0\]\.version/],
   ['a step that is none', '{"then":[{"get":"a"},{"inc":"b"}]}', /must be \{"put"[\s\S]*then\[1\]/],
   ['a put without a value', '{"then":[{"put":"a"}]}', /then\[0\]/],

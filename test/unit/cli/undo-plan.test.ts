@@ -16,10 +16,10 @@ test.each([
   ['changed', old, now, { kind: 'change', value: old.value, ifVersion: 9 }],
   ['made since', undefined, now, { kind: 'delete', ifVersion: 9 }],
   ['deleted with a ttl', { ...old, endsInMs: 70 }, undefined, { kind: 'restore', endsInMs: 70 }],
-  ['whose ttl is over', { ...old, endsInMs: 0 }, undefined, { why: 'it had a ttl that is over by now' }],
+  ['whose ttl is over', { ...old, endsInMs: 0 }, undefined, { why: 'its ttl has expired since then' }],
   ['of an ended session', { ...old, session: { ...mine, lives: false } }, undefined, { why: /has ended/ }],
   ['of a session that lives', { ...old, session: mine }, undefined, { kind: 'restore', session: 5 }],
-  ['that a session has now', old, { ...now, session: mine }, { why: /session that lives/ }],
+  ['that a session has now', old, { ...now, session: mine }, { why: /an active session/ }],
   ['with a mergeable value', { ...old, mergeable: counter }, undefined, { kind: 'restore', mergeable: counter }],
   ['mergeable now, not then', old, { ...now, mergeable: counter }, { why: /mergeable value \(counter\) now/ }],
 ])('stepFor_aKey %s', (_, before, present, expected) => {

@@ -14,7 +14,7 @@ function closed(): Network {
   net.untilActive(['r1', 'r2', 'r3'])
   const known = (): boolean => [...net.configs.values()].every(({ core }) => core!.view.chosen('main')!.epoch === 1)
   net.runUntil(known, 1_000, 'config servers that all know the members')
-  const message = 'this needs a token with the scope admin'
+  const message = 'this request needs a token with the scope admin'
   for (const r of net.replicas.values())
     r.judge = (_, scope) =>
       scope === null ? { verdict: 'allowed' } : { verdict: 'denied', why: 'scope' as const, message }
@@ -61,7 +61,7 @@ describe('a config server that is asked by a caller', () => {
     net.connect(id, CONNECTION, TOKEN)
     net.ask(id, CONNECTION, admin)
     expect(untilAnswered(net)).toEqual([
-      { kind: 'denied', requestId: 2, why: 'scope', message: 'this needs a token with the scope admin' },
+      { kind: 'denied', requestId: 2, why: 'scope', message: 'this request needs a token with the scope admin' },
     ])
     net.runFor(2_000)
     expect(net.main!.members).toEqual(['r1', 'r2', 'r3'])

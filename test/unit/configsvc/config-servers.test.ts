@@ -107,9 +107,9 @@ describe('refusals', () => {
     )
     expect(changeProblem(s, { add: to('c1'), remove: 'c1' }, [])).toMatch('c1 was used before')
     expect(changeProblem(s, { add: to('c9'), remove: null }, [])).toMatch('c9 was used before')
-    expect(changeProblem(s, { add: to('r1'), remove: null }, ['r1'])).toBe('r1 is the name of a replica')
-    expect(changeProblem(s, { add: to('c2', 'x:1'), remove: null }, [])).toMatch('already, at c2:1')
-    expect(changeProblem(s, { add: to('c4', 'c2:1'), remove: 'c1' }, [])).toBe('c2:1 is the address of c2')
+    expect(changeProblem(s, { add: to('r1'), remove: null }, ['r1'])).toBe('the id r1 is already used by a replica')
+    expect(changeProblem(s, { add: to('c2', 'x:1'), remove: null }, [])).toMatch('already a config server, at c2:1')
+    expect(changeProblem(s, { add: to('c4', 'c2:1'), remove: 'c1' }, [])).toBe('c2:1 is already the address of c2')
     expect(changeProblem(state('c1'), { add: null, remove: 'c1' }, [])).toMatch('the only config server')
     // The machine of a dead server is used again; what is there already is no mistake.
     expect(changeProblem(s, { add: to('c4', 'c2:1'), remove: 'c2' }, [])).toBeUndefined()
@@ -130,7 +130,7 @@ describe('refusals', () => {
     net.runFor(1_500)
     const result = net.change({ add: null, remove: alive! })
     expect(result).toMatchObject({ ok: false })
-    expect(result.message).toMatch(`${dead} would leave`)
+    expect(result.message).toMatch(`would have no quorum, because there is no answer from ${dead}`)
     expect(ids(net)).toEqual(['c1', 'c2', 'c3'])
   })
 
@@ -156,7 +156,9 @@ describe('votes', () => {
     const net = running()
     net.joinConfig('c4')
     net.runFor(3_000)
-    expect(note(net, 'c4')).toBe('c4 has no vote; it waits to be added: coppice configsvc add, or replace')
+    expect(note(net, 'c4')).toBe(
+      'c4 has no vote until it is added with "coppice configsvc add" or "coppice configsvc replace"',
+    )
     expect(net.configs.get('c4')!.core!.view.promised.round).toBe(0)
   })
 
@@ -279,7 +281,7 @@ describe('groups', () => {
     const result = net.change({ add: { id: 'c4', address: 'c4:1' }, remove: null })
     expect(result).toMatchObject({
       ok: false,
-      message: 'c4 did not take over all that is chosen; nothing was changed',
+      message: 'c4 did not catch up with the other config servers in time; nothing was changed',
     })
     expect(ids(net)).toEqual(['c1', 'c2', 'c3'])
   })

@@ -66,7 +66,10 @@ describe('a full disk', () => {
     net.runFor(500)
     expect(net.reconfigure(['r2', 'r1', 'r3'])).toMatchObject({ ok: true })
     const refused = net.reconfigure(['r3', 'r1', 'r2'])
-    expect(refused).toMatchObject({ ok: false, message: 'server r3 has only 141 MiB of disk left, so it cannot lead' })
+    expect(refused).toMatchObject({
+      ok: false,
+      message: 'server r3 has only 141 MiB of disk left, so it cannot become the primary',
+    })
   })
 
   it('ofAllThatRegistered_isNamedBeforeTheFirstEpoch', () => {
@@ -74,7 +77,7 @@ describe('a full disk', () => {
     for (const r of net.replicas.values()) r.freeDiskBytes = LOW
     net.runFor(3_000)
     expect(note(net)).toBe(
-      'group main needs 3 servers with room and has 0: r1 has only 141 MiB of disk left, ' +
+      'group main needs 3 servers with enough free space, but has 0: r1 has only 141 MiB of disk left, ' +
         'r2 has only 141 MiB of disk left, r3 has only 141 MiB of disk left',
     )
   })
@@ -142,7 +145,7 @@ describe('older data', () => {
     }
     net.runFor(5_000)
     expect(note(net)).toContain(
-      'the data of r2, r1, r3 is older than the group. It ends in epoch 1, and epoch 2 has run',
+      'the data of r2, r1, r3 is out of date. It ends in epoch 1, but the group acknowledged writes in epoch 2',
     )
     expect(note(net)).not.toContain('coppice reconfigure')
   })

@@ -93,7 +93,7 @@ describe('config servers of an older version', () => {
     net.runFor(2_000)
     expect(net.newestByGroup.has('other')).toBe(false)
     expect(refusals(net)).toContain(
-      `a server joins a second group once all config servers are heard: start ${down}, or replace it`,
+      `a server can join a second group only when all config servers respond: start or replace ${down}`,
     )
     net.restart(down)
     net.runUntil(() => serversOf(net).length === 1, 5_000, 'r4 in group other')
@@ -108,7 +108,8 @@ describe('config servers of an older version', () => {
     net.speaks.set('c4', GROUPS_PROTOCOL - 1)
     expect(net.change({ add: { id: 'c4', address: 'c4:1' }, remove: null })).toMatchObject({
       ok: false,
-      message: 'c4 runs an older version, which knows one group a server: upgrade it first; nothing was changed',
+      message:
+        'c4 runs an older version, which supports only one group per server: upgrade it first; nothing was changed',
     })
   })
 })
@@ -148,7 +149,9 @@ describe('the end of a group', () => {
     net.runFor(10_000)
     expect(other(net)).toMatchObject({ epoch: 0, servers: [] })
     const told = net.eventsNamed('strangerRefused').find(({ id }) => id === 'y1')
-    expect(told).toMatchObject({ reason: 'there was a group other, and a name is used once; choose another one' })
+    expect(told).toMatchObject({
+      reason: 'the name other belonged to a group that was removed, and cannot be reused; choose another name',
+    })
   })
 
   it('nameOfAGroupThatNeverBegan_isNotUsedAgain', () => {
@@ -184,7 +187,8 @@ describe('the end of a group', () => {
     net.runUntil(() => net.newestByGroup.get('own')?.epoch === 1, 5_000, 'group own')
     expect(net.endGroup('own')).toMatchObject({
       ok: false,
-      message: 'group own ends with x1, x2, x3, started for it: stop them first',
+      message:
+        'group own cannot be removed while the servers that were started for it are running: stop x1, x2, x3 first',
     })
     expect(net.newestByGroup.get('own')).toMatchObject({ epoch: 1, wanted: 3 })
     for (const id of OTHERS) net.crash(id)
@@ -196,7 +200,7 @@ describe('the end of a group', () => {
     const net = withOther()
     expect(net.endGroup('main')).toMatchObject({
       ok: false,
-      message: 'group main knows the config servers of the cluster, so it stays',
+      message: 'group main cannot be removed, because it records the config servers of the cluster',
     })
     expect(net.endGroup('nix')).toMatchObject({ ok: false, message: 'group nix is unknown' })
   })

@@ -51,7 +51,7 @@ it('followerThatIsToldToEnd_endsAtOnce_andStandsNoMore', () => {
   const { id } = net.leader!
   const [follower, other] = [...net.configs.keys()].filter((c) => c !== id)
   net.leave(follower!)
-  expect(net.left(follower!)).toBe('it does not lead')
+  expect(net.left(follower!)).toBe('it is not the leader')
   net.crash(id)
   net.untilOtherLeads(id, 5_000)
   expect(net.leader!.id).toBe(other)
@@ -80,7 +80,7 @@ it('serverThatLacksTheNewestValue_isNotAsked', () => {
 it('leaderAlone_endsAtOnce_andOneThatNobodyHears_withinItsBound', () => {
   const alone = running(1)
   alone.leave('c1')
-  expect(alone.left('c1')).toBe('no other config server could lead at once')
+  expect(alone.left('c1')).toBe('no other config server could take over as leader immediately')
   const net = running()
   const { id } = net.leader!
   for (const other of net.configs.keys()) if (other !== id) net.crash(other)

@@ -91,9 +91,9 @@ describe('Leases', () => {
 
   it.each([
     [{ id: 'r1', storeId: 's1' }, 3, false, undefined],
-    [{ id: 'r1', storeId: 's1' }, 2, false, 'epoch 2 is not the chosen epoch 3'],
+    [{ id: 'r1', storeId: 's1' }, 2, false, 'epoch 2 is not the current epoch 3'],
     [{ id: 'r2', storeId: 's2' }, 3, false, 'r2 is not a member of epoch 3'],
-    [{ id: 'r1', storeId: 'other' }, 3, false, 'r1 is registered with another store'],
+    [{ id: 'r1', storeId: 'other' }, 3, false, 'r1 is registered with a different data directory'],
     [{ id: 'r1', storeId: 's1' }, 3, true, 'epoch 3 is being replaced'],
   ])('refusal_%j_epoch%i_closed%j', (from, epoch, closed, refusal) => {
     const leases = new Leases(0)

@@ -126,7 +126,7 @@ describe('failover', () => {
     net.ask(net.leader!.id, 1, { kind: 'status', requestId: 1 })
     const answer = net.replies.at(-1)!.message
     expect(answer.kind === 'statusAnswer' && answer.status.note).toMatch(
-      /stopped: only r1 is well, 2 of its members are needed/,
+      /stopped: only r1 is healthy, but 2 of its members are needed/,
     )
     expect(net.main!.epoch).toBe(1)
     net.runFor(3_000)
@@ -303,7 +303,7 @@ describe('operator', () => {
   it.each([
     [[], 'no server is named; name at least one'],
     [['r1', 'r2', 'r1'], 'server r1 is named twice'],
-    [['r1', 'r9'], 'server r9 of group main unknown; known are r1, r2, r3, r4'],
+    [['r1', 'r9'], 'unknown server r9 in group main; registered servers: r1, r2, r3, r4'],
   ])('reconfigure_%j_isRefusedByName', (to: NodeId[], message: string) => {
     const net = running()
     const version = net.main!.version
@@ -350,7 +350,7 @@ describe('operator', () => {
     const committed = net.committed
     expect(net.reconfigure(['r4', 'r2', 'r3'])).toMatchObject({
       ok: false,
-      message: 'server r4 went silent while it learned',
+      message: 'server r4 stopped responding while it copied the state',
     })
     expect(net.main!.epoch).toBe(1)
     expect(net.committed).toBeGreaterThan(committed + 100)
@@ -381,7 +381,7 @@ describe('operator', () => {
     net.replicas.get('r4')!.learnsTo = () => (next += 13)
     const result = net.reconfigure(['r4', 'r2', 'r3'], 'slow', 1_000_000)
     expect(result.ok).toBe(false)
-    expect(result.message).toMatch(/^server r4 learns no faster than group main writes: it stays \d+ ms behind$/)
+    expect(result.message).toMatch(/^server r4 cannot catch up with the writes of group main: it stays \d+ ms behind$/)
     expect(net.main!.epoch).toBe(1)
   })
 

@@ -167,7 +167,7 @@ describe('seal', () => {
     const refusal = answer(9, { ok: false, reason: 'later', sealedFor: 6 })
     expect(run({ r1: answer(9), r2: refusal }).result).toMatchObject({
       kind: 'abandoned',
-      reason: 'r2 is sealed for a later epoch already',
+      reason: 'r2 is already sealed for a later epoch',
     })
   })
 })

@@ -162,7 +162,7 @@ describe('startConfigServer', () => {
       ],
       'peers: a cluster has 1, 3 or 5 config servers, not 2',
     ],
-    [[{ id: 'c2', address: 'a:1' }], 'peers: c1 itself is missing among c2'],
+    [[{ id: 'c2', address: 'a:1' }], 'peers: the list must include this server, c1, but has only c2'],
   ])('peers_%j_areRefused', async (peers, message) => {
     await expect(
       startConfigServer({ dataDir: directory(), id: 'c1', listen: '127.0.0.1:0', peers, logger }),
@@ -193,7 +193,7 @@ describe('startConfigServer', () => {
     const { exitCode, reason } = await misplaced.stopped
     expect(exitCode).toBe(1)
     expect(reason).toContain(`data directory ${foreign} belongs to cluster`)
-    expect(reason).toMatch(/not to that of c[23] \(cluster .*c[23] \(cluster/)
+    expect(reason).toMatch(/not the cluster of c[23] \(cluster .*c[23] \(cluster/)
   })
 })
 
@@ -223,7 +223,7 @@ describe('openRegisterStore', () => {
     await new Promise<void>((durable) => store.write([{ kind: 'promised', ballot }], durable))
     await store.close()
     damage(join(dir, 'register', 'data.mdb'))
-    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/register.*must not vote with it/)
+    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/register.*cannot vote with a damaged store/)
   })
 
   it('register_olderCopyOfItsFolder_isRefusedByName', async () => {
@@ -234,7 +234,7 @@ describe('openRegisterStore', () => {
     await new Promise<void>((durable) => store.write([{ kind: 'promised', ballot }], durable))
     await store.close()
     cpSync(copy, join(dir, 'register'), { recursive: true })
-    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/it is older than it was.*must not vote with it/)
+    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/it is out of date.*cannot vote with a damaged store/)
   })
 
   it('directoryOfAReplica_isRefused', async () => {

@@ -140,16 +140,16 @@ test('reconfigure_replacesAllMembers_andSaysWhyItCannot', async () => {
 test('mistakes_areNamed', async () => {
   const cluster = await started({ replicas: 1 })
   expect(await codeOf(cluster.crash('r9'))).toBe('NOT_FOUND: there is no server r9; the cluster has c1, r1')
-  expect(await codeOf(cluster.restart('r1'))).toBe('CONFLICT: r1 is running; crash it before it is started again')
+  expect(await codeOf(cluster.restart('r1'))).toBe('CONFLICT: r1 is running; crash it before you restart it')
   expect(await codeOf(cluster.partition(['r1']))).toMatch('INVALID_ARGUMENT: partition: specify at least two sides')
   expect(await codeOf(cluster.partition(['r1'], ['x']))).toMatch('NOT_FOUND: there is no server x')
   expect(await codeOf(cluster.partition(['r1'], ['c1', 'r1']))).toBe('INVALID_ARGUMENT: partition: r1 is on two sides')
   expect(await codeOf(cluster.reconfigure(['c1']))).toBe('INVALID_ARGUMENT: c1 is a config server, not a replica')
-  expect(await codeOf(cluster.connect({ name: 'r1' }))).toMatch('INVALID_ARGUMENT: a client cannot be called r1')
+  expect(await codeOf(cluster.connect({ name: 'r1' }))).toMatch('INVALID_ARGUMENT: a client cannot be named r1')
   expect(() => cluster.url).toThrow('start it with { listen: true }')
   await cluster.crash('r1')
-  expect(await codeOf(cluster.crash('r1'))).toBe('CONFLICT: r1 has crashed already; restart it')
-  expect(await codeOf(cluster.pause('r1'))).toBe('CONFLICT: r1 has crashed; restart it before it is paused')
+  expect(await codeOf(cluster.crash('r1'))).toBe('CONFLICT: r1 has already crashed; restart it first')
+  expect(await codeOf(cluster.pause('r1'))).toBe('CONFLICT: r1 has crashed; restart it before you pause it')
   expect(await codeOf(cluster.resume('r1'))).toBe('CONFLICT: r1 has crashed; restart it')
   expect(await codeOf(startEmbedded({ replicas: 0 }))).toMatch(/INVALID_ARGUMENT: startEmbedded: [^]*replicas/)
   expect(await codeOf(startEmbedded({ configServers: 2 }))).toMatch(
@@ -288,7 +288,7 @@ test('machineOfYourOwn_runsByAClerk_throughACrash', async () => {
   await cluster.crash((await cluster.status()).primary)
   expect(sum(await clerk.submit(Uint8Array.of(7)))).toBe(12)
   expect(await codeOf(clerk.submit(new Uint8Array(2)))).toMatch('one byte, please')
-  expect(await codeOf(cluster.connect())).toMatch('CONFLICT: this cluster runs a state machine of your own')
+  expect(await codeOf(cluster.connect())).toMatch('CONFLICT: this cluster runs a custom state machine')
 })
 
 test('signalAndTimeout_areObeyed_andNoListenerStays', async () => {

@@ -152,7 +152,7 @@ test('writeAgainstTheContract_failsTheStore', async () => {
   store.write(2, [recordOf(1)])
   await nextTurn()
   await nextTurn()
-  expect(failures).toEqual(['the memory of r1: not so: record at 5 continues the log, which ends at 1'])
+  expect(failures).toEqual(['the memory of r1: invariant violated: record at 5 continues the log, which ends at 1'])
   expect(told).toEqual([])
 })
 

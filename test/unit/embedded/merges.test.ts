@@ -44,7 +44,7 @@ test('merge_withAnOlderMember_waitsAndSaysForWhat', async () => {
   await expect(db.kv.merge(edits, { timeout: '4s' })).rejects.toMatchObject({
     code: 'TIMEOUT',
     outcome: 'not-applied',
-    message: expect.stringContaining('once all members have it'),
+    message: expect.stringContaining('when all members support it'),
   })
   expect(await db.kv.get('n')).toBeUndefined()
 })

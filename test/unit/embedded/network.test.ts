@@ -128,7 +128,7 @@ test('nobodyListens_isRefusedByName', async () => {
   for (const address of ['r1:1', 'elsewhere:1']) {
     const late = new End(network.dialOf('app')(address))
     await settled()
-    expect(late.take()).toEqual([`error nobody listens at ${address}`, 'close 1006 '])
+    expect(late.take()).toEqual([`error nothing listens at ${address}`, 'close 1006 '])
   }
 })
 

@@ -201,10 +201,10 @@ test('receive_andHeard_ofWhatIsNoCall_areRefusedByName', () => {
       },
       '$receive is reserved for calls between groups',
     ],
-    ['$receive', { from: 'shop', calls: [[1, noData]] }, 'is not a call of a machine'],
+    ['$receive', { from: 'shop', calls: [[1, noData]] }, 'is not a call to such a machine'],
     ['$heard', null, '$heard is reserved for calls between groups'],
     ['$heard', { group: 'bank', answers: [[1, 'no']] }, '$heard is reserved for calls between groups'],
-    ['$heard', { group: 'bank', answers: [[1, noData]] }, 'is not a call of a machine'],
+    ['$heard', { group: 'bank', answers: [[1, noData]] }, 'is not a call to such a machine'],
   ] as const) {
     const operation = encodeCall(name, input, 1, nodeBytes)
     expect(live.validateOperation(operation, 0, operation.length)).toContain(words)

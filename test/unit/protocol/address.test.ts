@@ -56,7 +56,7 @@ describe('dialProblem', () => {
     expect(dialProblem('0.0.0.0:7101')).toContain('is a wildcard address')
     expect(dialProblem('[::]:7101')).toContain('is a wildcard address')
     expect(dialProblem('10.0.0.1:0')).toContain('has no port')
-    expect(dialProblem('[fe80::1%eth0]:7101')).toContain('one host only')
+    expect(dialProblem('[fe80::1%eth0]:7101')).toContain('only from its own host')
     for (const host of ['*', '224.0.0.1', '239.1.2.3', '255.255.255.255', '[FF02::1]'])
       expect(dialProblem(`${host}:7101`)).toContain('is a multicast or broadcast address')
     for (const host of ['223.0.0.1', '224.example', 'ff02', '[ff::1]'])

@@ -403,7 +403,10 @@ describe('epochs', () => {
     s.config.send('d', { kind: 'seal', group: 'main', epoch: 2, prev: 1 })
     s.c.run(50)
     const reply = s.c.sent.findLast((m) => m.message.kind === 'sealReply')
-    expect(reply?.message).toMatchObject({ ok: false, reason: 'own epoch 0 is below 1: it has lost its data' })
+    expect(reply?.message).toMatchObject({
+      ok: false,
+      reason: 'this replica is in epoch 0, below epoch 1, so it has lost its data',
+    })
   })
 
   it('failover_keeps_what_was_acked', () => {

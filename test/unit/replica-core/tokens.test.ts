@@ -54,7 +54,10 @@ describe('a token', () => {
     const status = { kind: 'status', requestId: 1 } as const
     for (const id of MEMBERS) {
       expect(stranger.read(id)).toMatchObject({ reason: 'denied', message: expect.stringContaining('COPPICE_TOKEN') })
-      expect(guest.read(id)).toMatchObject({ reason: 'denied', message: expect.stringContaining('no such token') })
+      expect(guest.read(id)).toMatchObject({
+        reason: 'denied',
+        message: expect.stringContaining('the token is not known'),
+      })
       expect(stranger.ask(id, status)).toMatchObject({ kind: 'denied', why: 'missing' })
       expect(guest.ask(id, status)).toMatchObject({ kind: 'denied', why: 'unknown' })
     }

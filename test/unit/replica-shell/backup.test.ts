@@ -85,19 +85,23 @@ test('backup_ofASnapshot_hasItsChunks_andTheLogBehindIt', async () => {
 test('backup_cutOffAnywhere_orWithAnyByteChanged_isNeverWhole', async () => {
   const whole = await backup()
   for (let at = 1; at < whole.length; at += 5) {
-    expect(await problemIn(whole.subarray(0, at))).toMatch(/was cut off after|is no backup/)
+    expect(await problemIn(whole.subarray(0, at))).toMatch(/was cut off after|is not a Coppice backup/)
     const changed = Buffer.from(whole)
     changed[at]! ^= 0x10
     expect(await problemIn(changed)).toMatch(/^BackupError/)
   }
-  expect(await problemIn(Buffer.concat([whole, Buffer.from('x')]))).toContain('goes on behind its end')
+  expect(await problemIn(Buffer.concat([whole, Buffer.from('x')]))).toContain(
+    'has unexpected data after the end of the backup',
+  )
 })
 
 test('file_thatIsNoBackup_orOfALaterFormat_isNamedSo', async () => {
   expect(await problemIn(Buffer.alloc(0))).toBe('BackupError: is empty')
-  expect(await problemIn(Buffer.from('{"some":"thing else"}'.repeat(9)))).toBe('BackupError: is no backup of Coppice')
+  expect(await problemIn(Buffer.from('{"some":"thing else"}'.repeat(9)))).toBe(
+    'BackupError: is not a Coppice backup file',
+  )
   expect(await problemIn(Buffer.from('coppice backup 7\n and more'))).toContain(
-    'format 7, and this program reads 1 and 2',
+    'format 7, but this version reads only formats 1 and 2',
   )
   const odd = encodeBlock({ kind: BLOCK_HEAD, number: 0, content: Buffer.from('{}') })
   expect(await problemIn(Buffer.concat([firstLine(), odd]))).toContain('its header is missing or invalid')
@@ -140,7 +144,7 @@ test('restore_intoADirectoryWithData_orOfHalfABackup_changesNothing', async () =
   await (await filled(used)).store.close()
   const into = (dataDir: string, bytes: Uint8Array) =>
     restoreReplica({ backup: inPieces(bytes), dataDir, id: 'r1', machine })
-  await expect(into(used, whole)).rejects.toThrow('holds the data of a replica already')
+  await expect(into(used, whole)).rejects.toThrow('already holds the data of a replica')
   const empty = freshDir()
   await expect(into(empty, whole.subarray(0, -3))).rejects.toThrow('was cut off')
   expect(readdirSync(empty)).toEqual([])

@@ -6,7 +6,7 @@ const refusal = { peer: 'c1', reason: 'cluster b met cluster a', code: 'WRONG_CL
 
 test('onRefused_atTheAddressOfTheCommandLine_isAReasonToStop', () => {
   const check = new ClusterCheck([{ id: 'c1', address: 'here:1' }], [])
-  expect(check.onRefused({ ...refusal, address: 'here:1' })).toContain('belongs to another cluster')
+  expect(check.onRefused({ ...refusal, address: 'here:1' })).toContain('belongs to a different cluster')
 })
 
 // Config servers moved, and those of another cluster have their former addresses.

@@ -47,7 +47,7 @@ test('recover_flippedByteInASnapshotPiece_isRefusedByName', async () => {
 })
 
 test.each([
-  ['middle', 0x42, /log record 2 is damaged, and others follow it/],
+  ['middle', 0x42, /log record 2 is damaged, and it is not the last record/],
   // After an orderly end the marks say how far the log went.
   ['last', 0x46, /log record 6 is damaged or missing \(the log was written up to 7\)/],
 ])('open_flippedByteInThe_%s_logRecord_isRefusedByName', async (_, fill, message) => {
@@ -58,9 +58,9 @@ test.each([
 
 test('open_flippedByteInMeta_isRefusedByName', async () => {
   const dir = await storeWithFlippedByte(STORE_FILE, Buffer.from('checkpoint-of-the-test'))
-  await expect(openStore(dir)).rejects.toThrow(/the mark "meta" is damaged/)
+  await expect(openStore(dir)).rejects.toThrow(/the metadata entry "meta" is damaged/)
   // Refused, not kept: the directory is free again.
-  await expect(openStore(dir)).rejects.toThrow(/the mark "meta" is damaged/)
+  await expect(openStore(dir)).rejects.toThrow(/the metadata entry "meta" is damaged/)
 })
 
 test('readLog_damagedWhileRunning_stopsTheStore', async () => {
@@ -94,7 +94,7 @@ test.each([
   // As if the disk had lost what it acknowledged, without a trace.
   ['lostTail', 4, 4, /log record 4 is damaged or missing \(the log was written up to 5\)/],
   ['lostLog', 1, 4, /all log records are missing \(the log ended at 5\)/],
-  ['hole', 2, 2, /log record 2 is damaged, and others follow it/],
+  ['hole', 2, 2, /log record 2 is damaged, and it is not the last record/],
 ])('open_%s_isRefused', async (_, from, to, message) => {
   const dir = freshDir()
   const t = await openStore(dir)

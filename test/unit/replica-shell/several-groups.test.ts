@@ -117,7 +117,9 @@ test('backup_isOfTheGroupThatIsNamed_andAnotherOneIsRefused', async () => {
   await once(older, 'listening')
   onCleanup(() => void older.close())
   const { port } = older.address() as { port: number }
-  await expect(fetchFrom(`127.0.0.1:${port}`)).rejects.toThrow('it gives group main, not orders; name one with --group')
+  await expect(fetchFrom(`127.0.0.1:${port}`)).rejects.toThrow(
+    'it returned group main, not orders; select the group with --group',
+  )
 })
 
 test('groupWhoseFileIsDamaged_doesNotRun_theOthersDo_andItBeginsWhenTheFileIsMended', async () => {
@@ -138,7 +140,7 @@ test('groupWhoseFileIsDamaged_doesNotRun_theOthersDo_andItBeginsWhenTheFileIsMen
   const refused = await fetch(`http://${address}/groups/host`, asked)
   expect([refused.status, await refused.text()]).toEqual([
     409,
-    `r1 hosts group orders already, but ${file} is damaged: it is not JSON\n`,
+    `r1 already hosts group orders, but ${file} is damaged: it is not JSON\n`,
   ])
   writeFileSync(file, '{"format":1,"wanted":1}')
   await untilFormed(config, 'orders')

@@ -107,7 +107,7 @@ test('startReplica_directoryOfAnotherCluster_stopsWithExitCode1NamingBoth', asyn
   const wrong = await start(green.address, { dataDir })
   const { exitCode, reason } = await wrong.replica.stopped
   expect(exitCode).toBe(1)
-  expect(reason).toContain(`data directory ${dataDir} belongs to another cluster`)
+  expect(reason).toContain(`data directory ${dataDir} belongs to a different cluster`)
 })
 
 test('startReplica_writeFails_stopsWithExitCode1AndAcksNothing', async () => {

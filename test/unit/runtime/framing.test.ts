@@ -82,13 +82,17 @@ test('messages_interleaved_assembleEachToItself', () => {
 
 test('malformedFragments_areRefusedInWords', () => {
   const refused: [string, Uint8Array[], RegExp][] = [
-    ['not begun', [frame(FRAME_MIDDLE, 1, undefined, 10)], /which was not begun/],
-    ['begun twice', [frame(FRAME_FIRST, 1, 500, 1), frame(FRAME_FIRST, 1, 500, 1)], /begun twice/],
+    ['not begun', [frame(FRAME_MIDDLE, 1, undefined, 10)], /without its first fragment/],
+    [
+      'begun twice',
+      [frame(FRAME_FIRST, 1, 500, 1), frame(FRAME_FIRST, 1, 500, 1)],
+      /first fragment of message \d+ twice/,
+    ],
     ['too big', [frame(FRAME_FIRST, 1, MAX_MESSAGE_BYTES + 1)], /above the limit/],
     ['too many', [1, 2, 3, 4, 5].map((stream) => frame(FRAME_FIRST, stream, 500, 1)), /more than 4 messages/],
-    ['too long', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_MIDDLE, 1, undefined, 3)], /more fragments than that/],
+    ['too long', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_MIDDLE, 1, undefined, 3)], /exceed its declared size/],
     ['too short', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_LAST, 1, undefined, 1)], /ended after 9/],
-    ['cut header', [new Uint8Array([FRAME_FIRST, 1, 0])], /beyond the end/],
+    ['cut header', [new Uint8Array([FRAME_FIRST, 1, 0])], /the data (is truncated|ends in the middle)/],
   ]
   for (const [name, frames, words] of refused) {
     const reassembly = new Reassembly()

@@ -104,7 +104,9 @@ test('putMany_deleteMany_atOneIndex_eachKeyOnce', async () => {
   await world.run(kv.putMany(entries))
   expect(await world.run(kv.deleteMany(['a', bytes('a')]))).toMatchObject({ deleted: 1 })
   await expect(world.run(kv.deleteMany('abc' as never))).rejects.toThrow('a list of keys is required, not string')
-  await expect(world.run(kv.putMany([['a', '1']] as never))).rejects.toThrow('an entry is { key, value }, not Array')
+  await expect(world.run(kv.putMany([['a', '1']] as never))).rejects.toThrow(
+    'each entry must be { key, value }, not Array',
+  )
 })
 
 test('txn_keyWrittenTwice_lastCounts_getsSeeTheStateBefore', async () => {
@@ -160,7 +162,7 @@ test('put_conditionThatMayBeMissing_typeSaysSo', async () => {
   expectTypeOf(either).toEqualTypeOf<WrittenEntry<string, string> | Conditional<string, string>>()
   expect(either).toMatchObject({ ok: true, version: 3 })
   expect(await world.run(kv.put('a', '4', { ifAbsent: false }))).toMatchObject({ version: 4 })
-  await expect(world.run(kv.put('a', '4', { ifAbsent: true, ifVersion: 3 }))).rejects.toThrow('give one of them')
+  await expect(world.run(kv.put('a', '4', { ifAbsent: true, ifVersion: 3 }))).rejects.toThrow('give only one of them')
 })
 
 test('put_next_isFromWhereAWatchTellsWhatComesBehindIt', async () => {

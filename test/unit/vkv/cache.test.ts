@@ -164,8 +164,8 @@ test('close_leasesGoBack_readsGoOn', async () => {
 
 test('cached_badOptions_refused', () => {
   const { db } = open(new World(9))
-  expect(() => db.cached({ lease: 50 })).toThrow('lease of 50 ms is not between 100 and 60000 ms')
-  expect(() => db.cached({ max: 0 })).toThrow('max of 0')
+  expect(() => db.cached({ lease: 50 })).toThrow('the cache lease must be between 100 and 60000 ms, not 50 ms')
+  expect(() => db.cached({ max: 0 })).toThrow('max must be a positive number of entries, not 0')
 })
 
 test('get_whoAskedFirstGivesUp_theOthersAreAnswered', async () => {

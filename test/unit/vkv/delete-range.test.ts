@@ -54,7 +54,7 @@ test('deleteRange_noBound_refused_emptyPrefixIsAll', async () => {
   const { world, kv } = setUp()
   await world.run(kv.put('a', '1'))
   await expect(world.run(kv.deleteRange({ prefix: undefined }))).rejects.toThrow(
-    'a prefix, start, after, end or through is needed',
+    'give prefix, start, after, end or through',
   )
   await expect(world.run(kv.deleteRange({ prefx: 'a' } as never))).rejects.toThrow('unknown option "prefx"')
   expect(await world.run(kv.deleteRange({ prefix: '' }))).toMatchObject({ deleted: 1 })

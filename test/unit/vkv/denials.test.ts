@@ -393,7 +393,7 @@ test('denialOf_namesAreShownAsTheyAre_orAsBytes', () => {
     const b = encodeGet(key)
     return machine.denialOf('query', b, 0, b.length, allowed(['read'], 'a/', 'b/', 'c/', 'd/', 'e/'))?.message
   }
-  const token = 'this token is only for names that begin with "a/" or "b/" or "c/", or one of 2 other prefixes'
+  const token = 'this token allows only names that begin with "a/" or "b/" or "c/", or one of 2 other prefixes'
   expect(of(bytes('größe'))).toBe(`get "größe": ${token}`)
   expect(of(new Uint8Array([255, 1]))).toBe(`get %ff%01: ${token}`)
   expect(of(bytes(`x${'ö'.repeat(400)}`))).toBe(`get "x${'ö'.repeat(31)}"…: ${token}`)

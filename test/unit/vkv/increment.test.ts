@@ -172,7 +172,7 @@ test('txn_unchangedRange_repeatedWhenItsPastIsGone_outcomeIsUnknown', async () =
   const commit = (options?: object) => world.run(kv.txn().unchanged({}, since).put('paid', '1').commit(options))
   const once = { idempotencyKey: 'payment 7' }
   expect(await commit(once)).toMatchObject({ ok: true })
-  const message = expect.stringContaining('may have been done before under its idempotency key') as string
+  const message = expect.stringContaining('may already have run under its idempotency key') as string
   await expect(commit(once)).rejects.toMatchObject({ code: 'COMPACTED', outcome: 'unknown', message })
   await expect(commit()).rejects.toMatchObject({ code: 'COMPACTED', outcome: 'not-applied' })
 })

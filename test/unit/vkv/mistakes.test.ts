@@ -13,8 +13,11 @@ const MISTAKES: readonly (readonly [words: string, call: (db: Db) => unknown])[]
   ],
   ['put: options must be an object, not number', (db) => db.kv.put('k', 'v', 5 as never)],
   ['put: options must be an object, not Null', (db) => db.kv.put('k', 'v', null as never)],
-  ['ifVersion is "1", not a version', (db) => db.kv.put('k', 'v', { ifVersion: '1' as never })],
-  ['ifVersion is -1, not a version', (db) => db.kv.delete('k', { ifVersion: -1 })],
+  [
+    'ifVersion must be a version (an integer of at least 0), not "1"',
+    (db) => db.kv.put('k', 'v', { ifVersion: '1' as never }),
+  ],
+  ['ifVersion must be a version (an integer of at least 0), not -1', (db) => db.kv.delete('k', { ifVersion: -1 })],
   [
     'putMany: unknown option "ifAbsent"; the options are key, value, ttl, session',
     (db) => db.kv.putMany([{ key: 'k', value: 'v', ifAbsent: true } as never]),
@@ -25,10 +28,10 @@ const MISTAKES: readonly (readonly [words: string, call: (db: Db) => unknown])[]
   ['update: unknown option "ifVersion"', (db) => db.kv.update('k', () => 'v', { ifVersion: 1 } as never)],
   ['get: unknown option "timeoutMs"', (db) => db.kv.get('k', { timeoutMs: 1 } as never)],
   [
-    `consistency is "eventual", not 'linearizable' or 'stale'`,
+    `consistency must be 'linearizable' or 'stale', not "eventual"`,
     (db) => db.kv.get('k', { consistency: 'eventual' as never }),
   ],
-  [`from is "nearest", not 'any' or 'primary'`, (db) => db.kv.getEntry('k', { from: 'nearest' as never })],
+  [`from must be 'any' or 'primary', not "nearest"`, (db) => db.kv.getEntry('k', { from: 'nearest' as never })],
   ['getMany: expected a list of keys, not string', (db) => db.kv.getMany('abc' as never)],
   ['range: unknown option "prefx"', (db) => db.kv.range({ prefx: 'a' } as never)],
   ['range: options must be an object, not string', (db) => db.kv.keys('a' as never)],

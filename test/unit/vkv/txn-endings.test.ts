@@ -156,7 +156,7 @@ test('parse_lifetimes_boundsAreThoseOfAPut', () => {
   expect(problem(of(lasting('a', MAX_TTL_MS + 1)))).toMatch(/ttl of \d+ ms is not between 1 ms and ten years/)
   expect(problem(of(lasting('a', 0, 0)))).toBe('txn: a step with a lifetime has neither a ttl nor a session')
   // Without a kind of its own its record would not be stamped.
-  expect(problem(of(lasting('a', 1), OP_TXN))).toBe('txn: a ttl in a transaction that does not depend on the time')
+  expect(problem(of(lasting('a', 1), OP_TXN))).toBe('txn: a ttl is allowed only in a timed transaction')
   expect(problem(of(lasting('a', 0, 1), OP_TXN))).toBeUndefined()
   // The highest byte of the session, and that of the ttl.
   const valueBytes = 4 + 1
@@ -278,7 +278,9 @@ test('once_whenAsManyBytesAreKeptAsMayBe_isRefused_andWhatIsKeptIsAnswered', () 
 test('once_ofAnUpdate_orInsideAnother_refused', () => {
   const txn = encodeTxn({ ...plain, success: [put('a')] })
   const key = bytes('i')
-  expect(problem(encodeOnce({ key, keepMs: 1, anyValue: true }, txn))).toBe('a transaction is no update')
+  expect(problem(encodeOnce({ key, keepMs: 1, anyValue: true }, txn))).toBe(
+    'a transaction cannot be marked as an update',
+  )
   expect(problem(encodeOnce({ key, keepMs: 1 }, encodeOnce({ key, keepMs: 1 }, txn)))).toMatch(
     /takes no idempotency key/,
   )

@@ -34,7 +34,7 @@ import { type Told, WatchStart } from './watch-start.js'
 const AVOID_BASE_MS = 10
 /** Credit is returned in portions of this fraction of the window, at most WATCH_CREDIT_BYTES. */
 const CREDIT_PART = 1 / 4
-const DENIED = 'the token does not allow this watch, or does not any more'
+const DENIED = 'the token does not allow this watch, or has expired or been revoked'
 /** A watch fails after this many consecutive rejections per member. */
 const MAX_REFUSALS_PER_MEMBER = 3
 /** The timeout for a replica's first reply doubles at most this many times. */
@@ -114,7 +114,7 @@ export class Watches {
     if (topic.length > MAX_TOPIC_BYTES)
       throw refusedCall('TOO_LARGE', `a topic of ${topic.length} bytes is above the limit of ${MAX_TOPIC_BYTES}`)
     if (this.#byId.size >= MAX_WATCHES_PER_CONNECTION)
-      throw refusedCall('OVERLOADED', `this clerk has ${MAX_WATCHES_PER_CONNECTION} watches already`)
+      throw refusedCall('OVERLOADED', `this client has reached its limit of ${MAX_WATCHES_PER_CONNECTION} watches`)
     const watch: OpenWatch = {
       id: this.#nextId++,
       filter: { ...filter, topic: copyOf(topic) },

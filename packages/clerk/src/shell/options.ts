@@ -19,7 +19,7 @@ const duration = z
   )
 
 const optionsSchema = z.strictObject({
-  group: z.string().refine(isName, 'must be 1–64 of a–z 0–9 . _ -').optional(),
+  group: z.string().refine(isName, 'must be 1–64 characters from a–z 0–9 . _ -').optional(),
   awaitGroup: z.boolean().optional(),
   timeout: duration.optional(),
   ordered: z.boolean().optional(),
@@ -28,7 +28,12 @@ const optionsSchema = z.strictObject({
   silence: duration.optional(),
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
   token: z.string().max(255).optional(),
-  ca: z.union([z.string().min(1), z.array(z.string()).min(1)], 'must be sha256:… or the PEM of a CA').optional(),
+  ca: z
+    .union(
+      [z.string().min(1), z.array(z.string()).min(1)],
+      'must be a fingerprint (sha256:…) or a CA certificate in PEM format',
+    )
+    .optional(),
   addressMap: z.record(z.string(), z.string()).optional(),
   proxy: z.boolean().optional(),
   signal: z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal').optional(),

@@ -29,7 +29,7 @@ export function warningsOf(heads: readonly BackupHead[], manifest: BackupManifes
     .filter(({ committed }) => !committed)
     .map(
       ({ group, from }) =>
-        `group ${group}: there was no primary: it has all that ${from} had on its disk, perhaps also writes that were never acknowledged`,
+        `group ${group}: there was no primary, so the file has everything on the disk of ${from}, possibly including writes that were never acknowledged`,
     )
   const omitted = manifest?.omitted.map(({ group, reason }) => `group ${group} is not in the file: ${reason}`) ?? []
   const lacksKey = manifest !== undefined && manifest.ca.length > 0 && manifest.authority === undefined

@@ -57,7 +57,7 @@ export async function fetchBackup(
       signal.throwIfAborted()
       const hasReplicas = [...sources.values()].every(({ addresses }) => addresses.length > 0)
       if (!(error instanceof Interrupted && target.canRepeat && hasReplicas)) throw error
-      note(`${error.message}; the next replica is asked`)
+      note(`${error.message}; trying the next replica`)
     } finally {
       attempt.abort()
     }
@@ -76,7 +76,7 @@ async function* readGroup(
   const onHead = (head: BackupHead): object => {
     // A release that hosts one group sends that group, whichever is requested.
     if (head.group !== group)
-      throw new CliError(EXIT.error, `it gives group ${head.group}, not ${group}; name one with --group`)
+      throw new CliError(EXIT.error, `it returned group ${head.group}, not ${group}; select the group with --group`)
     heads.push(head)
     return {}
   }

@@ -88,7 +88,10 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
       } catch (error) {
         if (!(error instanceof CliError || error instanceof CoppiceError)) throw error
         const isDenied = exitCodeOf(error) === EXIT.auth
-        omitted.push({ group, reason: isDenied ? 'the token is not an admin token of it' : messageOf(error) })
+        omitted.push({
+          group,
+          reason: isDenied ? 'the token does not have the scope admin in that group' : messageOf(error),
+        })
         if (!isDenied) unavailable.push(group)
       }
   }

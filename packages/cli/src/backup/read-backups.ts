@@ -72,13 +72,16 @@ async function open({ identity }: Settings, path: string, onRead: () => void): P
 async function newestIn(settings: Settings, dir: string): Promise<string> {
   const paths = await newestBackupsBelow(dir, settings.group)
   if (paths.length === 0)
-    throw new CliError(EXIT.usage, `${dir} is a directory without scheduled backups; name the file of a backup in it`)
+    throw new CliError(
+      EXIT.usage,
+      `${dir} is a directory that holds no scheduled backups; give the path of a backup file`,
+    )
   const found = await withBackups(settings, paths, (files) => Promise.resolve(files))
   const clusters = new Set(found.map(({ head }) => clusterNameOf(head.cluster)))
   if (clusters.size > 1)
     throw new CliError(
       EXIT.usage,
-      `${dir} holds backups of several clusters (${[...clusters].join(', ')}); name a file`,
+      `${dir} holds backups of several clusters (${[...clusters].join(', ')}); give the path of one backup file`,
     )
   found.sort((a, b) => b.head.index - a.head.index || b.head.takenAt.localeCompare(a.head.takenAt))
   note(`the newest backup in ${dir} is ${found[0]!.path}, taken at ${found[0]!.head.takenAt}`)

@@ -10,7 +10,7 @@ export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): 
     '',
     ...(plan.fenced ? ['This host was fenced off. Everything that the newer cluster has written is LOST.'] : []),
     plan.lossless
-      ? 'No acknowledged write is lost, provided that the other hosts did not go on without this one before they failed.'
+      ? 'No acknowledged write is lost, provided that the other hosts did not continue without this one before they failed.'
       : 'Acknowledged data will be lost. Prefer another surviving host or a newer backup file, if there is one.',
     'Writes that were in flight may take effect.',
     `${configServer.id} becomes the only config server, and ${replica.id} the only member of every group. The old stores are kept.`,
@@ -26,7 +26,7 @@ function describeGroup({ standing, completeThrough, newestEpoch }: GroupPlan): s
   if (standing === 'spare') return 'INCOMPLETE, this host was still copying the group and never became a member'
   return completeThrough === 0
     ? 'INCOMPLETE, this host was catching up, and any acknowledged write may be missing'
-    : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group went on to epoch ${newestEpoch} without this host`
+    : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group continued to epoch ${newestEpoch} without this host`
 }
 
 export function planAsJson({ clusterId, lossless, groups, missing }: RecoveryPlan): object {

@@ -50,7 +50,7 @@ export async function restoreFiles(
 export function describeRestored(groups: readonly RestoredGroup[]): string {
   const lines = groups.map(
     ({ group, backup, index, meta }) =>
-      `${meta.id} holds group ${group} of cluster ${backup.cluster} up to index ${backup.index}, and goes on at ${index}`,
+      `${meta.id} holds group ${group} of cluster ${backup.cluster} up to index ${backup.index}, and continues at index ${index}`,
   )
   return lines.join('\n')
 }

@@ -28,7 +28,7 @@ export function configAddresses(settings: Settings): readonly string[] {
   if (cluster !== undefined) return cluster.configServers.map(({ address }) => address)
   throw new CliError(
     EXIT.usage,
-    `no cluster: there is none in ${settings.data}, and --config names none. Start one with "coppice dev", or give --config HOST:PORT,…`,
+    `no cluster found in ${settings.data}, and --config is not set. Start one with "coppice dev", or give --config HOST:PORT,…`,
   )
 }
 

@@ -7,7 +7,7 @@ export function countOption(least: number): (text: string) => number {
   return (text) => {
     const value = Number(text)
     if (/^\d+$/.test(text) && value >= least && Number.isSafeInteger(value)) return value
-    throw new InvalidArgumentError(`It must be a whole number of at least ${least}.`)
+    throw new InvalidArgumentError(`It must be an integer of at least ${least}.`)
   }
 }
 
@@ -25,13 +25,13 @@ export type LogLevel = (typeof LOG_LEVELS)[number]
 export function logLevelOption(text: string): LogLevel {
   const level = LOG_LEVELS.find((each) => each === text)
   if (level !== undefined) return level
-  throw new InvalidArgumentError(`${text} is none of ${LOG_LEVELS.join(', ')}.`)
+  throw new InvalidArgumentError(`It must be one of ${LOG_LEVELS.join(', ')}, not ${text}.`)
 }
 
 /** Parses a server id. Peers reject connections from a server with an invalid id, which would then wait forever. */
 export function idOption(text: string): string {
   if (isName(text)) return text
-  throw new InvalidArgumentError(`"${text}" is not 1–64 of a–z 0–9 . _ -`)
+  throw new InvalidArgumentError(`"${text}" must be 1–64 characters from a–z 0–9 . _ -`)
 }
 
 /** Parses a comma-separated list of ID=HOST:PORT. */

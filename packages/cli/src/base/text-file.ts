@@ -27,13 +27,13 @@ export function readText(file: string): string {
 
 /** Decodes the content of a file. `name` identifies the file in errors. */
 export function textOfFile(bytes: Uint8Array, name: string): string {
-  if (isUtf32(bytes)) throw new CliError(EXIT.usage, `${name} is UTF-32, or no text at all; save it as UTF-8`)
+  if (isUtf32(bytes)) throw new CliError(EXIT.usage, `${name} is UTF-32, or not a text file; save it as UTF-8`)
   const encoding = encodingOf(bytes)
   try {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
     return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text
   } catch {
-    const what = encoding === 'utf-8' ? `not UTF-8: ${strangeByte(bytes)}` : `cut off or damaged (${encoding})`
+    const what = encoding === 'utf-8' ? `not UTF-8: ${strangeByte(bytes)}` : `truncated or damaged (${encoding})`
     throw new CliError(EXIT.usage, `${name} is ${what}; save it as UTF-8`)
   }
 }
@@ -75,7 +75,7 @@ function strangeByte(bytes: Uint8Array): string {
       return false
     }
   }
-  if (isText(bytes.length)) return 'it ends within a character'
+  if (isText(bytes.length)) return 'it ends in the middle of a character'
   const good = longestBeginning(bytes.length, isText)
   // The invalid byte may be an earlier one: the first byte of an incomplete character.
   const before = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(0, good), { stream: true })
@@ -115,8 +115,8 @@ export function jsonProblem(text: string): string | undefined {
     if (found === '"') return `${place}: a string that does not end on its line`
     if (found.startsWith('"')) continue
     if (found === ',') return `${place}: a comma before a closing bracket; remove it`
-    if (/['‘’“”]/.test(found)) return `${place}: ${found} is no quotation mark of JSON; write "`
-    return `${place}: a comment (${found}); JSON has none, remove it`
+    if (/['‘’“”]/.test(found)) return `${place}: ${found} is not a valid quotation mark in JSON; use "`
+    return `${place}: JSON does not allow comments (${found}); remove the comment`
   }
   return undefined
 }

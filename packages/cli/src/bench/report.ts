@@ -90,7 +90,9 @@ export function resultText(result: BenchResult): string {
   for (const [code, count] of Object.entries(failures)) lines.push(`failed with ${code}: ${rounded(count)}`)
   if (missing > 0) lines.push(`reads that found nothing: ${rounded(missing)}`)
   if (notSent > 0)
-    lines.push(`not sent, because too many operations were under way: ${rounded(notSent)}; the rate was not kept`)
+    lines.push(
+      `not sent, because too many operations were in flight: ${rounded(notSent)}; the target rate was not reached`,
+    )
   if (lateness.count > 0)
     lines.push(
       `sent later than planned: p50 ${lateness.percentileMs(0.5).toFixed(2)} ms, p99 ${lateness.percentileMs(0.99).toFixed(2)} ms (part of the latencies)`,

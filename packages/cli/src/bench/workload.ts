@@ -34,7 +34,7 @@ export class Workload {
     this.#chooseKey = keyChooser(distribution, keys, this.#random, () => inserts.present)
     const shares = KINDS.map((kind) => mix.shares[kind] ?? 0)
     const total = shares.reduce((sum, share) => sum + share, 0)
-    if (Math.abs(total - 1) > 1e-9) throw new RangeError(`the shares of a mix make ${total}, not 1`)
+    if (Math.abs(total - 1) > 1e-9) throw new RangeError(`the shares of a workload add up to ${total}, not 1`)
     this.#ends = [shares[GET]!, shares[GET]! + shares[PUT]!, 1 - shares[READ_MODIFY_WRITE]!]
   }
 

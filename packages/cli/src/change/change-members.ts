@@ -24,7 +24,8 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     if (dryRun) {
       if (settings.output === 'json') printJson({ dryRun: true, ...preview })
       else print(previewText(preview))
-      if (preview.problem !== null) throw new CliError(EXIT.conditionNotMet, `it would be refused: ${preview.problem}`)
+      if (preview.problem !== null)
+        throw new CliError(EXIT.conditionNotMet, `the change would be refused: ${preview.problem}`)
       return
     }
     if (preview.problem !== null) throw new CliError(EXIT.conditionNotMet, preview.problem)

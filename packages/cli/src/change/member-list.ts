@@ -49,7 +49,7 @@ function checkedList({ servers }: Known, ids: readonly NodeId[]): NodeId[] {
   const known = servers.map(({ id }) => id)
   const unknown = ids.find((id) => !known.includes(id))
   if (unknown === undefined) return [...ids]
-  const names = known.length === 0 ? 'none has' : `known: ${[...known].sort().join(', ')}`
+  const names = known.length === 0 ? 'no replica has registered yet' : `known: ${[...known].sort().join(', ')}`
   throw new CliError(EXIT.notFound, `no replica named ${unknown} has registered; ${names}`)
 }
 
@@ -58,7 +58,7 @@ function refuseMember({ members, servers }: Known, id: NodeId): void {
   const spares = servers.map((s) => s.id).filter((other) => !members.includes(other))
   const others =
     spares.length === 0 ? 'there is no spare; start one more replica' : `spares: ${spares.sort().join(', ')}`
-  throw new CliError(EXIT.conditionNotMet, `${id} is a member already; ${others}`)
+  throw new CliError(EXIT.conditionNotMet, `${id} is already a member; ${others}`)
 }
 
 function refuseStranger({ members }: Known, id: NodeId): void {
@@ -67,12 +67,12 @@ function refuseStranger({ members }: Known, id: NodeId): void {
 }
 
 function refuseTooFew(state: Known, left: readonly NodeId[]): void {
-  if (left.length === 0) throw new CliError(EXIT.conditionNotMet, 'a group keeps one member at least')
+  if (left.length === 0) throw new CliError(EXIT.conditionNotMet, 'a group must keep at least one member')
   const { minReplicas } = state.params
   if (minReplicas === null || left.length >= minReplicas) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `${left.length} ${left.length === 1 ? 'member' : 'members'} would be left, minReplicas is ${minReplicas}. ` +
-      `To do it all the same: coppice reconfigure --to ${left.join(',')}${groupOptionOf(state.group)}`,
+    `${left.length} ${left.length === 1 ? 'member' : 'members'} would be left, but minReplicas is ${minReplicas}. ` +
+      `To make the change anyway: coppice reconfigure --to ${left.join(',')}${groupOptionOf(state.group)}`,
   )
 }

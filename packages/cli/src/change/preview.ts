@@ -91,9 +91,9 @@ export function previewText(p: Preview): string {
 
 function joinText({ answers, how, bytes }: Joining): string {
   if (!answers) return 'does not answer'
-  if (how === 'none') return 'has everything already'
-  const what = how === 'delta' ? 'entries of the log' : 'a copy of the state'
-  return `learns about ${bytesText(bytes)} (${what}) before anything stops`
+  if (how === 'none') return 'is already up to date'
+  const what = how === 'delta' ? 'log entries' : 'the full state'
+  return `copies about ${bytesText(bytes)} (${what}) before writes pause`
 }
 
 function tolerates({ after, minReplicas, toleratedFailures: n }: Preview): string {

@@ -1,7 +1,7 @@
 // Advice for a change whose outcome is unknown.
 import { CoppiceError } from '@coppice/protocol'
 
-export const SEE_EPOCHS = 'The change may be under way still: "coppice status" and "coppice epochs" show it'
+export const SEE_EPOCHS = 'The change may still be in progress: check with "coppice status" or "coppice epochs"'
 
 /** Returns an error handler that appends the advice to errors with an unknown outcome. */
 export function advising(advice: string): (error: unknown) => never {

@@ -2,7 +2,8 @@
 import { pathToFileURL } from 'node:url'
 
 const [, , script, ...args] = process.argv
-if (script === undefined || process.send === undefined) throw new Error('started by coppice dev only')
+if (script === undefined || process.send === undefined)
+  throw new Error('this program can be started only by "coppice dev"')
 process.once('disconnect', () => process.exit(0))
 // The IPC channel must not keep a finished script alive.
 process.channel?.unref()

@@ -20,8 +20,8 @@ export async function carryOut(dataDir: string, { what, id }: Deed): Promise<str
   const target = processNamed(cluster, id)
   if (what === 'kill') killProcess(dataDir, target)
   else if (what === 'pause') pauseProcess(target)
-  else return letGoOn(dataDir, target) ? `${id} goes on` : `${id} starts again`
-  return what === 'kill' ? `${id} was killed; it starts again soon` : `${id} stands still until it is resumed`
+  else return letGoOn(dataDir, target) ? `${id} was resumed` : `${id} is restarting`
+  return what === 'kill' ? `${id} was killed and will be restarted shortly` : `${id} is paused until it is resumed`
 }
 
 async function handOver({ configServers, group }: ClusterFile, id: string): Promise<string> {
@@ -42,7 +42,10 @@ export function processNamed({ configServers, replicas }: ClusterFile, id: strin
   const all = [...configServers, ...replicas]
   const found = all.find((each) => each.id === id)
   if (found !== undefined) return found
-  throw new CliError(EXIT.notFound, `no process named ${id}; there are ${all.map((each) => each.id).join(', ')}`)
+  throw new CliError(
+    EXIT.notFound,
+    `no process named ${id}; the processes are ${all.map((each) => each.id).join(', ')}`,
+  )
 }
 
 /** Sends SIGKILL. With `isHeld`, the process stays down until `letGoOn` is called. */

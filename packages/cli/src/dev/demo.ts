@@ -31,7 +31,7 @@ export function startDemo(configAddresses: readonly string[]): Demo | undefined 
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()))
   let stopping = false
   child.once('exit', (code, signal) => {
-    if (!stopping) note(`the bank demo ended (${signal ?? `exit code ${code}`})`)
+    if (!stopping) note(`the bank demo exited (${signal ?? `exit code ${code}`})`)
   })
   return {
     async stop() {

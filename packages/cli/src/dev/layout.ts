@@ -25,7 +25,8 @@ export async function newLayout(options: LayoutOptions): Promise<ClusterFile> {
     throw new CliError(EXIT.usage, `--config-servers: a cluster has 1, 3 or 5 config servers, not ${configServers}`)
   const count = configServers + replicas + spares
   const last = port + Math.max(CONFIG_OFFSET + configServers, REPLICA_OFFSET + replicas + spares) - 1
-  if (last > 65_535) throw new CliError(EXIT.usage, `--port: ${port} is too high, ports up to ${last} would be needed`)
+  if (last > 65_535)
+    throw new CliError(EXIT.usage, `--port: ${port} is too high, because the cluster would need ports up to ${last}`)
   const free = port === 0 ? await freePorts(HOST, count) : undefined
   const place = (id: string, at: number, offset: number): ClusterProcess => ({
     id,
@@ -49,7 +50,7 @@ export async function newLayout(options: LayoutOptions): Promise<ClusterFile> {
 /** Checks the ports of a new cluster, before anything is written. */
 export async function refuseTakenPorts({ configServers, replicas }: ClusterFile): Promise<void> {
   const addresses = [...configServers, ...replicas].map(({ address }) => address)
-  await refuseTaken(addresses, 'choose others with --port, for example --port 7200')
+  await refuseTaken(addresses, 'choose other ports with --port, for example --port 7200')
 }
 
 /** Why an existing cluster cannot be started with these options; undefined when it can. */

@@ -103,7 +103,7 @@ export class Supervisor {
       onChange: (what, detail) => {
         this.#save()
         if (what === 'died') note(paint('red', `${id} died (${detail})`, process.stderr))
-        if (what === 'ended') note(`${id} ended in order and is started again`)
+        if (what === 'ended') note(`${id} exited normally and is started again`)
         if (what === 'held') note(`${id} stays down until "coppice chaos resume ${id}"`)
         if (what === 'ready' && this.#running) note(`${id} runs again`)
       },
@@ -123,7 +123,7 @@ export class Supervisor {
       })
     } catch (error) {
       // The servers keep running, and the next change writes the file again.
-      note(`which processes run cannot be written down: ${(error as Error).message}`)
+      note(`cannot save the list of running processes: ${(error as Error).message}`)
     }
   }
 }

@@ -60,7 +60,7 @@ export class ServerEvents {
     if (status === 401 || status === 403) throw new CliError(EXIT.auth, body.trim())
     if (status === NO_PAGE) throw new CliError(EXIT.error, 'runs an older version, which does not report events')
     if (status === NO_GROUP) throw new CliError(EXIT.error, body.trim())
-    if (status !== 200) throw new CliError(EXIT.error, `answers with status ${status}`)
+    if (status !== 200) throw new CliError(EXIT.error, `responded with HTTP status ${status}`)
     const { id, run: ofRun, nowMs, events } = answerSchema.parse(JSON.parse(body))
     if (!wait) this.#travelMs = Math.min(this.#travelMs, (answeredAt - askedAt) / 2)
     this.aheadMs = nowMs + (Number.isFinite(this.#travelMs) ? this.#travelMs : 0) - answeredAt

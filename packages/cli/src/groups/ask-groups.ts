@@ -44,7 +44,8 @@ export function groupsNow(settings: Settings, withinMs: number): Promise<Groups[
 /** Like `allGroups`, but also returns the removed groups, whose names stay reserved. */
 export async function groupsEver(settings: Settings, { leader, state }: GroupView): Promise<Groups> {
   const place = state.configServers.find(({ id }) => id === leader)
-  if (place === undefined) throw new CliError(EXIT.noQuorum, 'no config server leads now, so nobody knows all groups')
+  if (place === undefined)
+    throw new CliError(EXIT.noQuorum, 'cannot list the groups, because the config service has no leader')
   const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigFigures> }
   const groups = Object.entries(config?.groups ?? {})
   const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
@@ -102,7 +103,7 @@ async function asked(
   if (answer.status === 426)
     throw new KnowsOneGroup(
       EXIT.error,
-      `${id} runs a version that ${path === '/groups' ? 'hosts one group' : 'cannot do this'}: upgrade it first`,
+      `${id} runs a version that ${path === '/groups' ? 'can host only one group' : 'does not support this request'}: upgrade it first`,
     )
   throw new CliError(exitCodeOf(answer), wordsOf(answer, id))
 }

@@ -76,7 +76,7 @@ export function extendGroup(settings: Settings, group: string): Promise<readonly
 /** The error message for a group that no server hosts. */
 export async function unknownWords(settings: Settings, view: GroupView, group: string): Promise<string> {
   const names = [...(await allGroups(settings, view)).keys()]
-  return `there is no group ${group}; there is ${names.join(', ')}`
+  return `there is no group ${group}; the groups are ${names.join(', ')}`
 }
 
 /**
@@ -114,10 +114,10 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
       silent.length === 0 ? '; start more replicas, or ask for fewer with --members' : `: ${silent.join('; ')}`
     throw new CliError(
       EXIT.conditionNotMet,
-      `${least} members need ${least} servers, and there are ${found.length}${why}`,
+      `${least} members need ${least} servers, but the cluster has only ${found.length}${why}`,
     )
   }
-  for (const words of silent) note(`left out: ${words}`)
+  for (const words of silent) note(`skipped: ${words}`)
   return found
 }
 
@@ -158,7 +158,7 @@ function until(settings: Settings, group: string, isReady: (state: ConfigState) 
       if (performance.now() > deadline)
         throw new CliError(
           EXIT.outcomeUnknown,
-          `group ${group} is hosted, and has no members yet: "coppice status" says what it waits for`,
+          `group ${group} was created, but has no members yet: "coppice status" shows what it is waiting for`,
         )
       await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
     }

@@ -11,5 +11,5 @@ export function groupsTable(groups: ReadonlyMap<GroupName, GroupFigures>): strin
     spares,
     hasPrimary === 1 ? 'yes' : 'no',
   ])
-  return table(['group', 'epoch', 'members', 'silent', 'spares', 'takes writes'], rows)
+  return table(['group', 'epoch', 'members', 'silent', 'spares', 'accepts writes'], rows)
 }

@@ -5,10 +5,11 @@ import type { Groups } from './ask-groups.js'
 /** Returns an error message, or undefined if the name is available. */
 export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' | 'ended'>): string | undefined {
   if (here.has(group))
-    return `there is a group ${group} already; to host it on replicas that were added since: coppice group extend ${group}`
+    return `group ${group} already exists; to host it on replicas that were added since: coppice group extend ${group}`
   // Clients of the removed group would mistake the new group for it.
-  if (ended.includes(group)) return `there was a group ${group}, and a name is used once; choose another one`
+  if (ended.includes(group))
+    return `the name ${group} belonged to a group that was removed, and cannot be reused; choose another name`
   if (here.size + ended.length < MAX_GROUPS) return undefined
   const removed = ended.length === 0 ? '' : `, and ${ended.length} of them were removed`
-  return `a cluster has at most ${MAX_GROUPS} groups over its lifetime${removed}; use one that is there, or begin another cluster`
+  return `a cluster has at most ${MAX_GROUPS} groups over its lifetime${removed}; use an existing group, or create another cluster`
 }

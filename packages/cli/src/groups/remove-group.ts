@@ -37,7 +37,8 @@ export function removeGroup(settings: Settings, group: string): Promise<readonly
     )
     if (!isKnown && hosts.length === 0) throw new CliError(EXIT.notFound, await unknownWords(settings, view, group))
     if (isKnown) await end(settings, group)
-    for (const words of silent) note(`${words}. It puts what it has of group ${group} aside when it runs again`)
+    for (const words of silent)
+      note(`${words}. When that server runs again, it moves its data of group ${group} to removed-groups`)
     hosts.sort((x, y) => (x.id < y.id ? -1 : 1))
     return Promise.all(hosts.map(async (place) => ({ id: place.id, data: await drop(settings, place, group) })))
   })
@@ -52,7 +53,7 @@ async function places(settings: Settings, { state }: GroupView, group: string | 
 
 function end(settings: Settings, group: string): Promise<void> {
   return withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const again = advising('Repeat the command: what is done already stays done')
+    const again = advising('Run the command again: it continues where it stopped')
     const { ok, message } = await admin.endGroup(randomBytes(16).toString('hex')).catch(again)
     if (!ok) throw new CliError(EXIT.conditionNotMet, message)
   })

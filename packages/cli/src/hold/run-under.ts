@@ -127,7 +127,9 @@ class Running {
     await this.#family.gone((running) => {
       if (told || performance.now() - from < QUIET_MS) return
       told = true
-      noteAside(`the command has ended; ${this.#options.what} is kept for what it started: pid ${running.join(', ')}`)
+      noteAside(
+        `the command has exited; ${this.#options.what} is held until its child processes exit: pid ${running.join(', ')}`,
+      )
     })
     // The command may have exited after the lock expired, while this process was suspended.
     if (this.#held.leftMs <= 0) this.#lost = true
@@ -156,7 +158,7 @@ class Running {
     if (leftMs <= warningMs && !this.#lost) {
       this.#lost = true
       this.#family.signal('SIGTERM')
-      noteAside(`${this.#options.what} was lost; ending the command`)
+      noteAside(`${this.#options.what} was lost; stopping the command`)
     }
     if (leftMs <= 0) this.#kill()
     else {

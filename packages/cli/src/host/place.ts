@@ -20,10 +20,12 @@ export function placeOption(text: string): Place {
     parseHostPort(given) ?? parseHostPort(`[${given}]:${CONFIG_PORT}`) ?? parseHostPort(`${given}:${CONFIG_PORT}`)
   if (at === undefined) throw new InvalidArgumentError(`"${text}" is neither HOST nor HOST:PORT.`)
   if (at.port + REPLICA_OFFSET > 65_535)
-    throw new InvalidArgumentError(`The replica has port + ${REPLICA_OFFSET}; ${at.port} is too high.`)
+    throw new InvalidArgumentError(
+      `Port ${at.port} is too high, because the replica listens on that port + ${REPLICA_OFFSET}.`,
+    )
   const problem = dialProblem(textOfHostPort(at))
   if (problem !== undefined)
-    throw new InvalidArgumentError(`${problem}; name the address at which other machines reach this one.`)
+    throw new InvalidArgumentError(`${problem}; give the address at which other hosts reach this one.`)
   return placeAt(at.host, at.port)
 }
 

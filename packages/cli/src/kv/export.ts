@@ -26,7 +26,7 @@ export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): 
   try {
     makeDirectory(dir)
   } catch (error) {
-    throw new CliError(EXIT.error, `${dir} cannot be made: ${(error as Error).message}`)
+    throw new CliError(EXIT.error, `${dir} cannot be created: ${(error as Error).message}`)
   }
   const folders = new Folders(dir, realpathSync(dir))
   const transfer = new Transfer()
@@ -146,7 +146,7 @@ class Folders {
       const inside = under(this.#real, Buffer.from(folder, 'latin1'))
       return real.equals(inside) ? undefined : 'a symbolic link is in the path'
     } catch (error) {
-      return `its folder cannot be made: ${(error as Error).message}`
+      return `its directory cannot be created: ${(error as Error).message}`
     }
   }
 }

@@ -54,20 +54,23 @@ export function valueIn(file: string, type: MergeType): string {
   try {
     return storedText(type, type.fromJson(type.name === 'text' ? content : JSON.parse(content)))
   } catch (error) {
-    throw new CliError(EXIT.usage, `${file} has no value of ${type.name}: ${(error as Error).message}`)
+    throw new CliError(
+      EXIT.usage,
+      `${file} does not contain a valid value of type ${type.name}: ${(error as Error).message}`,
+    )
   }
 }
 
 /** Explains why a merge was rejected. */
 export function refusalWords(answer: MergeAnswer | undefined): string {
   if (answer === undefined || 'ok' in answer || 'held' in answer) return 'it was not merged'
-  if ('needLca' in answer) return 'the store has forgotten that version; give --base'
+  if ('needLca' in answer) return 'the store no longer has that version; give --base instead'
   if ('deleted' in answer) return 'it was deleted meanwhile'
   if ('refused' in answer) return answer.refused
   if ('tooLarge' in answer) return 'the merged value would be too large, or take too long to merge'
   if ('changed' in answer) return `it has version ${answer.changed}`
   if ('conflict' in answer) return answer.conflict.message
   const { typeMismatch } = answer
-  if (typeMismatch === null) return 'it has an ordinary value'
+  if (typeMismatch === null) return 'it has an ordinary value, not a mergeable one'
   return `its type is ${typeMismatch.type}, version ${typeMismatch.typeVersion}`
 }

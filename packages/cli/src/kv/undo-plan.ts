@@ -28,9 +28,9 @@ export interface LeftAlone {
 
 export function stepFor({ key, before, now }: Change): UndoStep | LeftAlone {
   // The key of a live session signals that a process is alive now, so it must not be reverted.
-  if (now?.session?.lives === true) return { key, why: 'it belongs to a session that lives' }
+  if (now?.session?.lives === true) return { key, why: 'it belongs to an active session' }
   if (before?.session?.lives === false) return { key, why: 'it belonged to a session that has ended' }
-  if (before?.endsInMs === 0) return { key, why: 'it had a ttl that is over by now' }
+  if (before?.endsInMs === 0) return { key, why: 'its ttl has expired since then' }
   const ifVersion = now?.version ?? 0
   if (before === undefined) return { key, kind: 'delete', ifVersion }
   if (now !== undefined && now.mergeable?.type !== before.mergeable?.type)

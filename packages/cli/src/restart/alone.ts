@@ -22,11 +22,13 @@ export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>
     if (error.code !== 'LOCK_BUSY') throw error
     throw new CliError(
       EXIT.conditionNotMet,
-      `nothing was restarted: another "coppice restart" of this group is under way, or was ended less than ${TTL_MS / 1_000} s ago`,
+      `nothing was restarted: another "coppice restart" of this group is in progress, or was interrupted less than ${TTL_MS / 1_000} s ago`,
     )
   })
   if (lock === undefined) {
-    note('this group has no locks: make sure that nobody else restarts its servers meanwhile')
+    note(
+      'this group does not support locks, so concurrent restarts are not prevented: make sure that nobody else restarts its servers',
+    )
     return work(new AbortController().signal)
   }
   try {

@@ -63,7 +63,7 @@ async function otherProblems(own: GroupName, ask: () => ReturnType<Asked['groups
       // A group that has never formed has nothing to lose.
       if (group === own || epoch === 0) return []
       if (serving < wanted)
-        return [`group ${group} has ${serving} of ${wanted} members that answer: coppice --group ${group} status`]
+        return [`only ${serving} of ${wanted} members of group ${group} answer; see: coppice --group ${group} status`]
       return hasPrimary === 1 ? [] : [`group ${group} has no primary now`]
     })
   } catch (error) {
@@ -92,7 +92,9 @@ function configProblems(servers: readonly Seen[]): string[] {
     else if (status.note !== '') problems.push(`config server ${id}: ${status.note}`)
   }
   if (!configServers.some(({ status }) => status?.role === 'leader'))
-    problems.push('no config server leads; an election takes a second or two while a majority of them runs')
+    problems.push(
+      'the config service has no leader; an election takes a second or two if a quorum of config servers is running',
+    )
   return problems
 }
 

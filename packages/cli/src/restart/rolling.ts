@@ -42,7 +42,7 @@ export async function wholeToBegin(asked: Asked): Promise<Health> {
   if (health.problems.length === 0) return health
   throw new CliError(
     EXIT.conditionNotMet,
-    `nothing was restarted, because the cluster is not whole: ${health.problems.join('; ')}. See "coppice status"`,
+    `nothing was restarted, because the cluster is not healthy: ${health.problems.join('; ')}. See "coppice status"`,
   )
 }
 
@@ -56,7 +56,7 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
   let health = await wholeToBegin(options)
   while (remaining.size > 0) {
     if (options.signal?.aborted === true)
-      throw stopped(new CliError(EXIT.error, 'the lock that keeps other restarts away was lost'), ids, remaining)
+      throw stopped(new CliError(EXIT.error, 'the lock that prevents concurrent restarts was lost'), ids, remaining)
     const target = targetsOf(health).find(({ id }) => remaining.has(id))
     if (target === undefined) throw new CliError(EXIT.error, `${[...remaining].join(', ')} does not answer any more`)
     const successor = target.part === 'primary' ? successorOf(health.state.members, remaining) : undefined
@@ -75,14 +75,14 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
     // An epoch's write pause is recorded a moment after it starts, or never if the config leader changes.
     if (health.state.history.some((each) => each.epoch > epoch && each.writePauseMs === null)) {
       await pause(POLL_MS)
-      health = wholeOr(await untilWhole(options, SETTLE_MS, () => undefined), 'the cluster is not whole any more')
+      health = wholeOr(await untilWhole(options, SETTLE_MS, () => undefined), 'the cluster is not healthy any more')
     }
     const pauses = health.state.history
       .filter((each) => each.epoch > epoch)
       .flatMap(({ writePauseMs }) => writePauseMs ?? [])
     const writePauseMs = Math.round(Math.max(0, ...pauses))
     const paused = pauses.length === 0 ? '' : `, writes paused for ${writePauseMs} ms`
-    onProgress(`${count} whole again after ${(tookMs / 1_000).toFixed(1)} s${paused}`)
+    onProgress(`${count} healthy again after ${(tookMs / 1_000).toFixed(1)} s${paused}`)
     const action = successor === undefined ? 'restart' : 'handover'
     if (successor === undefined) remaining.delete(target.id)
     done.push({ action, id: target.id, part: target.part, tookMs, writePauseMs })
@@ -98,17 +98,17 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
     const { status, askedAt } = servers.find(({ kind, id }) => kind === target.kind && id === target.id)!
     if (status === undefined) return `${target.id} is not up: "coppice doctor" says why`
     // An uptime longer than the time since the restart request means that the old process is still running.
-    return status.uptimeMs < askedAt - since ? undefined : `${target.id} has not ended`
+    return status.uptimeMs < askedAt - since ? undefined : `${target.id} has not exited`
   })
-  return wholeOr(health, `${target.id} was restarted, but the cluster was not whole within ${withinMs / 1_000} s`)
+  return wholeOr(health, `${target.id} was restarted, but the cluster was not healthy within ${withinMs / 1_000} s`)
 }
 
 async function handOver(to: NodeId, options: RollingOptions): Promise<Health> {
   const { admin, withinMs } = options
   const { ok, message } = await admin.handover(to, randomBytes(16).toString('hex'))
-  if (!ok) throw new CliError(EXIT.conditionNotMet, `hand-over to ${to}: ${message}`)
+  if (!ok) throw new CliError(EXIT.conditionNotMet, `handover to ${to}: ${message}`)
   const health = await untilWhole(options, withinMs, () => undefined)
-  return wholeOr(health, `${to} took over, but the cluster was not whole within ${withinMs / 1_000} s`)
+  return wholeOr(health, `${to} took over, but the cluster was not healthy within ${withinMs / 1_000} s`)
 }
 
 function wholeOr(health: Health, words: string): Health {
@@ -157,9 +157,9 @@ function pause(ms: number): Promise<void> {
 function stopped(error: unknown, ids: readonly NodeId[], remaining: ReadonlySet<NodeId>): CliError {
   const exitCode = error instanceof CliError ? error.exitCode : EXIT.error
   const done = ids.filter((id) => !remaining.has(id))
-  const words = done.length === 0 ? 'nothing was restarted before' : `restarted before: ${done.join(', ')}`
+  const words = done.length === 0 ? 'no server was restarted' : `already restarted: ${done.join(', ')}`
   return new CliError(
     exitCode,
-    `stopped: ${messageOf(error)} (${words}). See its log and "coppice status"; once the cluster is whole, go on with: coppice restart ${[...remaining].join(' ')}`,
+    `the restart stopped: ${messageOf(error)} (${words}). Check the server's log and "coppice status"; once the cluster is healthy, continue with: coppice restart ${[...remaining].join(' ')}`,
   )
 }

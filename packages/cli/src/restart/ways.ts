@@ -20,15 +20,15 @@ export function restartByDev(settings: Settings): Restart {
   if (cluster === undefined || !isNamedBy(settings, cluster)) {
     const why =
       cluster === undefined
-        ? `there is no cluster of "coppice dev" in ${settings.data}`
-        : `the cluster at ${settings.config!.join(',')} is not that of "coppice dev" in ${settings.data}`
+        ? `there is no "coppice dev" cluster in ${settings.data}`
+        : `the cluster at ${settings.config!.join(',')} is not the "coppice dev" cluster in ${settings.data}`
     throw new CliError(
       EXIT.usage,
-      `${why}: say how a server is restarted, for example --exec 'ssh {host} systemctl restart coppice-{id}', or name the directory with --data`,
+      `${why}: give the command that restarts a server, for example --exec 'ssh {host} systemctl restart coppice-{id}', or give the directory of a dev cluster with --data`,
     )
   }
   if (!isRunning(cluster.dev))
-    throw new CliError(EXIT.conditionNotMet, '"coppice dev" does not run, so nobody would start the processes again')
+    throw new CliError(EXIT.conditionNotMet, '"coppice dev" is not running, so nothing would start the servers again')
   return ({ id }) => {
     const now = devCluster(settings)
     const target = [...(now?.configServers ?? []), ...(now?.replicas ?? [])].find((each) => each.id === id)
@@ -54,7 +54,7 @@ const PLAIN = /^[\w.:-]+$/
 /** Restarts each server by running the operator's command in a shell. */
 export function restartByCommand(template: string): Restart {
   if (!NAMES_A_SERVER.test(template))
-    throw new CliError(EXIT.usage, '--exec: the command names no server: use {id}, {host} or {address} in it')
+    throw new CliError(EXIT.usage, '--exec: the command must identify the server with {id}, {host} or {address}')
   return (target, withinMs) => run(commandFor(template, target), withinMs)
 }
 
@@ -80,7 +80,7 @@ function run(command: string, withinMs: number): Promise<void> {
     child.once('exit', (code, signal) => {
       clearTimeout(timer)
       if (code === 0) resolve()
-      else reject(new CliError(EXIT.error, `"${command}" ended with ${signal ?? `exit code ${code}`}`))
+      else reject(new CliError(EXIT.error, `"${command}" exited with ${signal ?? `exit code ${code}`}`))
     })
   })
 }

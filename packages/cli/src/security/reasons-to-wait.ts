@@ -10,7 +10,7 @@ export function refuseReleased(doors: readonly DoorOf[]): void {
   if (released.length === 0) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `the programs of ${released.join(', ')} know no certificates yet: install this version there, then "coppice restart"`,
+    `the Coppice version on ${released.join(', ')} does not support certificates: install this version there, then run "coppice restart"`,
   )
 }
 
@@ -20,14 +20,14 @@ export async function refuseLosses(admin: AdminClient, doors: readonly DoorOf[])
   const silent = doors.filter(({ door }) => door === 'silent').map(({ id }) => id)
   const lacking = await lackingAt(admin, doors)
   const reasons = [
-    ...(open.length === 0 ? [] : [`${open.join(', ')} without a certificate: give "coppice secure" again`]),
-    ...(silent.length === 0 ? [] : [`${silent.join(', ')} without an answer: start them first`]),
-    ...(lacking === 0 ? [] : [`${lacking} connections of clients without TLS or a token`]),
+    ...(open.length === 0 ? [] : [`no certificate on ${open.join(', ')} (run "coppice secure" again)`]),
+    ...(silent.length === 0 ? [] : [`no answer from ${silent.join(', ')} (start all servers first)`]),
+    ...(lacking === 0 ? [] : [`${lacking} client connections without TLS or a token`]),
   ]
   if (reasons.length === 0) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `they would be locked out: ${reasons.join('; ')}. --force closes all the same`,
+    `servers or clients would be locked out: ${reasons.join('; ')}. Add --force to enforce TLS and tokens anyway`,
   )
 }
 

@@ -36,6 +36,6 @@ function runWorker(task: WorkerTask, report: (result: RunResult) => void): Promi
     const worker = new Worker(new URL('./seed-worker.js', import.meta.url), { workerData: task })
     worker.on('message', report)
     worker.on('error', reject)
-    worker.on('exit', (code) => (code === 0 ? resolve() : reject(new Error(`a worker ended with ${code}`))))
+    worker.on('exit', (code) => (code === 0 ? resolve() : reject(new Error(`a worker exited with code ${code}`))))
   })
 }

@@ -7,7 +7,7 @@ import { parseJsonText } from '../base/text-file.js'
 
 // A string with a lone surrogate would be stored as a different string.
 const words = z.string().refine((text) => problemOfText(text) === undefined, {
-  error: ({ input }) => problemOfText(String(input)) ?? 'is no text',
+  error: ({ input }) => problemOfText(String(input)) ?? 'is not a valid string',
 })
 const key = words.min(1)
 const version = z.int().min(0)
@@ -26,15 +26,21 @@ const condition = z
     valueNot: words.optional(),
     ...text,
   })
-  .refine((part) => Object.keys(part).length > 1, 'says nothing of its key')
-  .refine((part) => part.value === undefined || part.valueBase64 === undefined, 'has two values')
+  .refine(
+    (part) => Object.keys(part).length > 1,
+    'needs a condition on its key, such as "version", "value" or "exists"',
+  )
+  .refine(
+    (part) => part.value === undefined || part.valueBase64 === undefined,
+    'cannot have both "value" and "valueBase64"',
+  )
 const lifetime = { ttl: durationSchema.optional(), session: z.int().min(1).optional() }
 const put = z
   .strictObject({ put: key, ...text, ...lifetime })
   .refine(isOneValue, 'needs either "value" or "valueBase64"')
 const step = z.union([put, z.strictObject({ delete: key }), z.strictObject({ get: key })], {
   error:
-    'must be {"put": KEY, "value": TEXT} with a "ttl" such as "5m" or a "session" (an id) if need be, {"delete": KEY} or {"get": KEY}',
+    'must be {"put": KEY, "value": TEXT} (optionally with a "ttl" such as "5m" or a "session" id), {"delete": KEY} or {"get": KEY}',
 })
 const script = z.strictObject({
   idempotencyKey: words.min(1).optional(),

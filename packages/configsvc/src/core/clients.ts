@@ -126,7 +126,10 @@ function conditionsNow(k: Knowledge): StatusCondition[] {
       return [{ code: 'removed', message: `${id} was removed from the config servers and can be stopped` }]
     if (!k.voters.servers.some((s) => s.id === id))
       return [
-        { code: 'not-a-voter', message: `${id} has no vote; it waits to be added: coppice configsvc add, or replace` },
+        {
+          code: 'not-a-voter',
+          message: `${id} has no vote until it is added with "coppice configsvc add" or "coppice configsvc replace"`,
+        },
       ]
     const message = `the store of ${id} ${STORE_NOT_KNOWN}, so it has no vote; its data was lost or replaced: coppice configsvc replace ${id} --with NEW=HOST:PORT`
     return [{ code: 'unknown-store', message }]

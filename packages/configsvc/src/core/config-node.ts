@@ -99,7 +99,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     // longer be the leader.
     const stalledMs = Math.max(lateMs, input.kind === 'slept' ? input.sleptMs : 0)
     if (stalledMs > 0) this.#leadership?.onStall(stalledMs)
-    if (this.#leadership?.lostTouch === true) this.#stepDown('no confirmed round', false) // P5
+    if (this.#leadership?.lostTouch === true) this.#stepDown('a quorum did not confirm its leadership in time', false) // P5
     this.#take(input)
     for (let said = this.#out.takeOwn(); said !== undefined; said = this.#out.takeOwn())
       this.#onMessage(this.#self, said)
@@ -227,7 +227,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     if (ballot.node !== from.id || !isVoter(this.#votersBy(standing), from)) return
     const answer = this.#acceptor.onPrepare(ballot, this.#options.address)
     if (answer.reply.kind === 'promise') {
-      if (this.#leadership !== undefined) this.#stepDown(`${from.id} stands with a higher ballot`, false)
+      if (this.#leadership !== undefined) this.#stepDown(`${from.id} is a candidate with a higher ballot`, false)
       this.#election.onPromisedOther(this.#now)
     }
     this.#writes.after(this.#now, answer.writes, () => this.#out.send(from.id, answer.reply))
@@ -236,7 +236,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #answerLeader(from: Sender, ballot: Ballot, answer: AcceptorAnswer): void {
     if (answer.reply.kind !== 'ballotRefused') {
       if (this.#leadership !== undefined && !this.#isOurs(ballot))
-        this.#stepDown(`${from.id} leads with a higher ballot`, false)
+        this.#stepDown(`${from.id} is the leader with a higher ballot`, false)
       this.#election.onLeader(this.#now, from.id)
     }
     const send = (): void => this.#out.send(from.id, answer.reply)

@@ -72,7 +72,7 @@ export class ConfigServerChanges {
   }
 
   get note(): string {
-    return this.#pending === undefined ? '' : `changes the config servers: ${wordsOf(this.#pending.change)}`
+    return this.#pending === undefined ? '' : `changing the config servers: ${wordsOf(this.#pending.change)}`
   }
 
   add(connection: ConnectionId, { requestId, adminId, change }: ChangeRequest): void {
@@ -85,7 +85,7 @@ export class ConfigServerChanges {
     }
     const replicas = [...this.#host.proposers.values()].flatMap((p) => p.chosen?.servers ?? []).map((s) => s.id)
     const problem =
-      (adminId === '' ? 'the request has no name (adminId)' : undefined) ?? changeProblem(this.#main, change, replicas)
+      (adminId === '' ? 'the request has no adminId' : undefined) ?? changeProblem(this.#main, change, replicas)
     if (problem !== undefined) return this.#answer([asker], this.#resultOf(adminId, false, problem))
     // P6: only one change runs at a time. The rejection names the running change.
     if (this.#pending !== undefined) {
@@ -156,7 +156,10 @@ export class ConfigServerChanges {
     const holdsAll = storeId !== undefined && [...proposers.values()].every((x) => x.heldBy(storeId))
     if (!holdsAll || !this.#answers(storeId)) {
       if (now - p.learningSince! < JOIN_TIMEOUT_MS) return
-      const why = storeId === undefined ? `does not answer at ${add.address}` : 'did not take over all that is chosen'
+      const why =
+        storeId === undefined
+          ? `does not answer at ${add.address}`
+          : 'did not catch up with the other config servers in time'
       return this.#fail(p, `${add.id} ${why}; nothing was changed`)
     }
     const refusal = refusalOfConfigServer(storeId, this.#host.rounds, proposers)
@@ -176,7 +179,10 @@ export class ConfigServerChanges {
     if (answering.length * 2 <= next.configServers.length) {
       const silent = next.configServers.filter((s) => !answering.includes(s)).map((s) => s.id)
       const far = next.configServers.length > this.#main.configServers.length ? '' : doneSoFar(p, this.#main)
-      return this.#fail(p, `${silent.join(', ')} would leave ${namesOf(next)} without a majority that answers${far}`)
+      return this.#fail(
+        p,
+        `the config servers ${namesOf(next)} would have no quorum, because there is no answer from ${silent.join(', ')}${far}`,
+      )
     }
     p.proposing = true
     const done = isDone(next, p.change)
@@ -302,18 +308,18 @@ export function changeProblem(
   if (add !== null) {
     // A ballot contains its server's id, so another store with a former id could reuse a ballot.
     if (add.id === remove || s.formerConfigServers.includes(add.id))
-      return `the id ${add.id} was used before; a config server comes back under a new id`
-    if (replicas.includes(add.id)) return `${add.id} is the name of a replica`
+      return `the id ${add.id} was used before; start the new config server with an id that has never been used`
+    if (replicas.includes(add.id)) return `the id ${add.id} is already used by a replica`
     const held = s.configServers.find((c) => c.id === add.id)
     if (held !== undefined && held.address !== add.address)
-      return `${add.id} is a config server already, at ${held.address}`
+      return `${add.id} is already a config server, at ${held.address}`
     const there = s.configServers.find((c) => c.address === add.address && c.id !== add.id && c.id !== remove)
-    if (there !== undefined) return `${add.address} is the address of ${there.id}`
+    if (there !== undefined) return `${add.address} is already the address of ${there.id}`
     if (held === undefined && s.configServers.length >= MAX_CONFIG_SERVERS)
-      return `there are ${MAX_CONFIG_SERVERS} config servers already (${present})`
+      return `the cluster already has the maximum of ${MAX_CONFIG_SERVERS} config servers (${present})`
   }
   if (remove !== null && add === null && has(remove) && s.configServers.length === 1)
-    return `${remove} is the only config server; use replace`
+    return `${remove} is the only config server and cannot be removed; use "coppice configsvc replace"`
   return undefined
 }
 

@@ -274,7 +274,7 @@ export class Leadership {
     if (server.id !== from.id || server.storeId !== from.storeId) return
     const elsewhere = controller?.knows(server) === true ? undefined : this.#groupOfOther(server, message.group)
     if (elsewhere !== undefined) {
-      const reason = `server id ${server.id} is that of another server, which runs in group ${elsewhere}`
+      const reason = `server id ${server.id} is already used by another server, in group ${elsewhere}`
       return this.#host.answerReport(from.id, message, reason)
     }
     if (controller?.knows(server) !== true && this.#isInOtherThan(server.id, message.group)) {

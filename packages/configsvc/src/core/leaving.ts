@@ -31,10 +31,10 @@ export class Leaving {
       if (now - this.#askedAt < heartbeatMs) return undefined
       this.#askedAt = now
       if (leadership.handOver() || (!leadership.alone && waited < LEAVE_ATTEMPT_MS)) return undefined
-      return this.#end('no other config server could lead at once')
+      return this.#end('no other config server could take over as leader immediately')
     }
     // The next leader may need the promise that is being written.
-    return writing ? undefined : this.#end('it does not lead')
+    return writing ? undefined : this.#end('it is not the leader')
   }
 
   #end(reason: string): string {

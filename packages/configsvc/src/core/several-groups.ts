@@ -18,7 +18,7 @@ export function refusalOfSecondGroup(
     return `a server can be in one group only while config servers run an older version: upgrade ${namesOf(old)}`
   // All config servers were heard when the first server joined a second group, so a lost one need not block new hosts.
   if (unheard.length > 0 && !hasSharedServer(proposers))
-    return `a server joins a second group once all config servers are heard: start ${namesOf(unheard)}, or replace it`
+    return `a server can join a second group only when all config servers respond: start or replace ${namesOf(unheard)}`
   return undefined
 }
 
@@ -30,7 +30,7 @@ export function refusalOfConfigServer(
 ): string | undefined {
   if ((rounds.versionOf(store) ?? GROUPS_PROTOCOL) >= GROUPS_PROTOCOL) return undefined
   if (!hasSharedServer(proposers)) return undefined
-  return 'runs an older version, which knows one group a server: upgrade it first'
+  return 'runs an older version, which supports only one group per server: upgrade it first'
 }
 
 /** Whether some server is registered in several groups. */

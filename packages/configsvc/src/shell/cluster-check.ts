@@ -68,6 +68,6 @@ export class ClusterCheck {
     if (this.#foreign.size * 2 <= this.#peers.length) return
     this.stop()
     const named = [...this.#foreign].map(([peer, cluster]) => `${peer} (cluster ${cluster})`).join(', ')
-    this.#onWrong(`belongs to cluster ${this.#own}, not to that of ${named}`)
+    this.#onWrong(`belongs to cluster ${this.#own}, which is not the cluster of ${named}`)
   }
 }

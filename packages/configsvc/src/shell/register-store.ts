@@ -51,7 +51,7 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
     const path = join(dir, 'register')
     if (!existsSync(path) && existsSync(join(dir, REPLICA_STORE)))
       throw unusable(
-        `data directory ${dir} holds a replica's store (${REPLICA_STORE}); give this config server its own`,
+        `data directory ${dir} holds a replica's store (${REPLICA_STORE}); give this config server a directory of its own`,
       )
     let store: RegisterStore | undefined
     let refuse!: (error: StartupError) => void
@@ -82,7 +82,8 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
   const table = db.table(TABLE)
   let recovered = readAll(table, path, id)
   if (recovered === undefined) {
-    if (db.wasWritten) throw unusable(`store ${path} is damaged: it is empty, though it was written to. ${REMEDY}`)
+    if (db.wasWritten)
+      throw unusable(`store ${path} is damaged: it is empty, although data was written to it. ${REMEDY}`)
     recovered = { storeId: randomId(), promised: ZERO_BALLOT, accepted: [] }
     const format: Format = { kind: 'configsvc', version: FORMAT_VERSION, id, storeId: recovered.storeId }
     await new Promise<void>((durable) => db.commit(() => table.put(KEY_FORMAT, sealed(format)), durable))
@@ -132,7 +133,7 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
   if (entries.length === 0) return undefined
   const format = open(table.get(KEY_FORMAT), path, KEY_FORMAT) as Format
   if (format.kind !== 'configsvc' || format.version !== FORMAT_VERSION) {
-    throw unusable(`store ${path} has another format (${format.kind}, version ${format.version})`)
+    throw unusable(`store ${path} has an unsupported format (${format.kind}, version ${format.version})`)
   }
   // The store's promises were made under another id.
   if (id !== undefined && format.id !== id)
@@ -190,7 +191,7 @@ function open(bytes: Uint8Array | undefined, path: string, key: string): unknown
 
 /** The advice that is appended to errors about a corrupt register. */
 export const REMEDY =
-  'This server must not vote with it. The other config servers go on as long as they are a majority: let a new one take its place ' +
+  'This server cannot vote with a damaged store. The other config servers keep working as long as they have a quorum; replace this one ' +
   '("coppice configsvc replace")'
 
 function unusable(message: string): StartupError {

@@ -52,7 +52,7 @@ export async function foundRegister(
 ): Promise<void> {
   const store = await openRegisterStore(dir, server.id)
   try {
-    if (store.recovered.accepted.length > 0) throw new RangeError(`${dir} already holds the register of a cluster`)
+    if (store.recovered.accepted.length > 0) throw new RangeError(`${dir} already holds the data of a config server`)
     const configServer = { id: server.id, storeId: store.recovered.storeId, address: server.address }
     const { promised, accepted } = foundingRegister({ ...founding, configServer })
     const writes: RegisterWrite[] = [

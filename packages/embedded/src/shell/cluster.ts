@@ -89,7 +89,7 @@ export class EmbeddedCluster {
   async connect(options: EmbeddedDbOptions = {}): Promise<Db> {
     const group = this.#settings.groups.find(({ name }) => name === (options.group ?? DEFAULT_GROUP))
     if (group?.machine !== undefined && !('calls' in group.machine))
-      throw wrong('CONFLICT', 'this cluster runs a state machine of your own, not the key-value store; use clerk()')
+      throw wrong('CONFLICT', 'this cluster runs a custom state machine, not the key-value store; use clerk()')
     const { name = CLIENT, ...more } = options
     return this.#client(name, more, (all, dial) => connect(this.#configAddresses, all, dial))
   }
@@ -197,7 +197,7 @@ export class EmbeddedCluster {
   ): Promise<T> {
     this.#refuseClosed()
     if (this.#servers.some(({ id }) => id === name) || name === OPERATOR)
-      throw wrong('INVALID_ARGUMENT', `a client cannot be called ${name}: that is a server`)
+      throw wrong('INVALID_ARGUMENT', `a client cannot be named ${name}, because a server has that id`)
     this.#clientNames.add(name)
     const { signal } = this.#ending
     // `open` rejects a signal that is not an AbortSignal.

@@ -126,7 +126,7 @@ export class MemoryStore implements ReplicaStorage {
       } catch (error) {
         if (!(error instanceof InvariantError)) throw error
         this.#ended = true
-        return this.onFailed(`${this.path}: not so: ${error.message}`)
+        return this.onFailed(`${this.path}: invariant violated: ${error.message}`)
       }
       this.onWritten(token)
     }

@@ -126,7 +126,7 @@ export class PipeEnd implements Channel {
 
   #connected(peer: PipeEnd | undefined, address: string): void {
     if (peer === undefined) {
-      this.owner.onError(`nobody listens at ${address}`)
+      this.owner.onError(`nothing listens at ${address}`)
       return this.#closed(CLOSE_ABNORMAL, '')
     }
     this.#state = 'open'

@@ -43,7 +43,7 @@ export class Server {
 
   start(): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.state !== 'crashed') throw this.#refused(`is ${this.state}; crash it before it is started again`)
+      if (this.state !== 'crashed') throw this.#refused(`is ${this.state}; crash it before you restart it`)
       const process = await this.#launch()
       this.#process = process
       this.state = 'running'
@@ -58,7 +58,8 @@ export class Server {
   crash(): Promise<void> {
     return this.#inTurn(async () => {
       const process = this.#process
-      if (this.state === 'crashed' || process === undefined) throw this.#refused('has crashed already; restart it')
+      if (this.state === 'crashed' || process === undefined)
+        throw this.#refused('has already crashed; restart it first')
       this.#process = undefined
       this.state = 'crashed'
       await process.crash()
@@ -68,7 +69,7 @@ export class Server {
 
   pause(): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.state === 'crashed') throw this.#refused('has crashed; restart it before it is paused')
+      if (this.state === 'crashed') throw this.#refused('has crashed; restart it before you pause it')
       this.state = 'paused'
       this.#network.pause(this.id)
       this.#process!.pause()

@@ -21,7 +21,7 @@ export const fileRoute: Route = {
   for: 'readers',
   answer: async (call) => {
     const name = call.url.pathname.slice('/page/'.length)
-    if (!NAME.test(name)) return sendText(call.response, 'there is nothing here', 404)
+    if (!NAME.test(name)) return sendText(call.response, 'not found', 404)
     await sendFile(call, pathOf(name))
   },
 }
@@ -59,7 +59,7 @@ function pathOf(name: string): string {
 
 async function sendFile({ response }: Call, path: string): Promise<void> {
   const bytes = await readFile(path).catch(() => undefined)
-  if (bytes === undefined) return sendText(response, 'there is nothing here', 404)
+  if (bytes === undefined) return sendText(response, 'not found', 404)
   response.writeHead(200, {
     'content-type': TYPES[extname(path)]!,
     'cache-control': 'no-cache',

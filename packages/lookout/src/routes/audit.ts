@@ -40,7 +40,7 @@ export function tokensRoute(server: ServerToLookAt): Route {
   return {
     for: 'readers',
     answer: async ({ response, who }) => {
-      if (server.tokens === undefined) return sendText(response, `${server.id} keeps no tokens`, 404)
+      if (server.tokens === undefined) return sendText(response, `${server.id} does not store tokens`, 404)
       const refusal = await server.tokens.refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
       const tokens = [...server.tokens.all()].map(({ id, hashes }): TokenFingerprints => ({

@@ -14,7 +14,8 @@ export function backupRoute(server: ServerToLookAt, taken: () => void): Route {
     audit: 'backup.download',
     answer: async ({ response, who }) => {
       const backup = await server.backup?.(who)
-      if (backup === undefined) return sendText(response, `${server.id} keeps no state of a group`, 404)
+      if (backup === undefined)
+        return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)
       response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' })
       // A stream that ends early lacks its last block, which the reader detects.

@@ -30,7 +30,7 @@ export function validate(
     return 'name' in call ? validateCall(kind, call.name, call.input, rules, ports) : undefined
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return `this group hosts the machine ${titleOf(rules.definition)}, and the request is not a call of a machine`
+    return `this group hosts the custom state machine ${titleOf(rules.definition)}, and the request is not a call to such a machine`
   }
 }
 

@@ -119,7 +119,10 @@ export function appended(state: CopyState, link: Link): CopyState {
     links.splice(at, 1)
   }
   if (weight > MAX_UNSENT_CHARS)
-    throw new CopiesError('TOO_LARGE', `unsent transactions have changed ${weight} characters of one copy; sync first`)
+    throw new CopiesError(
+      'TOO_LARGE',
+      `unsent transactions have changed ${weight} characters of one copy, which is above the limit; sync first`,
+    )
   return { ...state, links }
 }
 

@@ -117,7 +117,7 @@ export class Copy<View = unknown, Draft = unknown> {
     const entry = this.#idle('resolve')
     const { theirs } = entry
     if (theirs === undefined || (!theirs.isRestored && plainHead(entry.state) === undefined))
-      throw new CopiesError('INVALID_ARGUMENT', `resolve: no sync of ${this.key} has found anything to resolve`)
+      throw new CopiesError('INVALID_ARGUMENT', `resolve: the last sync of ${this.key} found no conflict to resolve`)
     this.#host.state.set(entry, this.#edited(resolved(entry, theirs, this.#host.state.stamps), change))
     entry.theirs = undefined
   }

@@ -72,7 +72,7 @@ export class Syncing {
     // A copy can be marked as sent without a request, if the workspace's own record was removed.
     const isInFlight = this.#state.request?.edits.some(({ key }) => key === kind.key) === true
     if (sent === undefined || isInFlight)
-      throw new CopiesError('INVALID_ARGUMENT', `settle: no sync of ${kind.key} has had the outcome unknown`)
+      throw new CopiesError('INVALID_ARGUMENT', `settle: ${kind.key} has no sync with an unknown outcome`)
     const all = await this.#state.partsOf(sent.keys)
     if (belief === 'merged') await this.#sender.assumeMerged(all, sent.txn, call)
     else this.#sender.assumeLost(all)

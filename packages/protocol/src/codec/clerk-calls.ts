@@ -88,7 +88,7 @@ export function decodeSkip(r: Reader): Message {
   const to = r.u53()
   const firstIncomplete = r.u53()
   r.finish()
-  if (to < from) throw new DecodeError('skip of an empty range')
+  if (to < from) throw new DecodeError('the range of request ids to skip is empty')
   return { kind: 'skip', clerkId, from, to, firstIncomplete }
 }
 
@@ -194,7 +194,7 @@ export function decodeRefused(r: Reader, text: TextPort): Message {
   const primary = text.decode(r.bytes())
   const message = text.decode(r.bytes())
   r.finish()
-  if (of === undefined || reason === undefined) throw new DecodeError('unknown refusal')
+  if (of === undefined || reason === undefined) throw new DecodeError('the response has an unknown rejection code')
   return { kind: 'refused', of, clerkId, firstId, count, reason, expected, epoch, primary, message }
 }
 
@@ -229,6 +229,6 @@ export function decodeReadReplies(r: Reader): Message {
 
 function countOf(n: number): number {
   if (n < 1 || n > MAX_RUN_REQUESTS)
-    throw new DecodeError(`${n} requests in one frame; allowed are 1 to ${MAX_RUN_REQUESTS}`)
+    throw new DecodeError(`a frame has ${n} requests, but must have 1 to ${MAX_RUN_REQUESTS}`)
   return n
 }

@@ -103,6 +103,6 @@ export function decodeWatchEnd(r: Reader): Message {
 
 function windowOf(bytes: number): number {
   if (bytes > MAX_WATCH_WINDOW_BYTES)
-    throw new DecodeError(`a window of ${bytes} bytes is above the limit of ${MAX_WATCH_WINDOW_BYTES}`)
+    throw new DecodeError(`a watch window of ${bytes} bytes is above the limit of ${MAX_WATCH_WINDOW_BYTES}`)
   return bytes
 }

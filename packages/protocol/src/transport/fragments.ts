@@ -114,11 +114,11 @@ export class Reassembly {
       return undefined
     }
     const message = this.#byId.get(id)
-    if (message === undefined) throw new DecodeError(`fragment of message ${id}, which was not begun`)
+    if (message === undefined) throw new DecodeError(`received a fragment of message ${id} without its first fragment`)
     append(message, frame.subarray(NEXT_HEADER_BYTES))
     if (kind === FRAME_MIDDLE) return undefined
     if (message.length !== message.bytes.length) {
-      throw new DecodeError(`message of ${message.bytes.length} bytes ended after ${message.length}`)
+      throw new DecodeError(`a message of ${message.bytes.length} bytes ended after only ${message.length} bytes`)
     }
     this.#byId.delete(id)
     this.#announced -= message.bytes.length
@@ -127,9 +127,9 @@ export class Reassembly {
 
   #begin(id: number, frame: Uint8Array): void {
     const total = readU32(frame, NEXT_HEADER_BYTES)
-    if (this.#byId.has(id)) throw new DecodeError(`message ${id} was begun twice`)
+    if (this.#byId.has(id)) throw new DecodeError(`received the first fragment of message ${id} twice`)
     if (this.#byId.size >= MAX_PARTIAL_MESSAGES)
-      throw new DecodeError(`more than ${MAX_PARTIAL_MESSAGES} messages in fragments at once`)
+      throw new DecodeError(`more than ${MAX_PARTIAL_MESSAGES} fragmented messages are in flight`)
     // The announced size is allocated at once, so it is checked first.
     if (total > MAX_MESSAGE_BYTES || this.#announced + total > 2 * MAX_MESSAGE_BYTES) {
       throw new DecodeError(`message of ${total} bytes is above the limit of ${MAX_MESSAGE_BYTES}`)
@@ -143,7 +143,7 @@ export class Reassembly {
 
 function append(message: Assembling, piece: Uint8Array): void {
   if (piece.length > message.bytes.length - message.length) {
-    throw new DecodeError(`message of ${message.bytes.length} bytes has more fragments than that`)
+    throw new DecodeError(`the fragments of a message exceed its declared size of ${message.bytes.length} bytes`)
   }
   message.bytes.set(piece, message.length)
   message.length += piece.length

@@ -49,7 +49,7 @@ function offsetAt(wallMs: number, random: number): number {
 /** A restored store never learns from a group that started without it, because the restored state would be lost. */
 export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): string | undefined {
   if (epoch > 0 || restored === undefined) return undefined
-  return `it holds what was restored from a backup, and group ${group} was begun without it: begin a new cluster with it`
+  return `this replica holds a restored backup, but group ${group} has already started without it: use this replica to start a new cluster`
 }
 
 /**

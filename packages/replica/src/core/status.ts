@@ -58,7 +58,7 @@ function conditionsNow(s: Shared): StatusCondition[] {
 /** The transition that the replica is in, if any. */
 function phaseOf(s: Shared): StatusCondition | undefined {
   if (s.reloading) return { code: 'rebuilding', message: 'rebuilding its state from disk' }
-  if (s.stateless) return { code: 'rebuilding', message: 'rebuilding its state from a snapshot on its way here' }
+  if (s.stateless) return { code: 'rebuilding', message: 'rebuilding its state from a snapshot that it is receiving' }
   const { diverged } = s.meta
   if (diverged !== undefined) {
     const message = `diverged from the majority at index ${diverged.index} (command ${diverged.command}), and waits to be rebuilt`
@@ -70,6 +70,6 @@ function phaseOf(s: Shared): StatusCondition | undefined {
     return { code: 'draining', message: `draining for epoch ${s.drain!.epoch}, whose primary is ${s.drain!.target}` }
   if (!s.activated || s.leading || s.primary !== s.options.id) return undefined
   const restarted = s.recovered.meta.claim === s.meta.epoch
-  const message = restarted ? 'restarted primary: waits for the next epoch' : 'becoming primary'
+  const message = restarted ? 'restarted as the primary, and waits for the next epoch' : 'becoming primary'
   return { code: 'becoming-primary', message }
 }

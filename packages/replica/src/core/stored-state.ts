@@ -76,11 +76,14 @@ export class StoredState {
       for (const { index } of scanRecord(header.firstIndex, bytes).switches) this.versions.noteSwitch(index)
     if (end <= this.log.snapshotIndex) return this.log.foundBelowSnapshot(header.firstIndex, bytes.length)
     const { nextIndex } = this.log
-    assert(header.firstIndex === nextIndex, `the log has a record at ${header.firstIndex} where ${nextIndex} follows`)
+    assert(
+      header.firstIndex === nextIndex,
+      `the log has a record at index ${header.firstIndex}, but index ${nextIndex} was expected`,
+    )
     const epoch = epochAt(this.#lineage, header.firstIndex)
     assert(
       epoch === header.epoch,
-      `the record at ${header.firstIndex} is of epoch ${header.epoch}, its lineage says ${epoch}`,
+      `the log record at index ${header.firstIndex} has epoch ${header.epoch}, but the epoch history requires ${epoch}`,
     )
     this.applier.record(header, bytes)
     this.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
@@ -95,7 +98,7 @@ export class StoredState {
     if (this.#rebuilt !== undefined) return this.#startAt(this.#rebuilt.header, this.#rebuilt.elapsedMs)
     if (this.#snapshot === undefined) return
     const { header, loader, next } = this.#snapshot
-    assert(next === header.chunks, `the snapshot has ${next} of ${header.chunks} chunks`)
+    assert(next === header.chunks, `the snapshot is incomplete: it has ${next} of ${header.chunks} chunks`)
     loader.finish(header.index)
     this.#startAt(header, loader.elapsedMs)
   }

@@ -33,6 +33,6 @@ export class ClusterCheck {
     if (this.#configServers.get(peer) !== address) return undefined
     this.#refusedBy.add(peer)
     if (this.#refusedBy.size * 2 <= this.#configServers.size) return undefined
-    return `belongs to another cluster than its config servers ${[...this.#refusedBy].join(', ')}: ${String(reason)}`
+    return `belongs to a different cluster than its config servers ${[...this.#refusedBy].join(', ')}: ${String(reason)}`
   }
 }

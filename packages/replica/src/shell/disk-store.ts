@@ -210,7 +210,7 @@ export class DiskStore implements ReplicaStorage {
     this.#closing = true
     this.onFailed = () => undefined
     // No queued write is started any more.
-    this.fail(`${this.path} was abandoned`)
+    this.fail(`the store ${this.path} is no longer in use`)
     await this.#segments.close()
     await this.#lmdb.close()
     this.#release()
@@ -347,7 +347,7 @@ export class DiskStore implements ReplicaStorage {
     const sealed = this.tables.chunks.get([slot, chunk])
     const bytes = sealed === undefined ? undefined : verifyChecksum(sealed)
     if (bytes !== undefined) return bytes
-    throw damaged(this.path, `piece ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
+    throw damaged(this.path, `chunk ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
   }
 
   /** If the data is corrupt, the caller gets no result and the replica stops. */

@@ -65,7 +65,7 @@ interface Cost {
 
 function sinkInto(loader: ReplicaLoader, cost: Cost, { store, given }: Loading): RecoverySink {
   const goOn = (): void => {
-    if (given()) throw new StartupError('STORE_UNUSABLE', 'stopped while loading')
+    if (given()) throw new StartupError('STORE_UNUSABLE', 'the server was stopped while it was loading its data')
   }
   return {
     snapshotChunk(header, chunk, bytes) {
@@ -89,7 +89,10 @@ function refusing<T>(path: string, load: () => T): T {
   } catch (error) {
     // The data is intact, but the program is too old for it.
     if (error instanceof UnknownVersionError)
-      throw new StartupError('STORE_UNUSABLE', `${path}: ${error.message}. Start it with a program that has it`)
+      throw new StartupError(
+        'STORE_UNUSABLE',
+        `${path}: ${error.message}. Start the server with a program that includes this version`,
+      )
     throw damaged(path, (error as Error).message)
   }
 }

@@ -69,7 +69,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
     const tables = tablesOf(lmdb, path)
     try {
       if (isFresh(tables)) {
-        if (lmdb.wasWritten) throw damaged(path, 'it is empty, though transactions were written to it')
+        if (lmdb.wasWritten) throw damaged(path, 'it is empty, although transactions were written to it')
         const formatted = new Promise<void>((resolve) => lmdb.commit(() => format(tables, identity), resolve))
         await Promise.race([formatted, failed])
       }
@@ -123,8 +123,8 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
     throw new StartupError('STORE_UNUSABLE', `data directory ${dataDir} ${what}`)
   }
   const found = readMark(t, 'format')
-  if (found === undefined) throw damaged(t.path, 'the mark "format" is missing')
-  if (found.kind !== STORE_KIND) refuse(`holds a store of kind "${found.kind}", not of a replica`)
+  if (found === undefined) throw damaged(t.path, 'the metadata entry "format" is missing')
+  if (found.kind !== STORE_KIND) refuse(`holds a store of kind "${found.kind}", not the store of a replica`)
   if (found.format !== STORE_FORMAT && found.format !== SWITCHED_STORE_FORMAT) {
     refuse(
       `has store format ${found.format}; this version of Coppice reads formats ${STORE_FORMAT} and ${SWITCHED_STORE_FORMAT}`,

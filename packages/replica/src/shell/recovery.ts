@@ -40,10 +40,10 @@ async function recoverSnapshot(
   let sliceEnd = monotonicMs() + SLICE_MS
   for (let chunk = 0; chunk < header.chunks; chunk++) {
     const sealed = t.chunks.get([slot, chunk])
-    if (sealed === undefined) throw damaged(t.path, `piece ${chunk} of ${header.chunks} of ${name} is missing`)
+    if (sealed === undefined) throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is missing`)
     const piece = verifyChecksum(sealed)
     if (piece === undefined)
-      throw damaged(t.path, `piece ${chunk} of ${header.chunks} of ${name} is damaged (its checksum differs)`)
+      throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is damaged (its checksum does not match)`)
     sink.snapshotChunk(header, chunk, piece)
     bytes += piece.length
     if (monotonicMs() < sliceEnd) continue

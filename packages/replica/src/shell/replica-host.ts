@@ -213,7 +213,7 @@ export class ReplicaHost implements LivingServer {
 
   /** Throws if the replica was stopped while loading, because its store may be closed by now. */
   #refuseEnded(): void {
-    if (this.life.ended) throw new Error('stopped while loading')
+    if (this.life.ended) throw new Error('the server was stopped while it was loading its data')
   }
 
   /** The resources that additional groups of this process share with this one. */

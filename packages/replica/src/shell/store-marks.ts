@@ -52,13 +52,14 @@ export function readMark<N extends MarkName>(t: StoreTables, name: N): Marks[N] 
   const sealed = t.marks.get(name)
   if (sealed === undefined) return undefined
   const bytes = verifyChecksum(sealed)
-  if (bytes === undefined) throw damaged(t.path, `the mark "${name}" is damaged (its checksum differs)`)
+  if (bytes === undefined)
+    throw damaged(t.path, `the metadata entry "${name}" is damaged (its checksum does not match)`)
   return JSON.parse(Buffer.from(bytes).toString('utf8')) as Marks[N]
 }
 
 export function needMark<N extends MarkName>(t: StoreTables, name: N): Marks[N] {
   const value = readMark(t, name)
-  if (value === undefined) throw damaged(t.path, `the mark "${name}" is missing`)
+  if (value === undefined) throw damaged(t.path, `the metadata entry "${name}" is missing`)
   return value
 }
 
@@ -67,7 +68,7 @@ export function readManifest(t: StoreTables): Manifest {
   try {
     checkManifest(manifest)
   } catch (error) {
-    throw damaged(t.path, `the manifest contradicts itself (${(error as Error).message})`)
+    throw damaged(t.path, `the snapshot manifest is inconsistent (${(error as Error).message})`)
   }
   return manifest
 }

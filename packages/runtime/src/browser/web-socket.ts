@@ -48,7 +48,10 @@ class PageChannel implements Channel {
       else this.owner.onFrame(new Uint8Array(data), true)
     }
     // The browser does not expose the cause of an error.
-    socket.onerror = () => this.owner.onError(`no connection, or this page is not admitted: ${wayIn(secure)}`)
+    socket.onerror = () =>
+      this.owner.onError(
+        `the connection failed, or the server does not allow the origin of this page: ${wayIn(secure)}`,
+      )
     socket.onclose = ({ code, reason }) => this.#end(code, reason)
   }
 
@@ -100,7 +103,7 @@ class PageChannel implements Channel {
 }
 
 function wayIn(secure: boolean): string {
-  const origin = `the servers need --allow-origin ${page.location?.origin ?? 'for it'}`
+  const origin = `the servers need --allow-origin ${page.location?.origin ?? 'ORIGIN'}`
   return secure ? `${origin}, and certificates that this browser trusts` : origin
 }
 

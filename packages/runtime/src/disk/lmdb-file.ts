@@ -72,7 +72,7 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
   const { data, written } = lmdbPaths(path)
   const refuseLost = (what: string): void => {
     const known = existsSync(written) ? 'transactions were written to it' : used()
-    if (known !== undefined) throw new LmdbDamaged(`${what}, though ${known}`)
+    if (known !== undefined) throw new LmdbDamaged(`${what}, although ${known}`)
   }
   const there = openIfThere(data)
   if (there === undefined) refuseLost('it is missing')
@@ -96,7 +96,9 @@ function checkPages(fd: number, size: number, written: bigint): void {
   const metas = [first, readMeta(fd, pageSize)]
   const newest = metas[0]!.txn >= metas[1]!.txn ? metas[0]! : metas[1]!
   if (newest.txn < written)
-    throw new LmdbDamaged(`it is older than it was: transaction ${written} was written, and it ends with ${newest.txn}`)
+    throw new LmdbDamaged(
+      `it is out of date: transaction ${written} was committed, but the file ends with transaction ${newest.txn}`,
+    )
   const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
   const need = (lastPage + 1) * pageSize
   if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`its header is damaged (last page ${lastPage})`)

@@ -151,7 +151,7 @@ class LmdbEnvironment implements Lmdb {
 
   table(name: string): LmdbTable {
     const table = this.#tables.get(name)
-    if (table === undefined) throw new Error(`table ${name} was not named when the store was opened`)
+    if (table === undefined) throw new Error(`table ${name} was not declared when the store was opened`)
     return table
   }
 

@@ -26,7 +26,7 @@ export interface HttpAnswer {
 /** A connection without TLS. */
 export const plainConnect: Connect = (address) => {
   const at = parseHostPort(address)
-  if (at === undefined) return Promise.reject(new Error(`'${address}' is not an address`))
+  if (at === undefined) return Promise.reject(new Error(`'${address}' is not a valid address; use host:port`))
   return new Promise((resolve, reject) => {
     const socket = connectPlain({ ...at, lookup })
     socket.once('error', reject)

@@ -19,7 +19,9 @@ export class ClusterAgreement {
   mismatch(own: ClusterId): string | undefined {
     if (own === '' || this.theirs === '') return undefined
     this.settled = own === this.theirs
-    return this.settled ? undefined : `cluster ${this.theirs} met cluster ${own}`
+    return this.settled
+      ? undefined
+      : `cluster mismatch: one end belongs to cluster ${this.theirs}, the other to cluster ${own}`
   }
 
   /** The reason to close the link instead of accepting this message from a client. */

@@ -28,7 +28,7 @@ export function headerLength(bytes: Uint8Array): number {
   if (bytes[0] !== FRAME_OF_GROUP) return 0
   const storeAt = 2 + (bytes[1] ?? 0)
   const end = storeAt + 1 + (bytes[storeAt] ?? 0)
-  if (end >= bytes.length) throw new DecodeError('message of a group ends within its header')
+  if (end >= bytes.length) throw new DecodeError('the header of a group message is truncated')
   return end
 }
 

@@ -59,17 +59,26 @@ export interface Refusal {
 /** The reason why the two ends are incompatible, or undefined. Both ends reach the same result. */
 export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
   if (theirs.version !== own.version) {
-    return { code: 'PROTOCOL_VERSION', reason: `protocol version ${theirs.version} met version ${own.version}` }
+    return {
+      code: 'PROTOCOL_VERSION',
+      reason: `protocol version mismatch: one end uses version ${theirs.version}, the other version ${own.version}`,
+    }
   }
   // '' comes from a server that has not learned its cluster id yet, or from a client that asks for it.
   if (own.clusterId !== '' && theirs.clusterId !== '' && own.clusterId !== theirs.clusterId) {
-    return { code: 'WRONG_CLUSTER', reason: `cluster ${theirs.clusterId} met cluster ${own.clusterId}` }
+    return {
+      code: 'WRONG_CLUSTER',
+      reason: `cluster mismatch: one end belongs to cluster ${theirs.clusterId}, the other to cluster ${own.clusterId}`,
+    }
   }
   // One config service serves many groups, and replicas that host several groups name the group in each message.
   const grouped = own.role !== 'config' && theirs.role !== 'config'
   const several = own.role === theirs.role && knowsGroups(commonVersion(own.speaks, theirs.speaks))
   if (grouped && !several && own.group !== theirs.group) {
-    return { code: 'WRONG_CLUSTER', reason: `group ${theirs.group} met group ${own.group}` }
+    return {
+      code: 'WRONG_CLUSTER',
+      reason: `group mismatch: one end belongs to group ${theirs.group}, the other to group ${own.group}`,
+    }
   }
   return undefined
 }

@@ -220,7 +220,7 @@ export class Link {
     this.#heard = false
     this.#beats++
     if (this.#silentBeats >= DEAD_BEATS) {
-      const reason = this.#state === 'open' ? 'nothing heard for 3 s' : 'no hello within 3 s'
+      const reason = this.#state === 'open' ? 'nothing received for 3 s' : 'no handshake within 3 s'
       this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)
     } else if (this.#state === 'open' && this.#beats % PING_BEATS === 0) {
       this.#sendPing(this.#owner.hello().clusterId)
@@ -282,7 +282,7 @@ export class Link {
       const whole = this.#reassembly.add(frame)
       return whole === undefined ? undefined : this.#decode(whole)
     }
-    if (kind !== FRAME_PING) throw new DecodeError(`frame kind ${kind} after the hello`)
+    if (kind !== FRAME_PING) throw new DecodeError(`unexpected frame of kind ${kind} after the handshake`)
     this.#onPing(nodeText.decode(frame.subarray(1)))
     return undefined
   }
@@ -303,7 +303,7 @@ export class Link {
       const refusal = decodeRefusal(body)
       return this.#finish(refusal.reason, refusal, CLOSE_NORMAL)
     }
-    if (kind !== FRAME_HELLO) throw new DecodeError('the first frame must be a hello')
+    if (kind !== FRAME_HELLO) throw new DecodeError('the first frame must be the handshake')
     const theirs = decodeHello(body)
     const own = this.#owner.hello(theirs)
     const linkKind = linkKindOf(own.role, theirs.role)

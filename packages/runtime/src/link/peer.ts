@@ -172,7 +172,7 @@ export class Peer {
       stale.close('replaced by a newer process')
     } else if (!this.#keepsOutbound) {
       // The end that dialed the surplus link closes it. The other end reads it until then, so no message is lost.
-      outbound.drain('both ends dialed; one connection stays')
+      outbound.drain('duplicate connection: both ends connected at the same time')
     }
   }
 

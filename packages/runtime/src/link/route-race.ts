@@ -103,7 +103,7 @@ export class RouteRace {
     if (route.kind === 'relay' && theirs.speaks < RELAY_PROTOCOL) this.#tooOld = route.address
     const what =
       theirs.role === role
-        ? `${theirs.id}, not ${id ?? 'the server that was meant'}`
+        ? `${theirs.id}, not ${id ?? 'the expected server'}`
         : `a ${theirs.role} server, not a ${role} server`
     return { code: 'WRONG_SERVER', reason: `${route.address} is ${what}` }
   }

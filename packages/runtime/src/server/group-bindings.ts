@@ -30,7 +30,7 @@ export class GroupSeats<R extends ServerRole> {
   }
 
   add(seat: GroupBinding<R>): void {
-    if (this.of(seat.group) !== undefined) throw new Error(`group ${seat.group} is hosted here already`)
+    if (this.of(seat.group) !== undefined) throw new Error(`this server already hosts group ${seat.group}`)
     this.#further.set(seat.group, seat)
   }
 

@@ -88,7 +88,7 @@ export class ServerLife {
   /** Starts the server and returns its handle. If the start fails, everything that was opened is closed. */
   async begin(): Promise<HostedServer> {
     try {
-      if (this.ended) throw new Error('stopped before it began')
+      if (this.ended) throw new Error('the server was stopped before it had started')
       const address = await this.#server.start()
       void this.#warnOfRemoteDisk()
       return this.#hosted(address)

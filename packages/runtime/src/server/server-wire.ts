@@ -55,7 +55,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     this.#seats = new GroupSeats(options.role, this.#first)
     this.#doors = this.#makeDoors()
     this.#forgetDoor = doorkeeper?.onChange(() => {
-      if (doorkeeper.problem !== undefined) options.logger.warn(`new credentials are not used: ${doorkeeper.problem}`)
+      if (doorkeeper.problem !== undefined)
+        options.logger.warn(`the new TLS credentials cannot be used: ${doorkeeper.problem}`)
       this.#onDoor(doorkeeper.door)
     })
   }
@@ -311,7 +312,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must send its id' }
     // Another process has this server's id, and must not be mistaken for it.
     if (theirs.id === this.#options.id)
-      return { code: 'WRONG_SERVER', reason: `${theirs.id} is the name of this server` }
+      return { code: 'WRONG_SERVER', reason: `the peer uses the id of this server, ${theirs.id}` }
     const reason = this.#options.refuseStore?.({ id: theirs.id, storeId: theirs.storeId })
     return reason === undefined ? undefined : { code: 'UNKNOWN_STORE', reason }
   }

@@ -190,7 +190,9 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
   if (roots.length === 0) throw unusable(`${paths.roots} has no certificate`)
   const name = nameIn(leaf)
   if (name === undefined)
-    throw unusable(`the certificate in ${paths.chain} has no URI name coppice://CLUSTER/ROLE/ID, or several`)
+    throw unusable(
+      `the certificate in ${paths.chain} must have exactly one URI name of the form coppice://CLUSTER/ROLE/ID`,
+    )
   const key = inWords(paths.key, () => keyFor(leaf, texts.key))
   if (key === undefined) throw unusable(`${paths.key} has no key for the certificate in ${paths.chain}`)
   if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)

@@ -55,7 +55,8 @@ function* chainOf(socket: TLSSocket): Generator<X509Certificate, void> {
 function normal(fingerprint: string): string {
   const text = fingerprint.toLowerCase()
   const hex = text.startsWith('sha256:') ? text.slice('sha256:'.length).replaceAll(':', '') : ''
-  if (!FINGERPRINT.test(`sha256:${hex}`)) throw new RangeError(`ca: '${fingerprint}' is not sha256: and 64 hex digits`)
+  if (!FINGERPRINT.test(`sha256:${hex}`))
+    throw new RangeError(`ca: '${fingerprint}' is not a valid fingerprint: expected sha256: and 64 hex digits`)
   return `sha256:${hex}`
 }
 

@@ -54,7 +54,7 @@ export async function listenOn(
   relay = new Relay(),
 ): Promise<Listener> {
   const at = parseHostPort(address)
-  if (at === undefined) throw new StartupError('ADDRESS_UNUSABLE', `'${address}' is not an address; write host:port`)
+  if (at === undefined) throw new StartupError('ADDRESS_UNUSABLE', `'${address}' is not a valid address; use host:port`)
   const { host, port } = at
   const timing = { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS, connectionsCheckingInterval: LOOK_EVERY_MS }
   const http = createServer({ ...timing, keepAliveTimeout: KEEP_ALIVE_MS })
@@ -122,7 +122,7 @@ const nobody: OnRequest = () => false
 function sayWhatIsSpoken(response: ServerResponse): void {
   response
     .writeHead(426, { 'content-type': 'text/plain', upgrade: 'websocket' })
-    .end('Coppice speaks WebSocket here.\n')
+    .end('This is a Coppice server. Connect to it with a Coppice client, over WebSocket.\n')
 }
 
 function nameOf(socket: Socket): string {
@@ -146,7 +146,7 @@ function turnAway(socket: Socket, status: number, reason: string): void {
 
 function wordsOfFull(): string {
   const { files, clients } = accepted.limits
-  return `the server has ${clients} connections, all that its limit of ${files} open files leaves to clients`
+  return `the server has ${clients} client connections, the maximum that its limit of ${files} open files allows`
 }
 
 function bound(server: Server, host: string, port: number): Promise<void> {

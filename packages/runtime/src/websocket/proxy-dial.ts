@@ -16,7 +16,7 @@ export function proxyConnect(ca?: string): Connect {
   return (address) =>
     new Promise((resolve, reject) => {
       const at = parseHostPort(address)
-      if (at === undefined) throw new Error(`'${address}' is not an address`)
+      if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
       const socket = connect({ ...at, lookup, ca, servername: isIP(at.host) === 0 ? at.host : '' })
       socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(new Error('no TLS handshake within 3 s')))
       socket.once('secureConnect', () => resolve(socket.setTimeout(0)))

@@ -73,7 +73,7 @@ export function secureConnect(address: string, trust: Trust): Promise<Socket> {
 /** Opens a connection to a verified server. Rejects with an error that names the problem. */
 async function secureSocket(address: string, belief: () => Belief): Promise<Socket> {
   const at = parseHostPort(address)
-  if (at === undefined) throw new Error(`'${address}' is not an address`)
+  if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
     const { context, cluster, alsoPlain, learn } = belief()
     const socket = await shakeHands(at, context)

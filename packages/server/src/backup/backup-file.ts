@@ -36,7 +36,8 @@ export async function checkLocation(path: string): Promise<void> {
 export function targetAt(path: string): BackupTarget {
   if (path === PIPE) return STDOUT
   if (!isS3(path)) return { canRepeat: true, write: (parts) => writeFile(path, parts) }
-  if (isDirectory(path)) throw new CliError(EXIT.usage, `${path} is a prefix: name an object, or add --every`)
+  if (isDirectory(path))
+    throw new CliError(EXIT.usage, `${path} is an S3 prefix: give the key of an object, or add --every`)
   return { canRepeat: true, write: async (parts, signal) => (await s3At(path)).put(parts, signal) }
 }
 

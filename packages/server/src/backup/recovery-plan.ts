@@ -101,7 +101,7 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
   }
 }
 
-const NO_DATA = 'this host has no data of it'
+const NO_DATA = 'this host has no data of the group'
 
 /** Returns a reason if the group cannot be recovered. Damage to one group must not block the others. */
 async function readHosted(

@@ -36,7 +36,7 @@ export function refuseUsed(dataDir: string): void {
   if (id === undefined) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `${join(dataDir, id)} has the data of a server already: use another --data, or secure its cluster with "coppice secure"`,
+    `${join(dataDir, id)} already holds the data of a server: use another --data, or secure its cluster with "coppice secure"`,
   )
 }
 

@@ -58,7 +58,10 @@ export class HostReconciler {
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
     if (step === undefined) {
-      if (!settled) this.#say(`${state.servers.length} of ${SURVIVING} machines are here; the group grows when all are`)
+      if (!settled)
+        this.#say(
+          `${state.servers.length} of ${SURVIVING} hosts have joined; the group gets more members when all have joined`,
+        )
       return
     }
     const options = { timeout: CHANGE_MS }
@@ -91,7 +94,9 @@ export class HostReconciler {
 
   async #renewReserve(): Promise<void> {
     await renewReserve(this.#dataDir, this.#machine).catch((error: Error) => {
-      this.#say(`${this.#machine.configServer.id}, in reserve, has an old certificate: ${error.message}`)
+      this.#say(
+        `cannot renew the certificate of the standby config server ${this.#machine.configServer.id}: ${error.message}`,
+      )
     })
   }
 

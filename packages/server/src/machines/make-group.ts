@@ -40,13 +40,15 @@ export function fileIn(directory: string | undefined, machine: string, id: strin
   const refused = (why: string): CliError => new CliError(EXIT.conditionNotMet, why)
   if (directory === undefined)
     throw refused(
-      `${id} takes no machines for further groups: start it with --machines DIR, the directory where their files are`,
+      `${id} cannot load state machines for additional groups: start it with --machines DIR, the directory that holds their modules`,
     )
   const path = resolve(directory, machine)
   if (!existsSync(path))
-    throw refused(`${id} has no file ${path}: the file of a machine must be on each server, below its --machines`)
+    throw refused(
+      `${id} has no file ${path}: the module of a state machine must be in the --machines directory of every server`,
+    )
   const within = relative(realpathSync(directory), realpathSync(path))
   if (within.startsWith('..') || isAbsolute(within))
-    throw refused(`${id} takes machines from ${directory} alone, and ${machine} is not below it`)
+    throw refused(`${id} loads state machines only from ${directory}, and ${machine} is outside that directory`)
   return path
 }

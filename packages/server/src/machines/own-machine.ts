@@ -85,7 +85,7 @@ async function checkUnchanged(
     warn(`the change ${id} was accepted: it replaces the stored code of ${label}`)
   } else if (ownCode)
     throw new Error(
-      `${label} is not what this server ran before: raise its version, and say in "upgrade" what becomes of the state. ${accept}`,
+      `the code of ${label} has changed since this server last ran it: raise its version, and define in "upgrade" how the state is migrated. ${accept}`,
     )
   else
     warn(
@@ -101,6 +101,8 @@ async function definitionIn(file: string): Promise<AnyDefinition> {
     Array.isArray((each as AnyMachine | undefined)?.versions),
   )
   if (machines.length !== 1)
-    throw new Error(`it must export one machine that defineMachine has made, and exports ${machines.length}`)
+    throw new Error(
+      `it must export exactly one state machine created with defineMachine, but exports ${machines.length}`,
+    )
   return machines[0]!.versions.at(-1)!
 }

@@ -89,7 +89,7 @@ export class Child {
         const how = signal ?? `exit code ${code}`
         const said = logFile === undefined || signal !== null ? undefined : lastWords(logFile, logFrom)
         this.#onExit(said === undefined ? how : `${how}: ${said}`, code === 0 && this.#isReady)
-        if (!this.#isReady) reject(new Error(said ?? `${this.id} ended with ${how}`))
+        if (!this.#isReady) reject(new Error(said ?? `${this.id} exited with ${how}`))
       })
     })
   }

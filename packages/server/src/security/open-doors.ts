@@ -30,20 +30,20 @@ export function doorFindings(servers: readonly SeenDoor[]): Finding[] {
 
 export function openTo(addresses: readonly string[]): Words {
   return {
-    cause: `the cluster is open to everybody who reaches ${addresses.join(', ')}`,
-    effect: 'They may read, write and change all of it',
-    next: 'Close it: coppice secure',
+    cause: `the cluster is not secured: it is open to anyone who can reach ${addresses.join(', ')}`,
+    effect: 'Anyone can read and write all data, and reconfigure the cluster',
+    next: 'Secure it: coppice secure',
   }
 }
 
 function halfClosed(servers: readonly SeenDoor[]): Words[] {
   if (servers.length === 0) return []
   const lacking = servers.filter((server) => server.lacking > 0)
-  const cause = 'the cluster takes TLS, and everything else too'
+  const cause = 'the cluster supports TLS, but still accepts clients without TLS or a token'
   const close = 'coppice secure --enforce'
   if (lacking.length === 0)
-    return [{ cause, effect: 'No client that is connected would be refused without that', next: `Close it: ${close}` }]
+    return [{ cause, effect: 'All connected clients already use TLS and a token', next: `Require both: ${close}` }]
   const where = lacking.map(({ id, lacking: count }) => `${count} at ${id}`).join(', ')
   const effect = `Connections without TLS or a token: ${where}`
-  return [{ cause, effect, next: `When those programs have an address with ca= and a token: ${close}` }]
+  return [{ cause, effect, next: `When those clients use a URL with ca= and a token, run: ${close}` }]
 }

@@ -49,7 +49,7 @@ export class ReplicaStore extends StoreContent {
       super.apply(write)
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error
-      throw new Violation('disk', `${this.meta.id}: not so: ${error.message}`)
+      throw new Violation('disk', `${this.meta.id}: invariant violated: ${error.message}`)
     }
     this.highestEnd = Math.max(this.highestEnd, this.end, this.emptyEnd)
     this.#observe(this, write)

@@ -82,7 +82,8 @@ export class AdminCall {
     // A signal without `addEventListener` could never abort the call.
     if (signal !== undefined && !isSignal(signal))
       throw refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
-    if (signal?.aborted === true) throw refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
+    if (signal?.aborted === true)
+      throw refusedCall('ABORTED', 'the call was aborted before it was sent', epoch, signal.reason)
     this.#host = host
     this.#signal = signal
     this.#deadline = host.clock.now() + timeoutMsOf(timeout, host)
@@ -129,7 +130,7 @@ export class AdminCall {
         link.close()
       }
       const giveUp = (): void =>
-        settle({ said: link.open ? 'connected, no answer' : 'no answer', refused: undefined, owed: link.open })
+        settle({ said: link.open ? 'connected, but no answer' : 'no answer', refused: undefined, owed: link.open })
       const cancel = this.#after(patienceMs, giveUp)
       this.#wake = giveUp
       link.onOpen = () => {

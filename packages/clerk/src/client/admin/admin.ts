@@ -130,7 +130,7 @@ export class AdminClient {
     return this.#askConfig(call, TIMEOUT_MS, question, (answer) => {
       if (answer.kind !== 'config') return undefined
       const { leader, configuration } = answer
-      if (configuration === null) return { tryLeader: leader, said: `knows no group ${group} yet` }
+      if (configuration === null) return { tryLeader: leader, said: `does not know group ${group} yet` }
       this.#told(configuration.epoch)
       return { value: configuration }
     })
@@ -152,7 +152,7 @@ export class AdminClient {
         const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_TIMEOUT_MS, id)
         const answered = 'kind' in answer && answer.kind === 'tokensAnswer'
         if (answered && answer.result !== null) return answer.result
-        const silence = answered ? { ...ANSWERED, said: 'does not lead the group' } : silenceOf(answer)
+        const silence = answered ? { ...ANSWERED, said: 'is not the primary of the group' } : silenceOf(answer)
         if (silence.refused !== undefined || call.over)
           throw call.failure(`replica ${id} at ${address}: ${silence.said}`, [silence])
         await call.pause(backoffMs(tries, POLL_BASE_MS, POLL_MAX_MS, this.#ports.random))
@@ -175,7 +175,7 @@ export class AdminClient {
     const view = await this.#askConfig(call, TIMEOUT_MS, question, (answer, address): Taken<GroupView> | undefined => {
       if (answer.kind !== 'groupAnswer') return undefined
       const { leader, state } = answer
-      if (state === null) return { tryLeader: leader, said: `knows no group ${group} yet` }
+      if (state === null) return { tryLeader: leader, said: `does not know group ${group} yet` }
       this.#learn(state)
       askedAt = address
       return { value: { leader, state } }
@@ -268,7 +268,7 @@ export class AdminClient {
       this.#askConfig(call, ADMIN_TIMEOUT_MS, question, (answer) => {
         if (answer.kind !== 'adminAnswer') return undefined
         const { leader, result } = answer
-        return result === null ? { tryLeader: leader, said: 'does not lead the config service' } : { value: result }
+        return result === null ? { tryLeader: leader, said: 'is not the config leader' } : { value: result }
       }),
     )
   }
@@ -367,7 +367,7 @@ export class AdminClient {
 const ANSWERED = { refused: undefined, owed: false } as const
 
 function silenceOf(answer: ConfigReply | ReplicaReply | Silence): Silence {
-  return 'kind' in answer ? { ...ANSWERED, said: `answered with ${answer.kind}` } : answer
+  return 'kind' in answer ? { ...ANSWERED, said: `sent an unexpected response of kind ${answer.kind}` } : answer
 }
 
 function failureAt(call: AdminCall, address: string, answer: ConfigReply | ReplicaReply | Silence): CoppiceError {

@@ -135,7 +135,10 @@ export class Tokens {
   get #secrets(): SecretPort {
     const { secrets } = this.#ports
     if (secrets === undefined)
-      throw refusedCall('INVALID_ARGUMENT', 'this client was created without a source of secrets')
+      throw refusedCall(
+        'INVALID_ARGUMENT',
+        'this client cannot generate token secrets, because it was created without a random source',
+      )
     return secrets
   }
 

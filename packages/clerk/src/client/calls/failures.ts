@@ -44,10 +44,10 @@ export function refusalAtOnce(
   if (signal !== undefined) {
     // A signal without `addEventListener` could never abort the call.
     if (!isSignal(signal)) return refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
-    if (signal.aborted) return refusedCall('ABORTED', 'aborted before it began', epoch, signal.reason)
+    if (signal.aborted) return refusedCall('ABORTED', 'the call was aborted before it was sent', epoch, signal.reason)
   }
   if (call.size > MAX_OPERATION_BYTES) {
-    const message = `${call.size} bytes are above the limit of ${MAX_OPERATION_BYTES} for one operation`
+    const message = `the operation has ${call.size} bytes, above the limit of ${MAX_OPERATION_BYTES}`
     return refusedCall('TOO_LARGE', message, epoch)
   }
   if (timeoutMs > 0) return undefined

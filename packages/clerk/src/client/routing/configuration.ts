@@ -156,7 +156,7 @@ export class ConfigurationFinder {
       server.dialFailed = false
       server.refused = undefined
       server.full = false
-      if (server.said === 'not asked yet') server.said = 'connected, no answer'
+      if (server.said === 'not asked yet') server.said = 'connected, but no answer'
     }
     link.onMessage = (message) => {
       if (message.kind === 'config') this.#onAnswer(server, message)
@@ -185,7 +185,7 @@ export class ConfigurationFinder {
     server.refused = undefined
     server.lacksGroup = configuration === null && leader !== ''
     if (configuration === null) {
-      server.said = `knows no group ${this.#ports.group} yet`
+      server.said = `does not know group ${this.#ports.group} yet`
       this.#fruitlessAnswer(server, leader)
       return
     }

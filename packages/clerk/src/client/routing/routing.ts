@@ -37,9 +37,9 @@ const DIAL_SILENCES = 3
 /** The explanation for a client that was served before and is now refused. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
   WRONG_CLUSTER:
-    'another cluster has taken the place of the one that this client knew, as after a restore from a backup; connect anew',
+    'the cluster of this client was replaced by another one, for example by a restore from a backup; open a new connection',
 }
-const NOT_ADMITTED = 'no server admits this client any more'
+const NOT_ADMITTED = 'all servers now refuse this client'
 
 export interface RoutingPorts {
   readonly clock: Clock
@@ -185,7 +185,7 @@ export class Routing {
   /** Called when replies from `member` are overdue. If `severe`, its link is also restarted. */
   onSilent(member: Member, severe: boolean): void {
     this.#missPrimary()
-    if (severe) this.members.restart(member, 'connected, but silent')
+    if (severe) this.members.restart(member, 'connected, but not responding')
   }
 
   /**
@@ -198,7 +198,7 @@ export class Routing {
     this.#missPrimary()
     for (const member of this.members.all()) {
       const hangs = member.link?.open === false && now - member.heardAt > DIAL_SILENCES * silenceMs
-      if (hangs) this.members.restart(member, 'no answer to the attempt to connect')
+      if (hangs) this.members.restart(member, 'no answer to the connection attempt')
     }
   }
 

@@ -102,7 +102,7 @@ export class SessionAnswers {
         this.#onOutOfOrder(member, message)
         return
       case 'sessionExpired':
-        this.#expire(this.#neverExecutedFrom(message), 'the cluster has removed this session')
+        this.#expire(this.#neverExecutedFrom(message), 'the cluster has removed this client session')
         return
       case 'overloaded':
       case 'window':
@@ -136,7 +136,10 @@ export class SessionAnswers {
     const ttlMs = routing.configuration?.params.clerkTtlMs ?? Infinity
     const owes = this.#registration.clerkId !== 0 && this.#window.size > 0
     if (owes && latestOf(this.#ports.clock) - this.#contact.provenAt > ttlMs * CONTACT_PART) {
-      this.#expire(Infinity, 'out of contact for so long that the cluster may have removed this session')
+      this.#expire(
+        Infinity,
+        'the client was out of contact for so long that the cluster may have removed its client session',
+      )
       return
     }
     const member = routing.primary()

@@ -34,7 +34,9 @@ export function addBackup(program: Command): void {
     .option('--plaintext-ca-key', 'include the key of the CA although the file is not encrypted')
     .option('--identity <file>', 'the private key of an encrypted file, for inspect, verify and extract')
     .option('--from <host:port>', 'the replica to read from (default: a member that is not the primary)', addressOption)
-    .addOption(new Option('--prefer <host:port>', 'read from this replica where it is a member').hideHelp())
+    .addOption(
+      new Option('--prefer <host:port>', 'prefer this replica for the groups of which it is a member').hideHelp(),
+    )
     .option('--every <duration>', 'repeat at this interval until the command is stopped: 1h', durationOption)
     .option('--keep <n>', `with --every: the number of files to keep (default ${BACKUP_KEEP})`, countOption(1))
     .addHelpText(
@@ -58,10 +60,10 @@ Examples:
       await checkLocation(path)
       if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
       if (everyMs === undefined) {
-        if (keep !== undefined) throw new CliError(EXIT.usage, '--keep is for --every')
+        if (keep !== undefined) throw new CliError(EXIT.usage, '--keep requires --every')
         return interruptible((signal) => backUp(settings, path, request, signal))
       }
-      if (path === PIPE) throw new CliError(EXIT.usage, 'with --every a directory is needed, not stdout')
+      if (path === PIPE) throw new CliError(EXIT.usage, '--every requires a directory, not stdout')
       await backUpEvery(settings, request, { dir: path, everyMs, keep: keep ?? BACKUP_KEEP })
     })
 
@@ -90,7 +92,7 @@ Examples:
     .command('extract')
     .description('write the state machine code of a backup file into a directory, for --machines')
     .argument('<file>', FILE)
-    .argument('<directory>', 'gets one file GROUP.machine for each group that has a state machine of its own')
+    .argument('<directory>', 'receives one file GROUP.machine for each group that has a custom state machine')
     .action((path: string, directory: string, _flags, command: Command) =>
       reading(command, path, async (settings, { groups }) => {
         const { codeInUse, writeArchive } = await import('@coppice/server/internal/machines')
@@ -161,7 +163,7 @@ async function backUpEvery(
   try {
     if (!isS3(schedule.dir)) makeDirectory(schedule.dir)
   } catch (error) {
-    throw new CliError(EXIT.error, `${schedule.dir} cannot be made: ${messageOf(error)}`)
+    throw new CliError(EXIT.error, `${schedule.dir} cannot be created: ${messageOf(error)}`)
   }
   const ended = new AbortController()
   attachToParent(() => ended.abort())

@@ -55,7 +55,10 @@ Examples:
       try {
         if (configDir === undefined) return await recoverHost(settings, flags)
         if (replicaDir === undefined)
-          throw new CliError(EXIT.usage, "name both directories, the config server's first, or the host's with --data")
+          throw new CliError(
+            EXIT.usage,
+            "give either two directories (the config server's, then the replica's), or the host's directory with --data",
+          )
         await recoverServers(settings, flags, { configDir: resolve(configDir), replicaDir: resolve(replicaDir) })
       } catch (error) {
         if ((error as { code?: unknown }).code !== 'DIRECTORY_IN_USE') throw error
@@ -77,7 +80,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
   if (before === undefined)
     throw new CliError(
       EXIT.notFound,
-      `${dataDir} is not the directory of a host. Name that with --data, or give the directories of a config server and a replica`,
+      `${dataDir} is not the data directory of a host. Give the host's directory with --data, or give the directories of a config server and a replica`,
     )
   await withDirectory(dataDir, 'coppice recover', async () => {
     const { configServer, replica } = before
@@ -137,7 +140,7 @@ async function recover(
     if (!plan.lossless && flags.allowDataLoss !== true)
       throw new CliError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
     if (flags.yes !== true && process.stdin.isTTY !== true)
-      throw new CliError(EXIT.usage, 'nothing was changed: give --yes to do it')
+      throw new CliError(EXIT.usage, 'nothing was changed: add --yes to confirm')
     if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
       throw new CliError(EXIT.conditionNotMet, 'nothing was changed')
     const { loadMergeables } = await import('@coppice/server/internal/machines')
@@ -147,7 +150,7 @@ async function recover(
   const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
   const oldData = [survivor.configDir, survivor.replicaDir].map((dir) => join(dir, oldDataDir))
   note(
-    `Recovered as cluster ${clusterId}. The old stores are in ${oldData.join(' and ')}; delete them when all is well.`,
+    `Recovered as cluster ${clusterId}. The old stores are in ${oldData.join(' and ')}; delete them once you have checked the cluster.`,
   )
   return { ...summary, clusterId, oldData }
 }

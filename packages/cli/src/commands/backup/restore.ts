@@ -67,6 +67,6 @@ function refuseSecondCluster(directory: string): void {
   if (file === undefined) return
   throw new CliError(
     EXIT.conditionNotMet,
-    `${directory} belongs to a cluster (${file}). A backup begins a new one: move this directory away, or name another`,
+    `${directory} already belongs to a cluster (${file}). A restore creates a new cluster: move this directory away, or choose another one`,
   )
 }

@@ -59,7 +59,7 @@ async function renameAll(directories: readonly string[], to: string): Promise<vo
     // An interrupted earlier run may have renamed some of them already.
     const old = new Set(stores.map(({ clusterId }) => clusterId).filter((id) => id !== '' && id !== to))
     if (old.size > 1)
-      throw new CliError(EXIT.conditionNotMet, `these are directories of several clusters: ${[...old].join(', ')}`)
+      throw new CliError(EXIT.conditionNotMet, `the directories belong to different clusters: ${[...old].join(', ')}`)
     // A store without a cluster id will receive it from its config servers.
     for (const store of stores) if (store.clusterId !== '') await store.rename(to)
   } finally {

@@ -85,7 +85,7 @@ async function runDev(command: Command): Promise<void> {
   if (flags.restore !== undefined && readClusterFile(dataDir) !== undefined)
     throw new CliError(
       EXIT.conditionNotMet,
-      `${dataDir} has a cluster already; a backup begins a new one: use another --data`,
+      `${dataDir} already holds a cluster, and a restore creates a new one: use another --data`,
     )
   const layout = await layoutFor(dataDir, flags, settings.group)
   if (flags.restore !== undefined) {
@@ -139,7 +139,7 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
   if (conflict !== undefined)
     throw new CliError(
       EXIT.usage,
-      `the cluster in ${dataDir} cannot be changed by flags: ${conflict}; use another --data`,
+      `the options conflict with the existing cluster in ${dataDir}: ${conflict}; use another --data`,
     )
   // The children of a killed `coppice dev` exit automatically, and their ports are free a moment later.
   const deadline = performance.now() + LEFTOVER_WAIT_MS

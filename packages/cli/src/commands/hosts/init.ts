@@ -61,7 +61,7 @@ Examples:
       await withDirectory(dataDir, 'coppice init', async () => {
         refuseUsed(dataDir)
         const { listen } = flags
-        await refuseTaken([listen.configServer, listen.replica], 'choose others with --listen HOST:PORT')
+        await refuseTaken([listen.configServer, listen.replica], 'choose other ports with --listen HOST:PORT')
         const machine = withMachines(newMachine(settings, listen, ['c1', 'r1']), flags)
         if (flags.restore !== undefined) {
           const { restoreHost } = await import('../../backup/restore-host.js')
@@ -84,7 +84,7 @@ Examples:
             const url = urlOf([listen.configServer], credentials!)
             const lines = await linesFor(admin, url)
             if (settings.output === 'json') return printJson(lines)
-            note('On each other machine: "coppice join", which asks for this line (24 hours, 8 machines):')
+            note('On each other host, run "coppice join" and paste this line (valid for 24 hours and 8 hosts):')
             print(lines.join)
             if (lines.token !== undefined) {
               note('For administrators only (this token can change members and tokens, and never expires):')
@@ -112,7 +112,8 @@ async function linesFor(
     const token = await firstToken(admin)
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {
-    const next = 'start it with "coppice run"; then "coppice invite" and "coppice token create" print what others need'
+    const next =
+      'start it with "coppice run", then get a join line with "coppice invite" and tokens with "coppice token create"'
     throw new CliError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
   }
 }

@@ -53,12 +53,12 @@ Examples:
       await withDirectory(dataDir, 'coppice join', async () => {
         refuseUsed(dataDir)
         const place = flags.listen ?? (await placeTowards(line.configServers))
-        await refuseTaken([place.configServer, place.replica], 'choose others with --listen HOST:PORT')
+        await refuseTaken([place.configServer, place.replica], 'choose other ports with --listen HOST:PORT')
         const { enrol } = await import('@coppice/authority')
         const host = parseHostPort(place.replica)!.host
         const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: [host] }))
         const { ids, configServers } = await enrol(line, servers, (id) => join(dataDir, id)).catch((error: Error) => {
-          throw new CliError(EXIT.error, `this machine cannot join: ${error.message}`)
+          throw new CliError(EXIT.error, `this host cannot join: ${error.message}`)
         })
         const [configServer, replica] = ids as [string, string]
         const machine = withMachines(newMachine(settings, place, [configServer, replica], configServers), flags)

@@ -93,7 +93,7 @@ function chosenOf(health: Health, ids: readonly string[]): Target[] {
     if (!health.servers.some((each) => each.id === id))
       throw new CliError(
         EXIT.notFound,
-        `no server named ${id}; there are ${health.servers.map((each) => each.id).join(', ')}`,
+        `no server named ${id}; the servers are ${health.servers.map((each) => each.id).join(', ')}`,
       )
   const silent = ids.find((id) => !targets.some((target) => target.id === id))
   if (silent !== undefined)
@@ -105,15 +105,17 @@ function chosenOf(health: Health, ids: readonly string[]): Target[] {
 function remarks({ state, servers }: Health, chosen: readonly Target[]): string[] {
   const lines = servers
     .filter(({ status }) => status === undefined)
-    .map(({ id }) => `${id} does not answer and is no member: it is left out`)
+    .map(({ id }) => `${id} does not answer and is not a member, so it is skipped`)
   const least = state.params.minReplicas ?? Math.floor(state.wanted / 2) + 1
   const touched = chosen.some(({ id }) => state.members.includes(id))
   if (touched && state.members.length <= least)
     lines.push(
-      `group ${state.group} cannot do without one of its ${state.members.length} members: calls wait while one is restarted`,
+      `group ${state.group} needs all of its ${state.members.length} members, so calls wait while one of them restarts`,
     )
   if (chosen.some(({ kind }) => kind === 'configsvc') && state.configServers.length === 1)
-    lines.push('there is one config server: nothing can be changed, and no client can begin, while it is restarted')
+    lines.push(
+      'there is only one config server: while it restarts, members cannot change and new clients cannot connect',
+    )
   return lines
 }
 

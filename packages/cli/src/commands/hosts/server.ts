@@ -102,7 +102,10 @@ Example:
         const { peers, join, wanted, affinity } = flags
         const common = commonOptions(settings, flags, logger)
         if ((peers === undefined) === (join === undefined))
-          throw new CliError(EXIT.usage, 'either --peers (a new cluster) or --join (a running one) is needed')
+          throw new CliError(
+            EXIT.usage,
+            'either --peers (for a new cluster) or --join (for a running cluster) is required',
+          )
         return serveConfig({
           ...common,
           ...(peers === undefined ? { join: join!.map(configServerOf) } : { peers }),
@@ -152,7 +155,10 @@ Example:
             ? undefined
             : await (await import('@coppice/server/internal/machines')).loadMergeables(settings.mergeables)
         if (settings.config === undefined)
-          throw new CliError(EXIT.usage, '--config is needed: HOST:PORT,… of the config servers')
+          throw new CliError(
+            EXIT.usage,
+            '--config is required: give the addresses of the config servers as HOST:PORT,…',
+          )
         return serveReplica({
           ...common,
           configServers: settings.config.map(configServerOf),
@@ -177,7 +183,7 @@ function commonOptions(settings: Settings, flags: ServerFlags, logger: Logger): 
   const { id, listen, advertise, ca, cert, key } = flags
   const certificates = ca !== undefined && cert !== undefined && key !== undefined ? { ca, cert, key } : undefined
   if (certificates === undefined && (ca ?? cert ?? key) !== undefined)
-    throw new CliError(EXIT.usage, '--ca, --cert and --key are needed together')
+    throw new CliError(EXIT.usage, '--ca, --cert and --key must be given together')
   const allowOrigins = flags.allowOrigin?.split(',')
   return { id, listen, advertise, dataDir: settings.data, group: settings.group, logger, certificates, allowOrigins }
 }
@@ -191,7 +197,8 @@ type Start = (settings: Settings, flags: ServerFlags, logger: Logger) => Promise
 
 async function serve(role: 'config' | 'replica', command: Command, start: Start): Promise<void> {
   const settings = settingsFor(command)
-  if (!settings.dataGiven) throw new CliError(EXIT.usage, '--data is needed: the directory of this server alone')
+  if (!settings.dataGiven)
+    throw new CliError(EXIT.usage, '--data is required: give a directory that only this server uses')
   try {
     await runServer(role, command, settings, start)
   } catch (error) {

@@ -41,7 +41,7 @@ Examples:
       if (silent.length === servers.length) {
         const { server, error } = silent[0]!
         const code = exitCodeOf(error) === EXIT.auth ? EXIT.auth : EXIT.noQuorum
-        throw new CliError(code, `no server tells what happened; ${server.address}: ${(error as Error).message}`)
+        throw new CliError(code, `no server returned its events; ${server.address}: ${(error as Error).message}`)
       }
       for (const event of flags.newest === 0 ? [] : events.slice(-flags.newest)) show(event)
       if (flags.follow === true) return follower.follow(servers, () => whoIsThere(settings))

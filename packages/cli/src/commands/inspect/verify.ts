@@ -56,7 +56,7 @@ async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise
   }
   throw new CliError(
     EXIT.error,
-    `members were never seen at one index in ${TRIES} tries: they change, or restart; see "coppice status"`,
+    `could not compare the members at the same index in ${TRIES} attempts, because they are changing or restarting; see "coppice status"`,
   )
 }
 

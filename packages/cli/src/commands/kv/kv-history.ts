@@ -35,7 +35,7 @@ Examples:
         const shown = versions.map(({ version, value, agoMs }) => ({ version, agoMs, ...jsonField('value', value) }))
         printJson({ key, versions: shown })
       }
-      if (versions.length === 0) throw new CliError(EXIT.notFound, `nothing is known of ${key}`)
+      if (versions.length === 0) throw new CliError(EXIT.notFound, `no history of key ${key} is available`)
       if (settings.output === 'json') return
       const rows = versions.map(({ version, value, agoMs }) => [
         version,

@@ -80,7 +80,8 @@ Examples:
       })
       const option = reverse ? 'end' : 'after'
       if (json) printJson({ keys, more, ...(more && last !== undefined ? { next: jsonField(option, last) } : {}) })
-      else if (more && last !== undefined) note(`there are more: --${option} ${shownName(last)}`)
+      else if (more && last !== undefined)
+        note(`more keys follow; for the next page, add --${option} ${shownName(last)}`)
     })
 }
 

@@ -60,10 +60,10 @@ Examples:
         }
         if (!yes && !(await isWanted())) throw new CliError(EXIT.usage, 'nothing was changed')
         const skipped = await undo(db, steps, plannedAt)
-        for (const { key, why } of skipped) note(`left alone: ${shownName(key)}: ${why}`)
+        for (const { key, why } of skipped) note(`skipped: ${shownName(key)}: ${why}`)
         const done = steps.length - skipped.length
         if (json) printJson({ prefix, to: index, ...counts, done: true, left: [...left, ...skipped].map(fieldsOf) })
-        else print(`turned back ${keysText(done)}`)
+        else print(`reverted ${keysText(done)}`)
         if (skipped.length > 0) process.exitCode = EXIT.incomplete
       })
     })
@@ -79,17 +79,17 @@ const SIGNS = { restore: '+', change: '~', delete: '-' } as const
 
 function showPlan(prefix: string, index: number, steps: readonly UndoStep[], left: readonly LeftAlone[]): void {
   const { restore, change, delete: gone } = countsOf(steps)
-  print(`keys with the prefix ${JSON.stringify(prefix)}, back to index ${index}:`)
-  print(`restore ${restore}, change back ${change}, delete ${gone}, leave alone ${left.length}`)
+  print(`keys with the prefix ${JSON.stringify(prefix)}, reverting to index ${index}:`)
+  print(`restore ${restore}, revert ${change}, delete ${gone}, skip ${left.length}`)
   for (const { key, kind } of steps.slice(0, NAMED)) print(`  ${SIGNS[kind]} ${shownName(key)}`)
   if (steps.length > NAMED) print(`  … and ${steps.length - NAMED} more`)
   for (const { key, why } of left.slice(0, NAMED)) print(`    ${shownName(key)}: ${why}`)
-  if (left.length > NAMED) print(`    … and ${left.length - NAMED} more that are left alone`)
+  if (left.length > NAMED) print(`    … and ${left.length - NAMED} more that are skipped`)
 }
 
 async function isWanted(): Promise<boolean> {
-  if (process.stdin.isTTY !== true) throw new CliError(EXIT.usage, 'nothing was changed: give --yes to do it')
-  return confirm('Do it?')
+  if (process.stdin.isTTY !== true) throw new CliError(EXIT.usage, 'nothing was changed: add --yes to confirm')
+  return confirm('Apply these changes?')
 }
 
 function fieldsOf({ key, why }: LeftAlone): object {

@@ -144,7 +144,7 @@ function addCondPut(kv: Command): void {
         const settings = settingsFor(command)
         const [expected, next] = flags.absent === true ? [undefined, first] : [first, second]
         if (flags.absent === true && (second !== undefined || flags.delete === true))
-          throw new CliError(EXIT.usage, 'with --absent there is one value, the new one')
+          throw new CliError(EXIT.usage, 'with --absent, give only the new value, and omit --delete')
         if (flags.delete === true ? next !== undefined : next === undefined)
           throw new CliError(EXIT.usage, 'give the expected and the new value, or the expected one and --delete')
         const from = expected === undefined ? undefined : Buffer.from(expected)
@@ -183,7 +183,7 @@ function addIncr(kv: Command): void {
 function wholeNumber(text: string): number {
   const number = Number(text)
   if (text.trim() !== '' && Number.isSafeInteger(number)) return number
-  throw new InvalidArgumentError('It must be a whole number.')
+  throw new InvalidArgumentError('It must be an integer.')
 }
 
 function addDel(kv: Command): void {
@@ -205,7 +205,7 @@ Examples:
     .action(async (key: string | undefined, { prefix, yes }: { prefix?: string; yes?: boolean }, command: Command) => {
       const settings = settingsFor(command)
       if ((key === undefined) === (prefix === undefined))
-        throw new CliError(EXIT.usage, 'give either a key or --prefix; --prefix "" is every key')
+        throw new CliError(EXIT.usage, 'give either a key or --prefix; --prefix "" selects every key')
       if (key === undefined) {
         if (yes !== true && process.stdin.isTTY === true && process.stdout.isTTY === true)
           await confirmDeletion(settings, prefix!)
@@ -237,7 +237,7 @@ async function deletePrefix(settings: Settings, prefix: string, command: Command
   if (settings.output === 'json') return
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
   const quoted = `'${shownName(Buffer.from(prefix)).replaceAll("'", `'\\''`)}'`
-  note(`to bring them back: ${commandLike(command, `kv undo --prefix ${quoted} --to ${first - 1}`, settings.group)}`)
+  note(`to restore them: ${commandLike(command, `kv undo --prefix ${quoted} --to ${first - 1}`, settings.group)}`)
 }
 
 function addTransfers(kv: Command): void {

@@ -70,7 +70,7 @@ Examples:
         if (watch === true) endWithReader()
         if (watch === true) for await (const leader of db.observe(name)) say(leader)
         const leader = await db.leader(name)
-        if (leader === undefined) throw new CliError(EXIT.notFound, `nobody leads ${name}`)
+        if (leader === undefined) throw new CliError(EXIT.notFound, `election ${name} has no leader`)
         say(leader)
       })
     })

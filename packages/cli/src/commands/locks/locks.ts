@@ -11,7 +11,9 @@ const DEFAULT_TIMEOUT_MS = 10_000
 export function addLocks(program: Command): void {
   program
     .command('locks')
-    .description('list locks with their holders and waiters; token 0 means free, but awaited or not released')
+    .description(
+      'list locks with their holders and waiters; token 0 marks a free lock that has waiters or whose last holder did not release it',
+    )
     .argument('[prefix]', 'only locks with this prefix', '')
     .addHelpText('after', '\nExamples:\n  coppice locks\n  coppice locks orders/ -o json')
     .action(async (prefix: string, _flags, command: Command) => {
@@ -59,6 +61,6 @@ Example:
       if (settings.output === 'json') printJson({ name, released })
       if (!released)
         throw new CliError(EXIT.notFound, `nobody holds ${name}${token === undefined ? '' : ` with token ${token}`}`)
-      if (settings.output === 'table') print(`${name} is free for the next`)
+      if (settings.output === 'table') print(`${name} was released`)
     })
 }

@@ -34,7 +34,7 @@ Example:
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
         const result = await admin
           .setAffinity(mode, randomBytes(16).toString('hex'))
-          .catch(advising('give the command again, or look at "coppice status"'))
+          .catch(advising('run the command again, or check "coppice status"'))
         if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)
         if (settings.output === 'json') printJson({ affinity: mode, epoch: result.epoch, message: result.message })
         else print(result.message)

@@ -12,7 +12,7 @@ import { advising } from '../../change/unknown-outcome.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const ADVICE =
-  'The change may be under way still: "coppice status" shows the config servers, and the same command goes on with it'
+  'The change may still be in progress: "coppice status" shows the config servers, and running the same command again continues it'
 
 export function addConfigsvc(program: Command): void {
   const configsvc = program
@@ -54,13 +54,16 @@ Example:
 
 async function change(command: Command, asked: ConfigServerChange): Promise<void> {
   if (asked.add?.id === asked.remove)
-    throw new CliError(EXIT.usage, `--with: ${asked.remove} itself is to leave; the new config server needs a new id`)
+    throw new CliError(
+      EXIT.usage,
+      `--with: ${asked.remove} is the server that is being replaced; the new config server needs a new id`,
+    )
   const settings = { ...settingsFor(command), group: DEFAULT_GROUP }
   await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const before = (await admin.getGroup()).state
     if (asked.remove !== null && !isKnown(before, asked.remove)) {
       const present = before.configServers.map(({ id }) => id).join(', ')
-      throw new CliError(EXIT.notFound, `there is no config server ${asked.remove}; they are ${present}`)
+      throw new CliError(EXIT.notFound, `there is no config server ${asked.remove}; the config servers are ${present}`)
     }
     const result = await admin.changeConfigServers(asked, randomBytes(16).toString('hex')).catch(advising(ADVICE))
     if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)

@@ -25,7 +25,7 @@ interface CreateFlags {
 async function create(settings: Settings, group: string, flags: CreateFlags): Promise<ConfigState> {
   const { members, restore, source } = flags
   if (restore === undefined) {
-    if (source !== undefined) throw new CliError(EXIT.usage, '--source is for --restore')
+    if (source !== undefined) throw new CliError(EXIT.usage, '--source requires --restore')
     return createGroup(settings, { group, machine: settings.machine, members })
   }
   const { withGroupInFile } = await import('../../groups/upload-group.js')
@@ -84,7 +84,11 @@ Examples:
       const settings = settingsFor(command)
       const servers = (await extendGroup(settings, name)).map(({ id }) => id)
       if (settings.output === 'json') return printJson({ group: name, servers })
-      print(servers.length === 0 ? `all replicas host group ${name}` : `${servers.join(', ')} host group ${name}, too`)
+      print(
+        servers.length === 0
+          ? `all replicas host group ${name}`
+          : `group ${name} is now also hosted by ${servers.join(', ')}`,
+      )
     })
 
   group
@@ -117,11 +121,11 @@ Example:
       if (command.opts<{ yes?: boolean }>().yes !== true)
         throw new CliError(
           EXIT.usage,
-          `this ends group ${name} for everybody; if that is meant: coppice group rm ${name} --yes`,
+          `this removes group ${name} permanently, for all clients; to confirm, run: coppice group rm ${name} --yes`,
         )
       const data = await removeGroup(settings, name)
       if (settings.output === 'json') return printJson({ group: name, data })
-      print(`group ${name} has ended`)
-      for (const each of data) note(`${each.id} has its data in ${each.data}`)
+      print(`group ${name} was removed`)
+      for (const each of data) note(`${each.id} moved the data of the group to ${each.data}`)
     })
 }

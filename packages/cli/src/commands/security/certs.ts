@@ -66,7 +66,7 @@ refuses while a connected client has not shown that it trusts the new CA.
 Examples:
   coppice certs rotate-ca --data /var/lib/coppice
   coppice certs rotate-ca --data /var/lib/coppice --drop-old
-  coppice certs rotate-ca --data /var/lib/coppice --without r3,c3     a stolen machine`,
+  coppice certs rotate-ca --data /var/lib/coppice --without r3,c3     a stolen host`,
     )
     .action(async (flags: RotateFlags, command: Command) => rotate(settingsFor(command), flags))
 }
@@ -155,7 +155,8 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
   // A config server in reserve has a certificate but is not in the register.
-  for (const id of without ?? []) if (!known.includes(id)) note(`${id} is no server that runs now; it is left out, too`)
+  for (const id of without ?? [])
+    if (!known.includes(id)) note(`${id} is not a registered server; it is excluded from the new CA anyway`)
   const [, pending] = credentials.rootFingerprints
   if (dropOld && !force && pending !== undefined) await refuseLockOut(settings, state, pending, without)
   const step = { do: dropOld ? ('drop-old' as const) : ('begin' as const), without }
@@ -173,10 +174,10 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (missing.length > 0)
     throw new CliError(
       EXIT.conditionNotMet,
-      `not yet: ${missing.join('; ')}. Give the command again when they are back`,
+      `the CA rotation is incomplete: ${missing.join('; ')}. Run the command again when these servers are up`,
     )
   if (cas.length > 1)
-    note('Every server takes part. When all programs have this address: coppice certs rotate-ca --drop-old')
+    note('All servers have the new CA. When all clients use this URL, run: coppice certs rotate-ca --drop-old')
   else note('The old CA is dropped.')
 }
 

@@ -57,40 +57,45 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   if (had === undefined && !(await isDirectoryOfOne(dataDir, doors)))
     throw new CliError(
       EXIT.usage,
-      `--data: ${dataDir} is not the directory of a config server that runs on this machine; the cluster's CA must be stored in such a directory`,
+      `--data: ${dataDir} is not the directory of a config server that runs on this host; the cluster's CA must be stored in such a directory`,
     )
   const { Authority } = await import('@coppice/authority')
   const authority =
     had === undefined ? await Authority.create(dataDir, randomBytes(8).toString('hex')) : await Authority.open(dataDir)
-  await certifyAll(authority, doors, (id) => note(`${id} takes TLS now`))
+  await certifyAll(authority, doors, (id) => note(`${id} now accepts TLS`))
   const credentials = Credentials.open(dataDir)!
   const token = await withAdmin(settings, DEFAULT_TIMEOUT_MS, firstToken)
   const url = urlOf(configAddresses(settings), credentials)
   const silent = doors.filter(({ door }) => door === 'silent').map(({ id }) => id)
   if (settings.output === 'json') return printJson({ url, token: token ?? null, silent })
-  if (silent.length > 0) note(`without an answer: ${silent.join(', ')}; give the command again when they are back`)
+  if (silent.length > 0) note(`no answer from ${silent.join(', ')}; run the command again when all servers are up`)
   print(`COPPICE_URL='${url}'${token === undefined ? '' : ` COPPICE_TOKEN='${token}'`}`)
-  if (token === undefined) note('its tokens: coppice token ls')
+  if (token === undefined) note('to list the tokens of the cluster, run: coppice token ls')
   else
     note(
       'This token has admin rights. For each application, create one with: coppice token create --scope read,write,lock',
     )
-  if (credentials.door === 'closed') note('The cluster is closed.')
+  if (credentials.door === 'closed') note('The cluster is secured: it now requires TLS and a token.')
   else
-    note('Nobody is refused yet. When "coppice status" counts nobody without TLS or a token: coppice secure --enforce')
+    note(
+      'No client is refused yet. When "coppice status" shows no connections without TLS or a token, run: coppice secure --enforce',
+    )
 }
 
 async function close(settings: Settings, credentials: Credentials | undefined, force: boolean): Promise<void> {
   if (credentials === undefined)
-    throw new CliError(EXIT.conditionNotMet, 'this cluster has no certificates yet: "coppice secure" comes first')
+    throw new CliError(
+      EXIT.conditionNotMet,
+      'this cluster has no certificates yet: run "coppice secure" without --enforce first',
+    )
   await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const doors = await doorsOf((await admin.getGroup()).state)
     refuseReleased(doors)
     if (!force) await refuseLosses(admin, doors)
-    await closeAll(credentials, doors, (id) => note(`${id} is closed`))
+    await closeAll(credentials, doors, (id) => note(`${id} now requires TLS and a token`))
   })
   if (settings.output === 'json') printJson({ closed: true })
-  else print('the cluster is closed')
+  else print('the cluster is secured')
 }
 
 /** The data directory of the selected config server. For a dev cluster, this is the first config server. */
@@ -98,11 +103,11 @@ function directoryOf(settings: Settings): string {
   const dev = devCluster(settings)
   const dataDir = resolve(dev === undefined ? settings.data : join(settings.data, dev.configServers[0]!.id))
   const owner = statSync(dataDir, { throwIfNoEntry: false })?.uid
-  if (owner === undefined) throw new CliError(EXIT.notFound, `--data: there is no ${dataDir}`)
+  if (owner === undefined) throw new CliError(EXIT.notFound, `--data: ${dataDir} does not exist`)
   if (process.getuid !== undefined && process.getuid() !== owner)
     throw new CliError(
       EXIT.usage,
-      `${dataDir} belongs to another user (uid ${owner}), whose server could not read its certificate: sudo -u '#${owner}' coppice secure …`,
+      `${dataDir} belongs to another user (uid ${owner}), so the server could not read a certificate that you write. Run: sudo -u '#${owner}' coppice secure …`,
     )
   return dataDir
 }

@@ -178,7 +178,7 @@ function scopesOption(text: string): Scope[] {
   return text.split(',').map((part) => {
     const scope = OF_PROGRAMS.find((each) => each === part.trim())
     if (scope !== undefined) return scope
-    throw new InvalidArgumentError(`"${part}" is none of ${OF_PROGRAMS.join(', ')}.`)
+    throw new InvalidArgumentError(`"${part}" is not a scope; use ${OF_PROGRAMS.join(', ')}.`)
   })
 }
 
@@ -191,8 +191,8 @@ function stateOf({ revoked, expiresInMs, usesLeft }: TokenInfo): string {
   if (revoked) return 'revoked'
   if (expiresInMs === 0) return 'expired'
   if (usesLeft === 0) return 'used up'
-  const ends = expiresInMs === null ? '' : `, ends in ${rough(expiresInMs)}`
-  return usesLeft === null ? `good${ends}` : `good for ${usesLeft} uses${ends}`
+  const ends = expiresInMs === null ? '' : `, expires in ${rough(expiresInMs)}`
+  return usesLeft === null ? `valid${ends}` : `valid for ${usesLeft} uses${ends}`
 }
 
 function rough(ms: number): string {

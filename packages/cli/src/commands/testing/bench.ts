@@ -119,7 +119,10 @@ async function benchMix(settings: Settings, name: MixName, flags: BenchFlags): P
 async function specOf(settings: Settings, name: MixName, flags: BenchFlags): Promise<BenchSpec> {
   const { callers, rate, poisson = false, maxOutstanding, clients, clerks, keys, value, seconds, seed } = flags
   if (rate === undefined && callers < clients)
-    throw new CliError(EXIT.usage, `--callers: ${callers} cannot be shared by ${clients} client processes`)
+    throw new CliError(
+      EXIT.usage,
+      `--callers must be at least the number of client processes (${clients}), not ${callers}`,
+    )
   if (rate === undefined && poisson) throw new CliError(EXIT.usage, '--poisson needs --rate')
   const addresses = configAddresses(settings)
   const { group, token, ca, addressMap, proxy } = (await wayTo(settings)).options

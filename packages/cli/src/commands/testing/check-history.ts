@@ -61,7 +61,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
 
 /** Returns a hint for a line that is not valid JSON. */
 function hint(text: string, line: number): string {
-  if (text.trimStart().startsWith('[')) return '; a history is no array: write one event a line'
+  if (text.trimStart().startsWith('[')) return '; a history must have one event per line, not a JSON array'
   const problem = jsonProblem(text.split('\n')[line - 1] ?? '')
   return problem === undefined ? '' : `; ${problem.replace('line 1, ', '')}`
 }

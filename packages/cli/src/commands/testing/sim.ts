@@ -134,7 +134,7 @@ interface MutantResult {
 
 async function runMutants(json: boolean): Promise<number> {
   const file = fileOfCheckout('scripts/mutants.mjs')
-  if (file === undefined) throw new CliError(EXIT.error, 'mutants are patches of a source checkout; this is none')
+  if (file === undefined) throw new CliError(EXIT.error, '--mutants works only in a source checkout of Coppice')
   const script = (await import(pathToFileURL(file).href)) as {
     runMutants(options: { report(result: MutantResult): void }): Promise<MutantResult[]>
     lineOf(result: MutantResult): string

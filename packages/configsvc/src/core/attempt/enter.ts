@@ -64,7 +64,7 @@ export function* enter(
       .map(([id, t]): [NodeId, string | undefined] => {
         // Silence counts only before the first reply, because a target that is installing may be busy rebuilding its
         // state.
-        if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'is silent']
+        if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'does not respond']
         return [id, problem(env.now, t, patience, message.params)]
       })
       .filter((p): p is [NodeId, string] => p[1] !== undefined)
@@ -122,15 +122,15 @@ function later(message: EnterMessage, ms: Millis): EnterMessage {
 function problem(now: number, t: Target, patience: Patience, params: Params): string | undefined {
   const { reply } = t
   if (reply?.ok === true) return undefined
-  if (reply !== undefined && !reply.busy) return `refused to enter: ${reply.reason}`
+  if (reply !== undefined && !reply.busy) return `refused to enter the new epoch: ${reply.reason}`
   // Writes would be paused for the whole state transfer, so this target joins later in a planned change.
-  if (reply?.how === 'full' && patience === 'brief') return 'needs a full copy'
+  if (reply?.how === 'full' && patience === 'brief') return 'needs a full copy of the state'
   const silence =
     patience === 'brief' ? params.failMs / 2 : patience === 'normal' ? 2 * params.failMs : 5 * params.failMs
   // A target that has received a whole state is silent while it loads that state.
   const loadingMs = reply?.how === 'full' && patience !== 'brief' ? reply.bytes / LOADED_BYTES_PER_MS : 0
-  if (now - t.answeredAt >= silence + loadingMs) return 'did not answer ENTER'
+  if (now - t.answeredAt >= silence + loadingMs) return 'did not answer the request to enter the new epoch'
   // Writes are paused meanwhile. Progress is visible only per record, so the timeout must allow for the largest record.
   const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : params.failMs + LARGEST_RECORD_MS
-  return now - t.progressAt >= stuck ? 'makes no progress while it installs' : undefined
+  return now - t.progressAt >= stuck ? 'makes no progress installing the state' : undefined
 }

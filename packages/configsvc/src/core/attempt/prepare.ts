@@ -72,7 +72,7 @@ export function* prepare(
     // The learner's state may use an older version; the log will switch it to the group's version.
     const has = report.versions ?? [report.digest]
     if (has.includes(digest)) continue
-    return abandoned(`server ${id} runs state machine ${has.join(', ')}, the group runs ${digest}`, [id])
+    return abandoned(`server ${id} runs state machine ${has.join(', ')}, but the group runs ${digest}`, [id])
   }
   const begunAt = env.now
   const learners = new Map<NodeId, Learner>()
@@ -105,7 +105,8 @@ export function* prepare(
     onMessage: (from, message) => {
       const learner = learners.get(from)
       if (learner === undefined || message.kind !== 'learnReply' || message.attempt !== tag) return
-      if (message.state === 'failed') failure ??= abandoned(`server ${from} could not learn: ${message.reason}`, [from])
+      if (message.state === 'failed')
+        failure ??= abandoned(`server ${from} could not copy the state: ${message.reason}`, [from])
       // The learner continues while others learn, but only the time until it was ready is recorded.
       if (!learner.ready) learner.readyMs = env.now - begunAt
       learner.ready ||= message.state === 'ready'
@@ -122,10 +123,13 @@ export function* prepare(
       for (const [id, l] of learners) {
         const silentMs = env.now - env.detector.silentSince(id)
         if (silentMs >= LEARNER_SILENCE_FACTOR * prev.params.failMs + l.bytes / LOADED_BYTES_PER_MS)
-          failure ??= abandoned(`server ${id} went silent while it learned`, [id])
+          failure ??= abandoned(`server ${id} stopped responding while it copied the state`, [id])
         const stuckMs = env.now - l.progressAt
         if (!l.ready && stuckMs >= LEARN_TIMEOUT_MS + l.bytes / LOADED_BYTES_PER_MS)
-          failure ??= abandoned(`server ${id} made no progress for ${Math.round(stuckMs)} ms while it learned`, [id])
+          failure ??= abandoned(
+            `server ${id} made no progress for ${Math.round(stuckMs)} ms while it copied the state`,
+            [id],
+          )
       }
       return failure !== undefined || [...learners.values()].every((l) => l.ready)
     },
@@ -170,5 +174,5 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   l.ready ||= tookMs <= MAX_ROUND_FACTOR * prev.params.failMs
   return l.ready
     ? undefined
-    : `learns no faster than group ${prev.group} writes: it stays ${Math.round(tookMs)} ms behind`
+    : `cannot catch up with the writes of group ${prev.group}: it stays ${Math.round(tookMs)} ms behind`
 }

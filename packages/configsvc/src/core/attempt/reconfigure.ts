@@ -31,7 +31,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const prev = yield* choose((s) =>
     s.epoch === from && areRegistered(s, plan.next) ? { ...s, reservedEpoch: s.reservedEpoch + 1 } : undefined,
   )
-  if (prev === undefined) return abandoned('the epoch changed meanwhile')
+  if (prev === undefined) return abandoned('the epoch changed during the reconfiguration')
   const r = prev.reservedEpoch
   const checkpointId = `e${r}-b${env.ballot.round}-${env.ballot.node.slice(0, 32)}`
 
@@ -95,7 +95,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   env.stage('activate', { epoch: r })
   const summary = summaryOf(plan, r, next, start, learned, entered)
   const chosen = yield* choose((s) => activation(s, prev, r, start, checkpointId, summary, plan))
-  if (chosen === undefined) return abandoned('the epoch changed meanwhile')
+  if (chosen === undefined) return abandoned('the epoch changed during the reconfiguration')
 
   env.pauses.activated(chosen)
 

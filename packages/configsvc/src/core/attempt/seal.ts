@@ -90,7 +90,7 @@ export function* seal(
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
   })
   // An attempt with a higher number has made more progress, so this one cannot succeed.
-  if (overtakenBy !== undefined) return abandoned(`${overtakenBy} is sealed for a later epoch already`)
+  if (overtakenBy !== undefined) return abandoned(`${overtakenBy} is already sealed for a later epoch`)
   const fit = ranked(env, prev, answers)
   const unfit = [...answers.keys()].filter((id) => !fit.includes(id))
   for (const id of unfit) if (hasLost(prev, answers.get(id)!)) env.lostData(id)
@@ -99,7 +99,8 @@ export function* seal(
     const said = [...answers].map(([id, a]) => `${id}: ${a.ok ? 'has lost data' : a.reason}`)
     return abandoned(`no member of epoch ${prev.epoch} could be sealed (${said.join('; ') || 'no answer'})`)
   }
-  if (!canTellTime(answers, needed)) return abandoned(`of the members of epoch ${prev.epoch} only ${source} is back`)
+  if (!canTellTime(answers, needed))
+    return abandoned(`only ${source} has restarted so far; more members of epoch ${prev.epoch} are needed`)
   const answer = answers.get(source)!
   const shippers = fit
     .filter((id) => order(answers.get(id)!, answer) === 0)

@@ -188,7 +188,8 @@ export class GroupController {
       this.#greetAt = Infinity
       this.callSilent()
     }
-    for (const id of this.detector.unasked(now)) this.#sayAnswer(id, '', 'others of its group are awake')
+    for (const id of this.detector.unasked(now))
+      this.#sayAnswer(id, '', 'other replicas of its group are not quiescent')
     const until = this.#running?.until
     if (until !== undefined && now >= until) this.#resume({ kind: 'time' })
     this.#maybeBegin()
@@ -205,7 +206,8 @@ export class GroupController {
   /** P6: announces this leader to silent servers, which may know only config servers that no longer exist. */
   callSilent(): void {
     for (const { id } of this.#host.chosen.servers)
-      if (!this.detector.alive(this.#host.now, id)) this.#sayAnswer(id, '', 'it was not heard')
+      if (!this.detector.alive(this.#host.now, id))
+        this.#sayAnswer(id, '', 'the config leader has not heard from this replica')
   }
 
   /**
@@ -273,7 +275,7 @@ export class GroupController {
       case 'register':
         this.#register(from, registration.entry, report)
         if (chosen.servers.find((s) => s.id === from.id)?.storeId !== from.storeId) {
-          return this.#sayAnswer(from.id, report.nonce, 'being registered')
+          return this.#sayAnswer(from.id, report.nonce, 'the registration is in progress')
         }
         break
       case 'known':
@@ -313,7 +315,7 @@ export class GroupController {
    */
   #leaseRequest(from: Sender, report: Report): void {
     const { nonce, epoch, group } = report
-    const refusal = nonce === '' ? 'no lease asked' : this.leases.refusal(this.#host.chosen, from, epoch)
+    const refusal = nonce === '' ? 'no lease was requested' : this.leases.refusal(this.#host.chosen, from, epoch)
     if (refusal !== undefined) return this.#sayAnswer(from.id, nonce, refusal)
     const grant = (): void => {
       const { chosen, now } = this.#host
@@ -537,9 +539,9 @@ export class GroupController {
       return trigger?.detail ?? leftMeanwhile()
     }
     const enoughAgain = (trigger: Trigger | undefined): string | undefined => {
-      if (this.#operators.head !== undefined) return 'an operator asks for something else'
+      if (this.#operators.head !== undefined) return 'an operator requested another change'
       const left = trigger === undefined ? host.chosen.members : membersLeft(host.chosen, detector, trigger)
-      return left.length < fewestAfterFailover(host.chosen) ? undefined : `${left.join(', ')} are well again`
+      return left.length < fewestAfterFailover(host.chosen) ? undefined : `${left.join(', ')} are healthy again`
     }
     const leftMeanwhile = (): string | undefined => {
       const gone = leavers(host.chosen, detector, host.now)

@@ -78,7 +78,7 @@ export function groupIsFull(s: ConfigState, detector: Detector): string | undefi
   const canLead = lackOfRoom(detector, s.members[0]!) === undefined || s.members.some((id) => isRoomy(detector, id))
   if (enough && canLead) return undefined
   const words = full.map(([id, why]) => `${id} ${why}`).join(', ')
-  return `the servers of group ${s.group} have no room: ${words}. Deletes are accepted; other writes resume when there is free space`
+  return `the servers of group ${s.group} are out of space: ${words}. Deletes are accepted; other writes resume when there is free space`
 }
 
 function isRoomy(detector: Detector, id: NodeId): boolean {

@@ -59,7 +59,7 @@ export class Operators {
     const refuse = (message: string): void => {
       this.#answer([asker], brief({ requestId: request.adminId, ok: false, message, epoch: chosen.epoch }))
     }
-    if (request.adminId === '') return refuse('the request has no name (adminId)')
+    if (request.adminId === '') return refuse('the request has no adminId')
     const handover = request.handover === true
     const { affinity, unregister } = request
     const remove = request.remove === true
@@ -72,8 +72,9 @@ export class Operators {
       return refuse('a request to remove a group cannot be combined with another change')
     if (affinity !== undefined && (handover || request.to.length > 0))
       return refuse('a change of affinity cannot be combined with another change')
-    if (handover && request.to.length > 1) return refuse('a hand-over names one server')
-    if (this.#waiting.length >= MAX_WAITING_ADMINS) return refuse(`${MAX_WAITING_ADMINS} requests are waiting already`)
+    if (handover && request.to.length > 1) return refuse('a handover must name exactly one server')
+    if (this.#waiting.length >= MAX_WAITING_ADMINS)
+      return refuse(`too many admin requests are waiting (${MAX_WAITING_ADMINS}); try again later`)
     const { adminId, to } = request
     this.#waiting.push({ adminId, to, handover, affinity, remove, unregister, askers: [asker], overtaken: 0 })
   }
@@ -150,8 +151,9 @@ export function adminProblem(s: ConfigState, to: readonly NodeId[]): string | un
   const known = s.servers.map((e) => e.id)
   const unknown = to.filter((id) => !known.includes(id))
   if (unknown.length === 0) return undefined
-  const names = known.length === 0 ? 'none has registered' : `known are ${[...known].sort().join(', ')}`
-  return `${unknown.length === 1 ? 'server' : 'servers'} ${unknown.join(', ')} of group ${s.group} unknown; ${names}`
+  const names =
+    known.length === 0 ? 'no replica has registered yet' : `registered servers: ${[...known].sort().join(', ')}`
+  return `unknown ${unknown.length === 1 ? 'server' : 'servers'} ${unknown.join(', ')} in group ${s.group}; ${names}`
 }
 
 /** The register with a result added. */

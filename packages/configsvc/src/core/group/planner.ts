@@ -108,7 +108,7 @@ function replaceIll(at: Situation): Planned {
   if (without !== undefined) return cure(at, without)
   const later = spares.map((id) => at.distrust.until(id)).filter((until) => until > now)
   const words = ill.map(([id, why]) => `${id} ${why}`).join(', ')
-  const note = `group ${chosen.group}: ${words}, and no spare has room; free some space there, or start one more replica`
+  const note = `group ${chosen.group}: ${words}, and no spare has enough free space; free some space on that host, or start one more replica`
   return { ...NOTHING, note, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
 }
 
@@ -138,12 +138,12 @@ function bootstrap(at: Situation): Planned {
   const restored = restoredServers(at.chosen, at.detector)
   // Each restore picks its own first index, so different indexes come from different restores.
   if (new Set(restored.map((id) => at.detector.report(id)!.nextIndex)).size > 1) {
-    const note = `group ${group} cannot begin: ${restored.join(' and ')} were each restored from a backup; give all but one an empty data directory`
+    const note = `group ${group} cannot start: ${restored.join(' and ')} were each restored from a backup; give all but one an empty data directory`
     return { ...NOTHING, note }
   }
   const servers = trusted(at, bootstrapServers(at.chosen, at.detector, at.now))
   if (restored.length > 0 && !servers.some((id) => restored.includes(id)))
-    return { ...NOTHING, note: `group ${group} waits for ${restored.join(', ')}, which holds what was restored` }
+    return { ...NOTHING, note: `group ${group} waits for ${restored.join(', ')}, which holds the restored backup` }
   if (restored.length === 0 && awaitsRestoredState(at.chosen)) {
     const silent = at.chosen.servers.map(({ id }) => id).filter((id) => !at.detector.alive(at.now, id))
     const hint = silent.length === 0 ? 'restore the backup file again' : `not answering: ${silent.join(', ')}`
@@ -155,7 +155,7 @@ function bootstrap(at: Situation): Planned {
       return why === undefined ? [] : [`${id} ${why}`]
     })
     if (full.length > 0) {
-      const needs = `group ${group} needs ${wanted} servers with room and has ${servers.length}`
+      const needs = `group ${group} needs ${wanted} servers with enough free space, but has ${servers.length}`
       return { ...NOTHING, note: `${needs}: ${full.sort().join(', ')}` }
     }
     const known = servers.length === 0 ? 'none yet' : `${servers.length} so far (${servers.join(', ')})`
@@ -183,7 +183,7 @@ function failover(at: Situation, trigger: Trigger): Planned {
   const unheard = chosen.members.filter((id) => !trigger.condemned.has(id) && !detector.heard(id))
   if (unheard.length > 0) {
     const waitUntil = Math.min(...unheard.map((id) => detector.silentAt(id)))
-    const note = `group ${chosen.group} waits to hear from ${unheard.join(', ')}: ${trigger.detail}`
+    const note = `group ${chosen.group} waits for a report from ${unheard.join(', ')}: ${trigger.detail}`
     return { ...NOTHING, note, waitUntil }
   }
   if (next.length < least) {
@@ -278,13 +278,19 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
   }
   if (admin.remove) {
     if (chosen.group === DEFAULT_GROUP)
-      return answer(false, `group ${DEFAULT_GROUP} knows the config servers of the cluster, so it stays`)
+      return answer(
+        false,
+        `group ${DEFAULT_GROUP} cannot be removed, because it records the config servers of the cluster`,
+      )
     const own = startedFor(chosen)
     const waitUntil = heardBy(at, own)
     if (waitUntil !== undefined) return { ...NOTHING, waitUntil }
     const up = own.filter((id) => at.detector.alive(at.now, id)).sort()
-    if (up.length === 0) return answer(true, `group ${chosen.group} has ended`)
-    return answer(false, `group ${chosen.group} ends with ${up.join(', ')}, started for it: stop them first`)
+    if (up.length === 0) return answer(true, `group ${chosen.group} was removed`)
+    return answer(
+      false,
+      `group ${chosen.group} cannot be removed while the servers that were started for it are running: stop ${up.join(', ')} first`,
+    )
   }
   if (admin.unregister !== undefined) return unregistration(at, admin.unregister, admin.adminId, answer)
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
@@ -306,7 +312,7 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
   }
   // A full primary may stay the primary, because the change may be meant to help it.
   const full = running && to[0] !== chosen.members[0] ? lackOfRoom(at.detector, to[0]!) : undefined
-  if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot lead`)
+  if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot become the primary`)
   return planOf({
     cause: 'operator',
     detail: admin.handover ? `hand over to ${to[0]}` : `reconfigure to ${to.join(', ')}`,

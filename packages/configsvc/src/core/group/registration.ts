@@ -15,9 +15,11 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
   const { server } = report
   const held = s.servers.find((e) => e.id === server.id)
   if (held === undefined) {
-    if (s.configServers.some((e) => e.id === server.id)) return refused(`${server.id} is the name of a config server`)
+    if (s.configServers.some((e) => e.id === server.id))
+      return refused(`the id ${server.id} is already used by a config server`)
     if (hasEnded(s)) return refused(endedWords(s.group, report.epoch))
-    if (s.servers.length >= MAX_SERVERS) return refused(`group ${s.group} has ${MAX_SERVERS} servers already`)
+    if (s.servers.length >= MAX_SERVERS)
+      return refused(`group ${s.group} already has the maximum of ${MAX_SERVERS} servers`)
     return { kind: 'register', entry: server }
   }
   if (held.storeId === server.storeId) {
@@ -27,7 +29,9 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
   }
   // P7: an empty store never stands in for a lost one.
   if (s.members.includes(server.id))
-    return refused(`${server.id} is a member with another store; it must be replaced first`)
+    return refused(
+      `${server.id} is registered as a member with a different data directory; that member must be replaced first`,
+    )
   if (busy) return refused('a reconfiguration is running; try again')
   return { kind: 'register', entry: server }
 }
@@ -54,7 +58,7 @@ export function register(s: ConfigState, entry: ServerEntry, wanted?: number): C
 function endedWords(group: GroupName, epoch: Epoch): string {
   return epoch > 0
     ? `group ${group} was removed; remove it here too: coppice group rm ${group} --yes`
-    : `there was a group ${group}, and a name is used once; choose another one`
+    : `the name ${group} belonged to a group that was removed, and cannot be reused; choose another name`
 }
 
 function refused(reason: string): Registration {

@@ -12,10 +12,10 @@ export function tooOldNote({ group, epoch, members }: ConfigState, detector: Det
   const newest = Math.max(...remembered)
   if (newest >= epoch) return undefined
   return (
-    `group ${group} is stopped: the data of ${members.join(', ')} is older than the group. It ends in epoch ${newest}, and epoch ${epoch} has run, ` +
-    'whose writes were acknowledged. No change of members goes on with older data. One member with its newer data directory is enough: start it ' +
-    'with that, and "coppice status" tells how to go on. To go back to a backup instead, and lose what was written after it, stop all servers, restore the ' +
-    'directories of all config servers and replicas from it, run "coppice restored" on them, and start them'
+    `group ${group} is stopped: the data of ${members.join(', ')} is out of date. It ends in epoch ${newest}, but the group acknowledged writes ` +
+    `in epoch ${epoch}, so it cannot continue from this data. Start at least one member with its newer data directory, ` +
+    'and "coppice status" shows the next step. To return to a backup instead, and lose all later writes, stop all servers, restore the ' +
+    'directories of all config servers and replicas from it, run "coppice reset-cluster-id" on them, and start them'
   )
 }
 
@@ -36,17 +36,17 @@ export function partlyOldNote(
   })
   if (old.length === 0 || whole.length === 0) return undefined
   return (
-    `group ${group} is stopped: the data of ${old.join(', ')} is older than the group, that of ${whole.join(', ')} is not. Go on with the newer data: ` +
-    `coppice reconfigure --to ${whole.join(',')}${groupOptionOf(group)}, then let the others learn from it: coppice replica add ${old.join(' ')}${groupOptionOf(group)}`
+    `group ${group} is stopped: the data of ${old.join(', ')} is out of date, and that of ${whole.join(', ')} is current. Continue with the current data: ` +
+    `coppice reconfigure --to ${whole.join(',')}${groupOptionOf(group)}, then add the others again: coppice replica add ${old.join(' ')}${groupOptionOf(group)}`
   )
 }
 
 export function tooFewNote(chosen: ConfigState, able: readonly NodeId[], least: number, trigger: Trigger): string {
   const gone = chosen.members.filter((id) => !able.includes(id))
   const have =
-    able.length === 0 ? 'no member is well' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} well`
+    able.length === 0 ? 'no member is healthy' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} healthy`
   return (
-    `group ${chosen.group} is stopped: ${have}, ${least} of its members are needed (${trigger.detail}). ` +
-    `Start ${gone.join(', ')} again; or go on with what is there: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
+    `group ${chosen.group} is stopped: ${have}, but ${least} of its members are needed (${trigger.detail}). ` +
+    `Start ${gone.join(', ')} again, or continue with the remaining members: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
   )
 }

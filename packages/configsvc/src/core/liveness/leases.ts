@@ -18,10 +18,10 @@ export class Leases {
    * confirm round.
    */
   refusal(chosen: ConfigState, from: ServerStore, epoch: Epoch): string | undefined {
-    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the chosen epoch ${chosen.epoch}` // L2: the chosen epoch only
+    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2: the chosen epoch only
     if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2: members only
     const entry = chosen.servers.find((s) => s.id === from.id)
-    if (entry?.storeId !== from.storeId) return `${from.id} is registered with another store` // L2: with their own store
+    if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2: with their own store
     if (this.closed) return `epoch ${epoch} is being replaced` // L2: no attempt at or past RELINQUISH
     return undefined
   }

@@ -38,7 +38,7 @@ export class Access {
     if (hash === '') return refused(0, 'missing', NO_TOKEN)
     const { group } = this.#s.meta
     const token = this.#s.tokens.withHash(hash)
-    if (token === undefined) return refused(0, 'unknown', `group ${group} knows no such token`)
+    if (token === undefined) return refused(0, 'unknown', `the token is not known in group ${group}`)
     const refusal = this.#refusalOf(token, hash, scope)
     const dep = token.version + 1
     if (refusal !== undefined) return { refusal, allowed: undefined, token: 0, dep }
@@ -67,12 +67,12 @@ export class Access {
     const scopes: readonly Scope[] = isMetricsOnly(token) ? ['metrics'] : token.scopes
     if (token.revoked) return { why: 'revoked', message: `token ${id} was revoked` }
     if (isReplaced(token, hash))
-      return { why: 'revoked', message: `this secret of token ${id} was replaced by newer ones` }
+      return { why: 'revoked', message: `this secret of token ${id} is no longer valid, because the token was rotated` }
     if (token.endsAtMs !== null && hasExpired(token, this.#s.sureElapsedMs))
       return { why: 'expired', message: `token ${id} has expired` }
     if (scope === null ? !scopes.includes('join') : scopes.includes(scope)) return undefined
-    const needed = scope === null ? 'a token for programs' : `the scope ${scope}`
-    return { why: 'scope', message: `this needs ${needed}; token ${id} has only ${scopes.join(', ')}` }
+    const needed = scope === null ? 'an access token, not a join token' : `the scope ${scope}`
+    return { why: 'scope', message: `this request needs ${needed}; token ${id} has only ${scopes.join(', ')}` }
   }
 
   /** Returns undefined if the token allows everything. */

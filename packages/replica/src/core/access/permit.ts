@@ -49,7 +49,7 @@ export function refusalOfWatch(
 
 /** The default check for a state machine that does not declare which keys its operations access. */
 function withoutRules(scope: 'read' | 'write', allowed: Allowed): Refusal | undefined {
-  if (!allowed[scope]) return { why: 'scope', message: `this needs a token with the scope ${scope}` }
+  if (!allowed[scope]) return { why: 'scope', message: `this request needs a token with the scope ${scope}` }
   if (allowed.prefixes.length === 0) return undefined
   return { why: 'prefix', message: 'the token is restricted to prefixes, which this state machine does not support' }
 }

@@ -46,7 +46,8 @@ export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkT
     else if ('clerks' in item) {
       for (const [clerkId, token] of item.clerks) {
         const session = clerks.get(clerkId)
-        if (session === undefined) throw new DecodeError(`a token has clerk ${clerkId}, which is not there`)
+        if (session === undefined)
+          throw new DecodeError(`a token in the snapshot refers to the unknown client session ${clerkId}`)
         session.token = token
       }
     } else {
@@ -80,7 +81,7 @@ function itemsIn(text: string): readonly Item[] {
   try {
     return JSON.parse(text) as Item[]
   } catch (error) {
-    throw new DecodeError(`a piece with tokens: ${(error as Error).message}`)
+    throw new DecodeError(`the tokens in the snapshot cannot be read: ${(error as Error).message}`)
   }
 }
 

@@ -52,15 +52,19 @@ export class Install {
     // A late duplicate changes nothing, and is acknowledged only for the same checkpoint.
     if (m.epoch === epoch) {
       if (m.checkpointId !== checkpointId)
-        return this.#answer(from, m, `epoch ${epoch} was entered with another checkpoint`)
+        return this.#answer(from, m, `this replica has already entered epoch ${epoch} with a different checkpoint`)
       return s.disk.whenDurable(() => this.#ack(from, m))
     }
     // The epoch is older than the one that this store has promised or entered.
-    if (m.epoch < epoch) return this.#answer(from, m, `own epoch is ${epoch}`)
-    if (m.epoch < sealedFor) return this.#answer(from, m, `sealed for ${sealedFor}`)
+    if (m.epoch < epoch) return this.#answer(from, m, `this replica is already in epoch ${epoch}`)
+    if (m.epoch < sealedFor) return this.#answer(from, m, `this replica is sealed for epoch ${sealedFor}`)
     // D1: a different state machine would give different replies to the same operations.
     if (!s.versions.has(m.digest))
-      return this.#answer(from, m, `the group runs state machine ${m.digest}, this has ${s.versions.names.join(', ')}`)
+      return this.#answer(
+        from,
+        m,
+        `the group runs state machine ${m.digest}, but this replica has only ${s.versions.names.join(', ')}`,
+      )
     const same = this.#attempt?.message.epoch === m.epoch && this.#attempt.message.checkpointId === m.checkpointId
     if (!same) this.#begin(from, m)
     // The ack is sent once the epoch is durable.
@@ -171,7 +175,7 @@ export class Install {
   #bringSnapshot(m: EnterMessage, why: string): void {
     const s = this.#s
     const sources = m.sources.map((x) => x.server.id).filter((id) => id !== s.options.id)
-    if (sources.length === 0) return this.#fail('no source is named')
+    if (sources.length === 0) return this.#fail('the request names no replica to copy the state from')
     s.event('transferBegun', { how: 'full', reason: why, source: sources[0] })
     this.#how = 'full'
     this.#fetch.begin({
@@ -201,9 +205,9 @@ export class Install {
   #enter(m: EnterMessage, asker: NodeId): void {
     const s = this.#s
     // A newer promise may have been made during the transfer.
-    if (s.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('overtaken by a newer epoch')
+    if (s.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('a newer epoch has started')
     this.#attempt = undefined
-    this.#lease.drop('a new epoch is entered')
+    this.#lease.drop('this replica is entering a new epoch')
     s.stopLeading()
     s.deactivate()
     this.#backup.expect(m.members[0]?.id ?? '')

@@ -45,12 +45,15 @@ export class Learning {
       this.#bytes = installed ? s.log.snapshotBytes : 0
     }
     // A member of that epoch, or of a later one, gets its log from its primary.
-    if (s.meta.epoch >= m.epoch) return this.#answer(from, m, 'failed', `own epoch is ${s.meta.epoch}`)
+    if (s.meta.epoch >= m.epoch)
+      return this.#answer(from, m, 'failed', `this replica is already in epoch ${s.meta.epoch}`)
     // The replica is processing an ENTER for a later epoch.
-    if (s.meta.sealedFor > m.epoch) return this.#answer(from, m, 'failed', `sealed for ${s.meta.sealedFor}`)
+    if (s.meta.sealedFor > m.epoch)
+      return this.#answer(from, m, 'failed', `this replica is sealed for epoch ${s.meta.sealedFor}`)
     const refusal = refusalOfRestored(s.meta)
     if (refusal !== undefined) return this.#answer(from, m, 'failed', refusal)
-    if (m.source.id === s.options.id) return this.#answer(from, m, 'failed', 'the source is this server itself')
+    if (m.source.id === s.options.id)
+      return this.#answer(from, m, 'failed', 'this replica cannot copy the state from itself')
     this.#membership.address(m.source)
     // That epoch runs without this server, so any role that it had or was about to take has ended.
     this.#membership.retire()

@@ -69,7 +69,7 @@ export class Membership {
     if (!s.activated) return
     this.#sealing.freeze()
     s.deactivate()
-    this.#lease.drop('a newer epoch runs')
+    this.#lease.drop('a newer epoch is active')
     // These clerks wait for entries whose outcome is decided in the new epoch. No request is rejected, but the clerks
     // must ask the new primary.
     for (const connection of this.#pending.connections()) s.reply(connection, movedMessage(s, 'requests', 0, 0, 0))

@@ -34,15 +34,19 @@ export class Sealing {
     // If a different store is registered under this name, this one must never be a source.
     const registered = s.configuration?.servers.find((x) => x.id === s.options.id)
     if (registered !== undefined && registered.storeId !== s.meta.storeId) {
-      return this.#answer(from, m.epoch, 'this store is not the registered one')
+      return this.#answer(from, m.epoch, 'the data directory of this replica is not the one that was registered')
     }
     // The store has lost data: it does not remember an epoch of which it was a member.
     if (epoch < m.prev)
-      return this.#answer(from, m.epoch, `own epoch ${epoch} is below ${m.prev}: it has lost its data`)
+      return this.#answer(
+        from,
+        m.epoch,
+        `this replica is in epoch ${epoch}, below epoch ${m.prev}, so it has lost its data`,
+      )
     // The message is late: the store has entered that epoch or a later one.
-    if (m.epoch <= epoch) return this.#answer(from, m.epoch, `own epoch is ${epoch} already`)
+    if (m.epoch <= epoch) return this.#answer(from, m.epoch, `this replica is already in epoch ${epoch}`)
     // Another attempt has progressed further.
-    if (m.epoch < sealedFor) return this.#answer(from, m.epoch, `sealed for ${sealedFor} already`)
+    if (m.epoch < sealedFor) return this.#answer(from, m.epoch, `this replica is already sealed for epoch ${sealedFor}`)
     this.promise(m.epoch)
     this.again(from, m.epoch)
   }

@@ -22,13 +22,15 @@ export function checkedRecords(
     const end = at + 4 + readU32(m.records, at)
     const bytes = m.records.subarray(at, end)
     const header = openRecord(bytes, crc32)
-    if (header.firstIndex !== next) throw new DecodeError(`record at ${header.firstIndex} where ${next} follows`)
+    if (header.firstIndex !== next)
+      throw new DecodeError(`received a log record at index ${header.firstIndex}, but expected index ${next}`)
     next += header.entries
-    if (next > to) throw new DecodeError(`record up to ${next}, beyond ${to}`)
+    if (next > to)
+      throw new DecodeError(`received a log record that ends at index ${next}, after the requested end ${to}`)
     // A record is transferred with its original epoch, which must be the epoch of its index in the planned source's
     // lineage.
     if (lineage !== undefined && epochAt(lineage, header.firstIndex) !== header.epoch) {
-      throw new DecodeError(`record at ${header.firstIndex} is of epoch ${header.epoch}`)
+      throw new DecodeError(`the log record at index ${header.firstIndex} has the unexpected epoch ${header.epoch}`)
     }
     records.push({ header, bytes })
     at = end

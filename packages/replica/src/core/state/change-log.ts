@@ -309,7 +309,8 @@ export class ChangeLoader {
     const kind = r.u8()
     if (kind === PIECE_CHUNK) {
       const capacity = r.u32()
-      if (capacity > MAX_MESSAGE_BYTES) throw new DecodeError(`a chunk of ${capacity} bytes of changes`)
+      if (capacity > MAX_MESSAGE_BYTES)
+        throw new DecodeError(`a chunk of the change log has an invalid size of ${capacity} bytes`)
       this.#images.push({ bytes: new Uint8Array(capacity), length: 0 })
     } else if (kind !== PIECE_MORE) throw new DecodeError(`unknown piece ${kind} of a change log`)
     const image = this.#images.at(-1)

@@ -145,7 +145,7 @@ export class Versions {
     if (index !== undefined) this.noteSwitch(index)
     this.#machine.supervision?.enable(next.logFormat >= ABORTS_LOG_FORMAT, index)
     if (next.machine !== this.#machine.digest) this.#machine.use?.(next.machine, index)
-    assert(this.#machine.digest === next.machine, `the machine did not change to ${next.machine}`)
+    assert(this.#machine.digest === next.machine, `the state machine did not switch to version ${next.machine}`)
     this.#current = next
     this.#newer = this.#findNewer()
   }

@@ -141,7 +141,7 @@ export class Fetch {
       const { firstIndex, entries } = header
       const missed = this.#missedVersion(header, bytes)
       if (missed !== undefined) {
-        refusal = `the log switches to ${missed}, and this server lacks the version of the machine that ran before`
+        refusal = `the log switches to ${missed}, and this server does not have the preceding version of the state machine`
         break
       }
       // The record is applied after the next request has been sent, so that the source can read and send meanwhile.
@@ -183,7 +183,7 @@ export class Fetch {
     const goal = this.#answered(from, m.token)
     if (goal === undefined || goal.what !== 'snapshot') return
     const crc = s.bytes.crc32(m.bytes, 0, m.bytes.length)
-    if (crc !== m.crc) return this.#fail(INVALID, `snapshot chunk ${m.chunk}: CRC is wrong`)
+    if (crc !== m.crc) return this.#fail(INVALID, `the CRC of snapshot chunk ${m.chunk} does not match`)
     const isFirst = this.#incoming === undefined
     if (isFirst) {
       // The snapshot is beyond the goal, or is so old that a delta would be shorter.
@@ -191,11 +191,14 @@ export class Fetch {
         return this.#fail('noSnapshot', `snapshot at ${m.index} is too old to be useful`)
       }
       if (goal.lineage !== undefined && !agreeBelow(m.lineage, goal.lineage, m.index)) {
-        return this.#fail('mismatch', `snapshot at ${m.index} is of another history`)
+        return this.#fail('mismatch', `the snapshot at index ${m.index} belongs to a different log history`)
       }
       const version = m.version ?? s.versions.current
       if (!s.versions.has(version))
-        return this.#fail(INVALID, `the snapshot is of ${version}, this program has ${s.versions.names.join(', ')}`)
+        return this.#fail(
+          INVALID,
+          `the snapshot needs state machine ${version}, but this server has only ${s.versions.names.join(', ')}`,
+        )
       this.#beginIncoming(goal, m, version)
       // Only this source has the rest of the snapshot.
       this.#source = goal.sources.indexOf(from.id)
@@ -388,7 +391,8 @@ export class Fetch {
     this.#refusals++
     // A source that cannot serve now may be able to shortly.
     if (reason === 'notServing') return
-    if (this.#refusals >= goal.sources.length) return this.#fail(reason, `no source has it (${reason})`)
+    if (this.#refusals >= goal.sources.length)
+      return this.#fail(reason, `no other replica can supply the data (${reason})`)
     this.#source++
     this.#ask()
   }

@@ -49,7 +49,7 @@ export class Rebuild {
 
   /** Returns the snapshot's state once all chunks have arrived. Throws a DecodeError if it is incomplete. */
   finish(header: SnapshotHeader): Rebuilt {
-    assert(this.#next === header.chunks, `the snapshot has ${this.#next} of ${header.chunks} chunks`)
+    assert(this.#next === header.chunks, `the snapshot is incomplete: it has ${this.#next} of ${header.chunks} chunks`)
     this.#loader.finish(header.index)
     const { elapsedMs } = this.#loader
     const tables = { table: this.#table, tokens: this.#tokens, changes: this.#changes }

@@ -166,7 +166,7 @@ export class Snapshots {
   /** The epoch ends here. Uncommitted entries may be discarded, and so may a snapshot that contains them. */
   endEpoch(): void {
     if (this.#running !== undefined && this.#s.commitIndex < this.#running.index)
-      this.discard('sealed before it was committed')
+      this.discard('the epoch was sealed before the entries of the snapshot were committed')
   }
 
   discard(reason: string): void {

@@ -162,7 +162,7 @@ export class Backup {
       if (next.prevEntryEpoch !== s.epochAt(header.firstIndex - 1)) {
         s.event('dataLossSuspected', {
           index: header.firstIndex,
-          reason: 'the entry before is of another epoch at the primary',
+          reason: 'the preceding log entry has a different epoch on the primary',
         })
         // The buffered records depend on this one.
         return this.#forgetEarly()

@@ -51,10 +51,10 @@ export class VersionSwitch {
   /** A message that explains why the group still uses an older version than is needed. */
   get whyNot(): string {
     const { next } = this.#s.versions
-    if (next === undefined) return 'this program, or the digest of its state machine, does not support tokens'
+    if (next === undefined) return 'this server, or the version of its state machine, does not support access tokens'
     const lacking = this.#lacking(next)
     if (lacking.length === 0) return 'the group is enabling tokens; try again in a moment'
-    return `the group cannot keep tokens yet: ${lacking.join(', ')} must be upgraded first, or does not answer`
+    return `the group cannot store tokens yet: upgrade or start ${lacking.join(', ')} first`
   }
 
   get wakeAt(): Millis {

@@ -90,7 +90,7 @@ async function* section(bytes: ByteQueue, settings: GroupSettings, group?: Group
   let block = await readBlock(bytes, 0)
   const head = parseBlock({ kind: block.kind, content: block.content() }, BLOCK_HEAD, backupHeadSchema, 'header')
   if (group !== undefined && head.group !== group)
-    throw new BackupError(`contradicts itself: group ${head.group} is in the place of ${group}`)
+    throw new BackupError(`is inconsistent: it has group ${head.group} where group ${group} is expected`)
   let number = 0
   async function* stream(): AsyncGenerator<Uint8Array, void, void> {
     yield firstLine()

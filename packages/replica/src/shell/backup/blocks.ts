@@ -87,10 +87,10 @@ export function parseBlock<T>(
   what: string,
 ): T {
   try {
-    if (block.kind !== kind) throw new Error(`a block of kind ${block.kind} is in its place`)
+    if (block.kind !== kind) throw new Error(`found a block of kind ${block.kind} instead`)
     return schema.parse(JSON.parse(nodeText.decode(block.content)))
   } catch (cause) {
-    throw new BackupError(`contradicts itself: its ${what} is missing or invalid`, { cause })
+    throw new BackupError(`is inconsistent: its ${what} is missing or invalid`, { cause })
   }
 }
 
@@ -103,7 +103,7 @@ function shrinks(content: Uint8Array): boolean {
 /** Yields the verified blocks of a format 1 stream in order. Throws a BackupError that names the problem. */
 export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void, void> {
   const bytes = new ByteQueue(source)
-  if ((await readFormat(bytes)) !== 1) throw new BackupError('holds a cluster where one group is expected')
+  if ((await readFormat(bytes)) !== 1) throw new BackupError('holds a whole cluster, but a single group was expected')
   for (let number = 0; ; number++) {
     const block = await readBlock(bytes, number)
     yield { kind: block.kind, number, content: block.content() }
@@ -118,9 +118,9 @@ export async function readFormat(bytes: ByteQueue): Promise<1 | 2> {
   if (text === `${MAGIC}1\n`) return 1
   if (text === `${MAGIC}2\n`) return 2
   if (text.startsWith('age-encryption.')) throw new BackupError('is encrypted: decrypt it with age first')
-  if (!text.startsWith(MAGIC)) throw new BackupError('is no backup of Coppice')
+  if (!text.startsWith(MAGIC)) throw new BackupError('is not a Coppice backup file')
   const format = text.slice(MAGIC.length).trim()
-  throw new BackupError(`is a backup of format ${format}, and this program reads 1 and 2: use a newer release`)
+  throw new BackupError(`has backup format ${format}, but this version reads only formats 1 and 2: use a newer release`)
 }
 
 export async function readBlock(bytes: ByteQueue, number: number): Promise<StoredBlock> {
@@ -144,7 +144,7 @@ export async function expectEnd(bytes: ByteQueue): Promise<void> {
     trailer === undefined
       ? bytes.taken === length
       : trailer.subarray(0, padding).every((byte) => byte === 0) && (await bytes.take(1)) === undefined
-  if (!isAtEnd) throw new BackupError('goes on behind its end: something was added to it')
+  if (!isAtEnd) throw new BackupError('has unexpected data after the end of the backup')
 }
 
 function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8Array {
@@ -158,9 +158,9 @@ function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8A
 }
 
 export function truncated({ taken }: ByteQueue): BackupError {
-  return new BackupError(`was cut off after ${taken} bytes: it is not whole`)
+  return new BackupError(`is incomplete: it was cut off after ${taken} bytes`)
 }
 
 export function damaged({ taken }: ByteQueue): BackupError {
-  return new BackupError(`is damaged before byte ${taken}: a checksum differs`)
+  return new BackupError(`is damaged before byte ${taken}: a checksum does not match`)
 }

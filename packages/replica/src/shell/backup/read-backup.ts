@@ -83,7 +83,8 @@ class Reading {
   }
 
   #takeChunk({ snapshot }: BackupHead, bytes: Uint8Array): void {
-    if (snapshot === null || this.#chunks >= snapshot.chunks) throw contradicts('it has more state than it says')
+    if (snapshot === null || this.#chunks >= snapshot.chunks)
+      throw contradicts('it has more state than its header declares')
     this.#sink.snapshotChunk?.(snapshot, this.#chunks, bytes)
     this.#chunks++
   }
@@ -109,5 +110,5 @@ class Reading {
 }
 
 function contradicts(why: string): BackupError {
-  return new BackupError(`contradicts itself: ${why}`)
+  return new BackupError(`is inconsistent: ${why}`)
 }

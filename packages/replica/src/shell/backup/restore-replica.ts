@@ -71,7 +71,8 @@ export async function restoreReplica(options: RestoreReplicaOptions): Promise<Re
   const { backup, state } = await loadBackup(options)
   const firstIndex = lossless === true ? firstIndexAfter : firstIndexAbove
   const index = firstIndex(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
-  if (index === undefined) throw new BackupError(`cannot be restored: no indexes are left above ${above}`)
+  if (index === undefined)
+    throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
   makeDirectory(dataDir)
   beginRestore(dataDir)
   const store = await openReplicaStore(dataDir, { id, group: as ?? backup.group, within })
@@ -100,7 +101,7 @@ export async function loadBackup(
       options.backup,
       ({ lineage, group, version }) => {
         if (options.group !== undefined && group !== options.group)
-          throw new BackupError(`is of group ${group}, not of ${options.group}`)
+          throw new BackupError(`holds group ${group}, not group ${options.group}`)
         const empty = machine(nodeBytes, report)
         const made = new StoredState({ minLogBytesKept: MIN_LOG_BYTES_KEPT }, lineage, empty, nodeBytes)
         state = made
@@ -117,7 +118,9 @@ export async function loadBackup(
     return { backup, state }
   } catch (error) {
     if (!(error instanceof UnknownVersionError)) throw error
-    throw new BackupError(`cannot be loaded: ${error.message}. Name a machine of your own with --machine`)
+    throw new BackupError(
+      `cannot be loaded: ${error.message}. If the group has a custom state machine, give its module with --machine`,
+    )
   }
 }
 

@@ -102,7 +102,7 @@ export class ReplicaProcess implements RunningServer {
   restore(group: GroupName, spec: GroupSpec): Promise<void> {
     return this.#inTurn(async () => {
       const { dataDir, id } = this.#options
-      if (!(await this.#isNew(group, spec))) throw new GroupRefused(`${id} hosts group ${group} already`)
+      if (!(await this.#isNew(group, spec))) throw new GroupRefused(`${id} already hosts group ${group}`)
       const directory = directoryOf(dataDir, group)
       try {
         const { machine } = await this.#make(group, spec.machine, directory)
@@ -135,10 +135,11 @@ export class ReplicaProcess implements RunningServer {
     const held = this.#specs.get(group)
     if (held !== undefined && held.machine === spec.machine) return false
     if (held === undefined && this.#specs.has(group))
-      throw new GroupRefused(`${id} hosts group ${group} already, but ${this.#further.get(group)?.problem}`)
+      throw new GroupRefused(`${id} already hosts group ${group}, but ${this.#further.get(group)?.problem}`)
     if (held !== undefined || group === this.#options.group) {
-      const what = held?.machine === undefined ? 'without a machine of its own' : `with the machine ${held.machine}`
-      throw new GroupRefused(`${id} hosts group ${group} already, ${what}`)
+      const what =
+        held?.machine === undefined ? 'without a custom state machine' : `with the state machine ${held.machine}`
+      throw new GroupRefused(`${id} already hosts group ${group}, ${what}`)
     }
     try {
       await this.#make(group, spec.machine, directoryOf(dataDir, group))
@@ -155,7 +156,9 @@ export class ReplicaProcess implements RunningServer {
     return this.#inTurn(async () => {
       const { id, dataDir } = this.#options
       if (group === this.#options.group)
-        throw new GroupRefused(`group ${group} is the one that ${id} was started for; it ends with the server`)
+        throw new GroupRefused(
+          `group ${group} cannot be removed from ${id}, because the server was started for this group; stop the server instead`,
+        )
       const aside = this.#asideByGroup.get(group)
       if (aside !== undefined) return aside
       if (!this.#specs.has(group)) throw new GroupRefused(`${id} does not host group ${group}`)
@@ -173,8 +176,8 @@ export class ReplicaProcess implements RunningServer {
   #onGroupEnded(group: GroupName): void {
     const { logger } = this.#options
     this.remove(group).then(
-      (path) => logger.warn(`group ${group} has ended; its data is in ${path}`),
-      (error: Error) => logger.error(`group ${group} has ended, and its data stays where it is: ${error.message}`),
+      (path) => logger.warn(`group ${group} was removed; its data is in ${path}`),
+      (error: Error) => logger.error(`group ${group} was removed, but its data could not be moved: ${error.message}`),
     )
   }
 

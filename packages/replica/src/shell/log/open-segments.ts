@@ -25,7 +25,7 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
       if (number < first || number > marks.prepared) {
         // Nothing is written to a segment before the metadata records it as prepared.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
-          throw damaged(path, `it is older than its log, which continues in ${files.pathOf(number)}`)
+          throw damaged(path, `it is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
         files.remove(number)
         continue
       }
@@ -63,7 +63,7 @@ function findEnd(segment: Segment, mixed: number): void {
     // a torn end.
     if (head.group <= segment.at || head.marks > mixed) continue
     const which = segment.empty ? 'its first log record' : `log record ${segment.end}`
-    throw damaged(segment.path, `${which} is damaged, and others follow it`)
+    throw damaged(segment.path, `${which} is damaged, and it is not the last record`)
   }
 }
 

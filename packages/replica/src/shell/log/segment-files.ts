@@ -46,7 +46,7 @@ function sizeOf(number: number): number {
 /** Describes any log data in `dir` that proves that its store is not new. */
 export function recordsIn(dir: string): string | undefined {
   const number = numbersIn(dir).find((each) => holdsRecords(pathOf(dir, each), each))
-  return number === undefined ? undefined : `there are records in its log (${pathOf(dir, number)})`
+  return number === undefined ? undefined : `its write-ahead log has records (${pathOf(dir, number)})`
 }
 
 /** Whether segment `number` was ever written to. */
@@ -112,11 +112,11 @@ export class SegmentFiles {
     }
     const header = decodeHeader(bytes)
     if (header?.number !== number) throw damaged(path, 'its header is damaged')
-    if (header.store !== 0 && header.store !== this.#store) throw damaged(path, 'it is a file of another store')
+    if (header.store !== 0 && header.store !== this.#store) throw damaged(path, 'it belongs to a different store')
     const segment = new Segment(path, number, header.tag)
     if (segment.capacity >= sizeOf(number)) return segment
     segment.close()
-    throw damaged(path, `it was cut short, to ${segment.capacity} bytes`)
+    throw damaged(path, `it was truncated to ${segment.capacity} bytes`)
   }
 
   /**

@@ -164,7 +164,8 @@ export class SegmentLog {
 function check(path: string, record: Uint8Array, expected: Index): RecordHeader {
   try {
     const header = openRecord(record, nodeBytes.crc32)
-    if (header.firstIndex !== expected) throw new DecodeError(`it says that it begins at ${header.firstIndex}`)
+    if (header.firstIndex !== expected)
+      throw new DecodeError(`its header gives the wrong first index, ${header.firstIndex}`)
     if (header.entries < 1) throw new DecodeError('it has no entries')
     return header
   } catch (error) {

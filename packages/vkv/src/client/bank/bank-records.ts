@@ -49,7 +49,10 @@ export type CrashPoint = (typeof CRASH_POINTS)[number]
 export function parseBalance(account: string, value: string): number {
   const balance = Number(value)
   if (value !== '' && Number.isSafeInteger(balance)) return balance
-  throw bankError(`account ${JSON.stringify(account)} has no balance but ${JSON.stringify(value)}`, 'CONFLICT')
+  throw bankError(
+    `account ${JSON.stringify(account)} holds ${JSON.stringify(value)}, which is not a valid balance`,
+    'CONFLICT',
+  )
 }
 
 export function bankError(message: string, code: 'INVALID_ARGUMENT' | 'NOT_FOUND' | 'CONFLICT'): CoppiceError {

@@ -57,7 +57,7 @@ export class Bank {
   async open(account: string, balance: number, options?: Options): Promise<boolean> {
     if (account === '') throw bankError('an account needs a name', 'INVALID_ARGUMENT')
     if (!Number.isSafeInteger(balance) || balance < 0) {
-      throw bankError(`a balance of ${balance} is not a whole number from zero on`, 'INVALID_ARGUMENT')
+      throw bankError(`the balance must be an integer of at least 0, not ${balance}`, 'INVALID_ARGUMENT')
     }
     return (await this.#kv.put(ACCOUNT_PREFIX + account, String(balance), { ...options, ifVersion: 0 })).ok
   }
@@ -87,7 +87,7 @@ export class Bank {
   async transfer(source: string, target: string, amount: number, options?: Options): Promise<TransferResult> {
     if (source === target) throw bankError('source and target are the same account', 'INVALID_ARGUMENT')
     if (!Number.isSafeInteger(amount) || amount <= 0) {
-      throw bankError(`an amount of ${amount} is not a whole number above zero`, 'INVALID_ARGUMENT')
+      throw bankError(`the amount must be a positive integer, not ${amount}`, 'INVALID_ARGUMENT')
     }
     const budget = new Budget(this.#clerk, this.#ports, options)
     const { locks } = await this.#lockAll([source, target], budget, (n) =>

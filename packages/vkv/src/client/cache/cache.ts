@@ -81,10 +81,12 @@ export class Cache<V = string> {
     this.#kv = kv
     const leaseMs = Math.round(options.lease === undefined ? DEFAULT_LEASE_MS : durationMs(options.lease, 'lease'))
     if (leaseMs < MIN_HOLDER_TTL_MS || leaseMs > MAX_HOLDER_TTL_MS)
-      throw invalid(`lease of ${leaseMs} ms is not between ${MIN_HOLDER_TTL_MS} and ${MAX_HOLDER_TTL_MS} ms`)
+      throw invalid(
+        `the cache lease must be between ${MIN_HOLDER_TTL_MS} and ${MAX_HOLDER_TTL_MS} ms, not ${leaseMs} ms`,
+      )
     this.#max = options.max ?? DEFAULT_MAX
     if (!Number.isSafeInteger(this.#max) || this.#max < 1)
-      throw invalid(`max of ${this.#max} is not a number of entries`)
+      throw invalid(`max must be a positive number of entries, not ${this.#max}`)
     this.#holder = new CacheHolder(clerk, leaseMs, {
       revoked: (key, index) => this.#revoked(ports.text.decode(key), index),
       allRevoked: (index) => this.#allRevoked(index),

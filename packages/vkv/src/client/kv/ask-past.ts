@@ -36,12 +36,12 @@ export async function askPast(
         break
       case 'gone':
         throw new CompactedError(
-          `the store ${wanted} is wanted, but it can be read back to index ${status.index} only`,
+          `cannot read the store ${wanted}: its history goes back only to index ${status.index}`,
           status.index,
         )
       case 'ahead':
         if (consistency !== 'stale')
-          throw invalid(`the store ${wanted} is wanted, but the newest entry of its log is ${status.index}`)
+          throw invalid(`cannot read the store ${wanted}: the newest entry of its log has index ${status.index}`)
         // That replica may just be lagging.
         consistency = 'linearizable'
     }
@@ -51,8 +51,5 @@ export async function askPast(
 function fail(error: unknown): never {
   const isOlder = error instanceof CoppiceError && error.unsupported === true
   if (!isOlder) throw error
-  throw new CoppiceError(
-    `the replica that was asked has an older release, which keeps no history: ${error.message}`,
-    error,
-  )
+  throw new CoppiceError(`the replica runs an older release, which keeps no history: ${error.message}`, error)
 }

@@ -7,6 +7,6 @@ import { shown } from '../values/codecs.js'
 /** `fence` is the lock's present fencing token, or 0 if it is free. */
 export function fencedError(text: TextPort, what: string, guard: Guard, fence: Index, tried: Tried): CoppiceError {
   const now = fence === 0 ? 'nobody holds it' : `it is held with token ${fence}`
-  const message = `${what}: lock ${shown(guard.lock, text)} is no longer held with token ${guard.fence}, ${now}`
+  const message = `${what}: lock ${shown(guard.lock, text)} is no longer held with token ${guard.fence}; ${now}`
   return new CoppiceError(message, { code: 'FENCED', outcome: 'not-applied', ...tried })
 }

@@ -25,7 +25,9 @@ export async function getChangesSince(
   options: ReadOptions,
 ): Promise<ChangesSince> {
   if (!Number.isSafeInteger(since?.version) || since.version < 0)
-    throw invalid(`getMergeable: since.version is ${String(since?.version)}, not a version`)
+    throw invalid(
+      `getMergeable: since.version must be a version (an integer of at least 0), not ${String(since?.version)}`,
+    )
   const query = encodeGetChanges(key, since.version, checkStamp(since.stamp, 'getMergeable'), whole)
   const { lineage, stamp, changes, found } = await writing.clerk.read(query, options).then(
     (reply) => decodeChanges(reply, writing.text),
@@ -53,10 +55,13 @@ export function clusterOf({ clerk }: Writing): string | undefined {
 
 export function checkStamp(stamp: number | undefined, what: string): number | undefined {
   if (stamp === undefined || stamp >>> 0 === stamp) return stamp
-  throw invalid(`${what}: the stamp is ${String(stamp)}, not an integer from 0 to 2^32 - 1`)
+  throw invalid(`${what}: the stamp must be an integer from 0 to 2^32 - 1, not ${String(stamp)}`)
 }
 
 function storedValueOf({ text }: Writing, { type, typeVersion, version, value }: FoundMergeable): StoredValue {
   if (type !== '') return { type, typeVersion, version, value: text.decode(value) }
-  throw new CoppiceError('getMergeable: the key has an ordinary value', { code: 'CONFLICT', outcome: 'not-applied' })
+  throw new CoppiceError('getMergeable: the key has an ordinary value, not a mergeable one', {
+    code: 'CONFLICT',
+    outcome: 'not-applied',
+  })
 }

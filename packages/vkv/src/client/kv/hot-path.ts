@@ -196,7 +196,7 @@ function decodePut<K, V>(buffer: Uint8Array, start: number, end: number, written
 
 function unexpected(reply: Uint8Array): Error {
   const { kind } = decodeWriteReply(reply)
-  const message = `put: answered with ${kind} for conditions that were not sent`
+  const message = `put: unexpected reply ${kind} to a write without conditions`
   return new CoppiceError(message, { code: 'INTERNAL', outcome: 'unknown' })
 }
 

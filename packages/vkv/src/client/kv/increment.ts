@@ -46,7 +46,7 @@ export async function increment(
       const why =
         reply.kind === 'noNumber'
           ? 'has a value that is not an integer; write one, or delete the key'
-          : `would leave the whole numbers below 2^53 by ${by}; it stays as it was`
+          : `cannot be incremented by ${by}, because the result would not be a safe integer; the value is unchanged`
       const details = { code: 'CONFLICT', outcome: 'not-applied', ...budget.tried } as const
       throw new CoppiceError(`increment: key ${shown(key, text)} ${why}`, details)
     }

@@ -165,9 +165,9 @@ export type ConditionalDelete<K, V> =
 export function readOptions(budget: Budget, options: ReadOptions | undefined): ClerkReadOptions {
   const { consistency, from } = options ?? {}
   if (consistency !== undefined && consistency !== 'stale' && consistency !== 'linearizable')
-    throw invalid(`consistency is ${JSON.stringify(consistency)}, not 'linearizable' or 'stale'`)
+    throw invalid(`consistency must be 'linearizable' or 'stale', not ${JSON.stringify(consistency)}`)
   if (from !== undefined && from !== 'any' && from !== 'primary')
-    throw invalid(`from is ${JSON.stringify(from)}, not 'any' or 'primary'`)
+    throw invalid(`from must be 'any' or 'primary', not ${JSON.stringify(from)}`)
   const { signal, timeoutMs } = budget.next('read')
   return { signal, timeoutMs, from, stale: consistency === 'stale' }
 }

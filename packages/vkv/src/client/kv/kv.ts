@@ -77,7 +77,8 @@ export class Kv<K = string, V = string> {
       const key = view.key(written.key)
       const operation = encodePut(key, made ?? view.value(key, written.value, 'value'))
       const reply = await submitWrite(this.#writing, operation, budget ?? this.#budget(undefined), 'put', true)
-      if (reply.kind === 'mismatch') throw new CoppiceError('put: compared, though it asked for nothing', INTERNAL)
+      if (reply.kind === 'mismatch')
+        throw new CoppiceError('put: unexpected reply mismatch to a write without conditions', INTERNAL)
       return { ...written, version: reply.version, next: reply.version + 1 }
     })
   }
@@ -324,7 +325,7 @@ export class Kv<K = string, V = string> {
     const { prefix, start, after, end, through } = span ?? {}
     // A misspelt variable must not empty the store.
     if ([prefix, start, after, end, through].every((bound) => bound === undefined))
-      throw invalid("deleteRange: a prefix, start, after, end or through is needed; { prefix: '' } is every key")
+      throw invalid("deleteRange: give prefix, start, after, end or through; to delete every key, use { prefix: '' }")
     return deleteRange(this.#writing, spanOf(this.#view, span), this.#budget(span))
   }
 

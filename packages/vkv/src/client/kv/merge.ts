@@ -74,13 +74,13 @@ function tooLarge(steps: readonly MergeStep[], operation: Uint8Array): readonly 
 function stepOf(edit: EncodedEdit, text: TextPort): MergeStep {
   const { key, type, typeVersion = 1, accept, ifVersion, lineage, migrates, lca, incoming } = edit
   if (!Number.isInteger(typeVersion) || typeVersion < 0 || typeVersion > 0xffff_ffff)
-    throw invalid(`merge: typeVersion is ${String(typeVersion)}, not a whole number below 2^32`)
+    throw invalid(`merge: typeVersion must be an integer from 0 to 2^32 - 1, not ${String(typeVersion)}`)
   for (const [what, version] of [
     ['ifVersion', ifVersion],
-    ['the version of lca', 'version' in lca ? lca.version : 0],
+    ['lca.version', 'version' in lca ? lca.version : 0],
   ] as const) {
     if (version !== undefined && !(Number.isSafeInteger(version) && version >= 0))
-      throw invalid(`merge: ${what} is ${String(version)}, not a version`)
+      throw invalid(`merge: ${what} must be a version (an integer of at least 0), not ${String(version)}`)
   }
   return {
     key,
@@ -102,6 +102,6 @@ function stepOf(edit: EncodedEdit, text: TextPort): MergeStep {
 
 function textBytes(value: unknown, what: string, text: TextPort): Uint8Array {
   if (typeof value !== 'string')
-    throw invalid(`merge: the value of ${what} is the text of its JSON, not ${kindOf(value)}`)
+    throw invalid(`merge: the value of ${what} must be a JSON string, not ${kindOf(value)}`)
   return text.encode(value)
 }

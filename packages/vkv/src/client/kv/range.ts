@@ -155,5 +155,5 @@ function isEmpty(key: unknown): boolean {
 function countOption(count: number | undefined, what: string, least: number): number | undefined {
   if (count === undefined || count === Infinity) return undefined
   if (Number.isSafeInteger(count) && count >= least) return count
-  throw invalid(`${what}: ${count} is not a whole number of at least ${least}`)
+  throw invalid(`${what} must be an integer of at least ${least}, not ${count}`)
 }

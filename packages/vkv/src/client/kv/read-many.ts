@@ -39,7 +39,7 @@ export async function readMany(
     const reply = decodeManyReply(bytes, asked.ttls)
     if (reply.kind === 'fenced') {
       const details = { code: 'INTERNAL', outcome: 'unknown' } as const
-      throw new CoppiceError('getMany: answered for guards that were not sent', details)
+      throw new CoppiceError('getMany: the reply reports a lost lock, but the request named no locks', details)
     }
     for (const found of reply.entries) take(keys[at++]!, found, ageMs)
   }

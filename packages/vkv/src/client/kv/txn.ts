@@ -255,7 +255,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         throw fencedError(this.#ports.text, 'txn', this.#guards[reply.guard]!, reply.fence, budget.tried)
       case 'replyTooLarge':
         throw tooLarge(
-          `what its gets found is above the limit of ${MAX_STORED_REPLY_BYTES} bytes of a reply`,
+          `the values that its gets return are above the limit of ${MAX_STORED_REPLY_BYTES} bytes for a reply`,
           budget.tried,
         )
       case 'success':
@@ -292,14 +292,17 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
 
   #resultsOf(list: StepList, reply: { readonly version: Index; readonly results: readonly StepResult[] }): unknown[] {
     if (reply.results.length !== list.steps.length)
-      throw new CoppiceError(`txn: ${reply.results.length} results for ${list.steps.length} steps`, INTERNAL)
+      throw new CoppiceError(
+        `txn: the reply has ${reply.results.length} results for ${list.steps.length} steps`,
+        INTERNAL,
+      )
     return list.resultsOf(reply.version, reply.results)
   }
 
   #comparison(key: Uint8Array, name: keyof Condition<V>, given: unknown): Comparison {
     switch (name) {
       case 'exists':
-        if (typeof given !== 'boolean') throw invalid(`txn: exists is ${String(given)}, not true or false`)
+        if (typeof given !== 'boolean') throw invalid(`txn: exists must be true or false, not ${String(given)}`)
         return { key, relation: given ? EXISTS : MISSING }
       case 'version':
       case 'versionNot':
@@ -316,7 +319,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         }
       default:
         // A condition that is misspelt must not be dropped.
-        throw invalid(`txn: there is no condition "${String(name)}"`)
+        throw invalid(`txn: unknown condition "${String(name)}"`)
     }
   }
 }
@@ -343,5 +346,5 @@ function tooLarge(message: string, tried: Tried): CoppiceError {
 
 function checkedVersion(name: string, given: unknown): Index {
   if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given
-  throw invalid(`txn: ${name} is ${String(given)}, not a version`)
+  throw invalid(`txn: ${name} must be a version (an integer of at least 0), not ${String(given)}`)
 }

@@ -77,7 +77,7 @@ async function countAt(clerk: ClerkLike, span: KeySpan, at: Index, room: number,
 
 function tooMany(budget: Budget): CoppiceError {
   return new CoppiceError(
-    `txn: what must be unchanged has more than ${MAX_UNCHANGED_KEYS} keys in all; name smaller ranges`,
+    `txn: the ranges that must be unchanged hold more than ${MAX_UNCHANGED_KEYS} keys in total; use smaller ranges`,
     { code: 'TOO_LARGE', outcome: 'not-applied', ...budget.tried },
   )
 }
@@ -87,6 +87,6 @@ function tooMany(budget: Budget): CoppiceError {
  * operation by its bytes, which include the number of keys.
  */
 function maybeDone(error: CompactedError, budget: Budget): CoppiceError {
-  const message = `txn: it may have been done before under its idempotency key; read what it writes to see. ${error.message}`
+  const message = `txn: the transaction may already have run under its idempotency key; read the keys that it writes to find out. ${error.message}`
   return new CoppiceError(message, { code: 'COMPACTED', outcome: 'unknown', ...budget.tried, cause: error })
 }

@@ -102,7 +102,7 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
       case CHANGE_EXPIRE:
         return { type: 'expire', key, version, next }
       default:
-        throw new CoppiceError(`watch: a change of kind ${change.kind} is not known here`, INTERNAL)
+        throw new CoppiceError(`watch: this client does not support changes of kind ${change.kind}`, INTERNAL)
     }
   }
 }

@@ -28,7 +28,7 @@ export async function putMany<K, V>(
 ): Promise<WrittenMany> {
   for (const entry of listOf(entries, 'putMany: a list of { key, value }')) {
     if (!(entry instanceof Object) || !('key' in entry && 'value' in entry))
-      throw invalid(`putMany: an entry is { key, value }, not ${kindOf(entry)}`)
+      throw invalid(`putMany: each entry must be { key, value }, not ${kindOf(entry)}`)
     // A misspelt ttl would create a permanent key.
     checkOptions(entry, KNOWN.entry, 'putMany')
     const { key, value, ttl, session } = entry

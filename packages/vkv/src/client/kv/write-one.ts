@@ -72,11 +72,13 @@ export function mismatch<K, V>(
 /** Throws INVALID_ARGUMENT. */
 function ifVersionOf({ ifVersion, ifAbsent }: WriteOptions): Index | undefined {
   if (ifVersion !== undefined && !(Number.isSafeInteger(ifVersion) && ifVersion >= 0))
-    throw invalid(`ifVersion is ${JSON.stringify(ifVersion)}, not a version`)
+    throw invalid(`ifVersion must be a version (an integer of at least 0), not ${JSON.stringify(ifVersion)}`)
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
-    throw invalid(`ifAbsent is ${JSON.stringify(ifAbsent)}, not true or false`)
+    throw invalid(`ifAbsent must be true or false, not ${JSON.stringify(ifAbsent)}`)
   if (ifAbsent !== true) return ifVersion
   if (ifVersion !== undefined && ifVersion !== 0)
-    throw invalid(`ifAbsent wants the key to be missing, and ifVersion wants version ${ifVersion}; give one of them`)
+    throw invalid(
+      `ifAbsent requires the key to be missing, but ifVersion requires version ${ifVersion}; give only one of them`,
+    )
   return 0
 }

@@ -64,7 +64,7 @@ export function underKey(operation: Uint8Array, options: OnceOptions, text: Text
   const key =
     typeof idempotencyKey === 'string' ? utf8Of(idempotencyKey, 'idempotencyKey', text) : asBytes(idempotencyKey)
   if (key.length === 0 || key.length > MAX_IDEMPOTENCY_KEY_BYTES) {
-    throw invalid(`idempotencyKey has ${key.length} bytes, not 1 to ${MAX_IDEMPOTENCY_KEY_BYTES}`)
+    throw invalid(`idempotencyKey must have 1 to ${MAX_IDEMPOTENCY_KEY_BYTES} bytes, not ${key.length}`)
   }
   const { idempotencyTtl } = options
   const keepMs = idempotencyTtl === undefined ? DEFAULT_KEEP_MS : ttlMsOf(idempotencyTtl, 'idempotencyTtl')

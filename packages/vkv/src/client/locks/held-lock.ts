@@ -145,7 +145,7 @@ export class HeldLock {
     this.#renewIn(ttlMs / RENEWALS)
     if (this.valid || this.#detached || this.#releasedInTime) return
     // The store would keep the unused lock for the whole new ttl. It still does if this request fails.
-    const why = 'it ended before the renewal was answered'
+    const why = 'it expired or was released before the renewal was acknowledged'
     await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
     throw lost(this.#holding.what, why)
   }
@@ -167,7 +167,7 @@ export class HeldLock {
   async #renewNow(ttlMs: Millis, value: Uint8Array | undefined, options: Options | undefined): Promise<void> {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    if (!this.valid) throw lost(what, 'it was lost before')
+    if (!this.valid) throw lost(what, 'it had already been lost')
     try {
       const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
       if (decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) return

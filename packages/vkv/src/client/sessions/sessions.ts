@@ -213,7 +213,7 @@ export class Sessions {
       const ended = new Set(decodeKeepAliveReply(reply))
       for (const kept of list) {
         kept.nextAt = nextFrom + kept.session.ttlMs / 3
-        if (ended.has(kept.session.id)) kept.session.lose('the store has ended it')
+        if (ended.has(kept.session.id)) kept.session.lose('it expired or was revoked in the store')
         else kept.session.kept(sentAt)
       }
     } catch (error) {

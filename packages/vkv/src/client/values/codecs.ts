@@ -72,7 +72,7 @@ export function jsonText(value: unknown): string {
   // A promise would be stored as {}.
   if (value instanceof Promise) throw invalid('value is a promise: await it; the function of an update cannot be async')
   const json: string | undefined = JSON.stringify(value)
-  if (json === undefined) throw invalid('value has no JSON form')
+  if (json === undefined) throw invalid('value cannot be serialized as JSON')
   return json
 }
 

@@ -50,7 +50,7 @@ export function namesDenial(what: string, b: Uint8Array, at: number, allowed: Al
     // A prefix without an upper bound covers everything up to the last possible name.
     return behind.length === 0 || (to < toEnd && compareBytes(b, to, toEnd, behind, 0, behind.length) <= 0)
   })
-  return inside ? undefined : unbound(allowed, `${what} of more than its names`)
+  return inside ? undefined : unbound(allowed, `${what} outside the token's prefixes`)
 }
 
 /** Returns a denial for an action that prefixes cannot restrict, unless the token has no prefixes. */
@@ -60,14 +60,14 @@ export function unbound({ prefixes }: Allowed, what: string): NotAllowed | undef
 
 /** Denies by default: an operation without an authorization rule is forbidden to every token. */
 export function unknown(what: string): NotAllowed {
-  return { why: 'scope', message: `${what} is unknown to this server, so no token allows it` }
+  return { why: 'scope', message: `${what} is not supported by this server, so it cannot be authorized` }
 }
 
 function outside(prefixes: readonly Uint8Array[], what: string): NotAllowed {
   const some = prefixes.slice(0, SHOWN_PREFIXES).map(shown).join(' or ')
   const left = prefixes.length - SHOWN_PREFIXES
   const more = left > 0 ? `, or one of ${left} other prefixes` : ''
-  return { why: 'prefix', message: `${what}: this token is only for names that begin with ${some}${more}` }
+  return { why: 'prefix', message: `${what}: this token allows only names that begin with ${some}${more}` }
 }
 
 function beginsWith(b: Uint8Array, start: number, end: number, prefix: Uint8Array): boolean {

@@ -49,7 +49,7 @@ export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: All
       return scopeDenial(allowed, 'a session', 'lock')
     case OP_END_SESSION: {
       const denial = scopeDenial(allowed, 'ending a session', 'lock')
-      return denial ?? (op.why === END_REVOKED ? unbound(allowed, "revoking another's session") : undefined)
+      return denial ?? (op.why === END_REVOKED ? unbound(allowed, "revoking another client's session") : undefined)
     }
     case OP_TXN:
     case OP_TXN_TIMED:

@@ -45,7 +45,7 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
     case QUERY_CHANGED:
       return spanDenial('a range', b, TABLE_KEYS, start + 14, allowed)
     case QUERY_INDEX_AGO:
-      return scopeDenial(allowed, 'looking at the past', 'read')
+      return scopeDenial(allowed, 'reading the history', 'read')
     default:
       return unknown(`query ${b[start]}`)
   }

@@ -69,7 +69,7 @@ export class MergeRegistry {
    */
   problemOf(merge: ParsedMerge, b: Uint8Array): string | undefined {
     if (merge.since > SINCE_MERGES && !this.has(merge.since)) return this.problemSince(merge.since, 'merge')
-    const problem = this.merges ? this.#unknownIn(merge, b) : 'the store has not merged before'
+    const problem = this.merges ? this.#unknownIn(merge, b) : 'this is the first merge in this store'
     if (problem !== undefined && this.isLegacy && this.#isKnownLater(merge, b))
       return this.problemSince(SINCE_MERGE_PATCHES, 'merge')
     if (problem === undefined || !this.hasNewer) return problem
@@ -85,7 +85,7 @@ export class MergeRegistry {
   problemSince(since: number, what: string): string | undefined {
     return this.has(since)
       ? undefined
-      : waits(what, `the store goes by ${nameOf(this.#version)}, and this needs ${nameOf(since)}`)
+      : waits(what, `the store uses data format ${nameOf(this.#version)}, but this operation needs ${nameOf(since)}`)
   }
 
   /** Whether a newer version could have the types and rules that this one lacks for the merge. */
@@ -138,7 +138,7 @@ function isType(each: Mergeable): each is MergeType {
 }
 
 function waits(what: string, why: string): string {
-  return `${what}${NOT_YET}${why}, and the group changes to a newer version once all members have it; the log of its primary names those that have not (versionWaits)`
+  return `${what}${NOT_YET}${why}. The group switches to the newer format when all members support it; the versionWaits event in the log of the primary names the members to upgrade`
 }
 
 /** The name includes a checksum of the additions, which distinguishes members with different ones. */

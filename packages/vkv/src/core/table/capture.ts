@@ -135,7 +135,7 @@ export class TableLoader implements StateLoader {
       const valueLength = r.u32()
       const valueStart = r.skip(valueLength)
       const handle = table.find(piece, keyStart, keyStart + keyLength)
-      if (handle !== 0) throw new DecodeError('state has the same key twice')
+      if (handle !== 0) throw new DecodeError('the stored state has a duplicate key')
       table.put(0, version, piece, keyStart, keyStart + keyLength, piece, valueStart, valueStart + valueLength)
     }
   }

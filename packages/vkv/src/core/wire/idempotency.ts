@@ -78,5 +78,5 @@ export function parseOnce(op: OnceFields, b: Uint8Array, start: number, end: num
   if (kind >= 1 && kind <= LAST_WRITE) return op.onceEnd
   if (!NAMED.has(kind)) return `operation ${kind} takes no idempotency key`
   // These operations contain no value computed by the caller, so all their bytes identify them.
-  return op.anyValue ? `${NAMED.get(kind)} is no update` : op.onceEnd
+  return op.anyValue ? `${NAMED.get(kind)} cannot be marked as an update` : op.onceEnd
 }

@@ -106,12 +106,12 @@ export class ParsedMerge {
   /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
     if (end - start > MAX_MERGE_BYTES) return `merge of ${end - start} bytes is above the limit of ${MAX_MERGE_BYTES}`
-    if (start + 2 > end) return 'merge is cut off'
+    if (start + 2 > end) return 'merge is truncated'
     this.guards = b[start + 1]!
     this.guardsAt = start + 2
     const afterGuards = guardsEnd(b, start + 2, end, this.guards, 'merge')
     if (typeof afterGuards === 'string') return afterGuards
-    if (afterGuards + 2 > end) return 'merge is cut off'
+    if (afterGuards + 2 > end) return 'merge is truncated'
     const count = readU16(b, afterGuards)
     if (count === 0) return 'merge has no edits'
     if (count > MAX_MERGES) return `merge has ${count} edits, above the limit of ${MAX_MERGES}`
@@ -123,7 +123,7 @@ export class ParsedMerge {
       edits.push(edit)
       at = edit.incomingEnd
     }
-    if (at !== end) return `merge: ${end - at} bytes too many`
+    if (at !== end) return `merge: ${end - at} unexpected trailing bytes`
     this.edits = edits
     this.since = end - start > LEGACY_MAX_MERGE_BYTES || !edits.every(isLegacyEdit) ? SINCE_MERGE_PATCHES : SINCE_MERGES
     return hasDuplicateKey(b, edits) ? 'merge: a key occurs twice' : undefined
@@ -131,17 +131,17 @@ export class ParsedMerge {
 }
 
 function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | string {
-  if (start >= end) return 'edit is cut off'
+  if (start >= end) return 'edit is truncated'
   const flags = b[start]!
   if ((flags & ~KNOWN_FLAGS) !== 0) return `unknown flags ${flags}`
   const afterKey = keyEnd(b, start + 1, end, 'key')
   if (typeof afterKey === 'string') return afterKey
-  if (afterKey + 6 > end) return 'type is cut off'
+  if (afterKey + 6 > end) return 'type is truncated'
   const typeStart = afterKey + 6
   const typeEnd = typeStart + readU16(b, afterKey + 4)
   if (typeEnd - typeStart > MAX_TYPE_BYTES)
     return `type of ${typeEnd - typeStart} bytes is above the limit of ${MAX_TYPE_BYTES}`
-  if (typeEnd >= end) return 'type is cut off'
+  if (typeEnd >= end) return 'type is truncated'
   const ruleStart = typeEnd + 1
   const ruleEnd = ruleStart + b[typeEnd]!
   let at = ruleEnd
@@ -153,7 +153,7 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
   }
   let stamp = -1
   if ((flags & FLAG_STAMP) !== 0) {
-    if (at + 4 > end) return 'stamp is cut off'
+    if (at + 4 > end) return 'stamp is truncated'
     stamp = readU32(b, at)
     at += 4
   }
@@ -197,10 +197,10 @@ function isLegacyEdit(edit: ParsedEdit): boolean {
 }
 
 function textEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
-  if (at + 4 > end) return `${what} is cut off`
+  if (at + 4 > end) return `${what} is truncated`
   const length = readU32(b, at)
   if (length > MAX_MERGED_BYTES) return `${what} has ${length} bytes, above the limit of ${MAX_MERGED_BYTES}`
-  return at + 4 + length > end ? `${what} is cut off` : at + 4 + length
+  return at + 4 + length > end ? `${what} is truncated` : at + 4 + length
 }
 
 function hasDuplicateKey(b: Uint8Array, edits: readonly ParsedEdit[]): boolean {

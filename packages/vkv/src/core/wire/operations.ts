@@ -262,7 +262,7 @@ export class ParsedOperation {
     this.ifVersion = -1
     if ((flags & FLAG_IF_VERSION) !== 0) {
       // A condPut compares the value. A second condition would need a second kind of reply.
-      if (this.kind === OP_COND_PUT) return 'condPut: ifVersion is not known here'
+      if (this.kind === OP_COND_PUT) return 'condPut: ifVersion is not allowed in this operation'
       if (at + 8 > end) return `${name}: ifVersion is truncated`
       if (readU32(b, at + 4) > 0x1f_ffff) return `${name}: ifVersion is above 2^53`
       this.ifVersion = readU53(b, at)
@@ -277,7 +277,7 @@ export class ParsedOperation {
     }
     this.hasExpected = (flags & FLAG_EXPECTED) !== 0
     if (this.hasExpected) {
-      if (this.kind !== OP_COND_PUT) return `${name}: an expected value is not known here`
+      if (this.kind !== OP_COND_PUT) return `${name}: an expected value is not allowed in this operation`
       if (at + 4 > end) return `${name}: expected value is truncated`
       const length = readU32(b, at)
       if (length > MAX_VALUE_BYTES) return tooLong(`${name}: expected value`, length)
@@ -288,7 +288,7 @@ export class ParsedOperation {
     }
     this.hasNext = (flags & FLAG_NEXT) !== 0
     if (this.hasNext !== (this.kind === OP_PUT) && this.kind !== OP_COND_PUT) {
-      return this.kind === OP_PUT ? 'put: value is missing' : `${name}: a value is not known here`
+      return this.kind === OP_PUT ? 'put: value is missing' : `${name}: a value is not allowed in this operation`
     }
     if (!this.hasNext && at !== end) return `${name}: ${end - at} unexpected trailing bytes`
     if (end - at > MAX_VALUE_BYTES) return tooLong(`${name}: value`, end - at)
@@ -300,9 +300,9 @@ export class ParsedOperation {
   /** Parses a TTL and a session. Returns the offset after them, or a message if they are invalid. */
   #parseLifetime(b: Uint8Array, at: number, end: number, flags: number): number | string {
     // A delete has no lifetime.
-    if ((flags & FLAG_NEXT) === 0) return 'a ttl or a session needs a value'
+    if ((flags & FLAG_NEXT) === 0) return 'a ttl or a session can be set only together with a value'
     if ((flags & FLAG_KEEP) !== 0) {
-      if ((flags & FLAG_TTL) !== 0) return 'a ttl is given where the old one is kept'
+      if ((flags & FLAG_TTL) !== 0) return 'a write cannot both set a ttl and keep the existing one'
       this.ttlMs = KEPT_TTL
       this.since = SINCE_INCREMENTS
     }
@@ -353,7 +353,7 @@ export class ParsedOperation {
     this.ttlMs = readU32(b, at + 8)
     // With a TTL of zero, the lock would be granted to every caller in turn and never be held.
     if (this.kind === OP_ACQUIRE && this.ttlMs === 0) return 'acquire: ttl is zero'
-    if (b[at + 12]! > 1) return `${name}: ${b[at + 12]} is neither a value nor none`
+    if (b[at + 12]! > 1) return `${name}: the value flag must be 0 or 1, not ${b[at + 12]}`
     this.hasNext = b[at + 12] === 1
     this.nextStart = at + rest
     this.nextEnd = end

@@ -80,7 +80,7 @@ export function pastProblem(b: Uint8Array, start: number, end: number): string |
   const kind = b[start]!
   const what = ['getAt', 'rangeAt', 'changed', 'versions', 'indexAgo'][kind - QUERY_GET_AT]!
   const number = wholeNumber(b, start + 1, end)
-  if (number < 0) return `${what}: ${kind === QUERY_INDEX_AGO ? 'the time' : 'the index'} is none`
+  if (number < 0) return `${what}: ${kind === QUERY_INDEX_AGO ? 'the time' : 'the index'} is not valid`
   if (kind === QUERY_INDEX_AGO)
     return start + 9 === end ? undefined : `${what} has ${end - start - 9} unexpected trailing bytes`
   if (kind === QUERY_GET_AT || kind === QUERY_VERSIONS) {

@@ -98,5 +98,5 @@ export function decodePastStatus(bytes: Uint8Array): PastStatus {
   if (status === PAST_LOOKING) return { kind: 'looking' }
   if (status === PAST_GONE || status === PAST_AHEAD)
     return { kind: status === PAST_GONE ? 'gone' : 'ahead', index: r.u53() }
-  throw new DecodeError(`unknown answer ${status} about the past`)
+  throw new DecodeError(`unknown status ${status} in the reply to a history query`)
 }

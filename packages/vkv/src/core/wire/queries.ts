@@ -215,7 +215,7 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     }
     case QUERY_MERGEABLE_SINCE: {
       if (start + SINCE_HEAD_BYTES > end || b[start + 1]! > 3 || wholeNumber(b, start + 2, end) < 0)
-        return 'getMergeable is cut off, or has unknown flags or an invalid version'
+        return 'getMergeable is truncated, or has unknown flags or an invalid version'
       const at = keyEnd(b, start + SINCE_HEAD_BYTES - 2, end, 'getMergeable: key')
       return typeof at === 'string' ? at : trailing('getMergeable', at, end)
     }

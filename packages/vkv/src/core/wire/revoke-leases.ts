@@ -23,7 +23,7 @@ export function encodeRevokeLeases(keys: readonly Uint8Array[]): Uint8Array {
 
 /** Why the operation in [start, end) is invalid, or undefined. */
 export function revokeLeasesProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 3 > end) return 'revoke leases is cut off'
+  if (start + 3 > end) return 'revoke leases is truncated'
   const count = readU16(b, start + 1)
   if (count > MAX_REVOKED_KEYS) return `revoke leases has ${count} keys, above the limit of ${MAX_REVOKED_KEYS}`
   let at = start + 3
@@ -32,7 +32,7 @@ export function revokeLeasesProblem(b: Uint8Array, start: number, end: number): 
     if (typeof afterKey === 'string') return afterKey
     at = afterKey
   }
-  return at === end ? undefined : `revoke leases: ${end - at} bytes too many`
+  return at === end ? undefined : `revoke leases: ${end - at} unexpected trailing bytes`
 }
 
 /** Visits the keys of the valid operation that begins at `start`. */

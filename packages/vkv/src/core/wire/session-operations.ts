@@ -87,15 +87,16 @@ export function parseSessionOperation(
       op.ids = readU32(b, start + 1)
       op.idsAt = start + 5
       if (op.ids > MAX_KEPT_ALIVE) return `keep alive names ${op.ids} sessions, above the limit of ${MAX_KEPT_ALIVE}`
-      if (op.idsAt + 8 * op.ids !== end) return 'keep alive has another length than its count says'
-      for (let at = op.idsAt; at < end; at += 8) if (wholeNumber(b, at, end) < 1) return 'keep alive names no id'
+      if (op.idsAt + 8 * op.ids !== end) return 'keep alive: the length does not match the number of sessions'
+      for (let at = op.idsAt; at < end; at += 8)
+        if (wholeNumber(b, at, end) < 1) return 'keep alive: a session id is not valid'
       return undefined
     }
     default: {
-      if (start + 10 !== end) return 'end session has another length than it should'
+      if (start + 10 !== end) return 'end session: the operation has the wrong length'
       op.session = wholeNumber(b, start + 1, end)
       op.why = b[start + 9]!
-      if (op.session < 1) return 'end session names no id'
+      if (op.session < 1) return 'end session: the session id is not valid'
       return op.why === END_CLOSED || op.why === END_REVOKED ? undefined : `end session: unknown reason ${op.why}`
     }
   }

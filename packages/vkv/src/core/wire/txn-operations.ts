@@ -268,7 +268,7 @@ export class ParsedTxn {
     const ttlMs = wholeNumber(b, at, end)
     if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
     // The log record of an untimed transaction is not stamped with its arrival time.
-    if (ttlMs > 0 && !timed) return 'txn: a ttl in a transaction that does not depend on the time'
+    if (ttlMs > 0 && !timed) return 'txn: a ttl is allowed only in a timed transaction'
     const session = wholeNumber(b, at + 8, end)
     if (session < 0) return 'txn: session is not a valid id'
     if (ttlMs === 0 && session === 0) return 'txn: a step with a lifetime has neither a ttl nor a session'
