@@ -13,9 +13,9 @@ import { nodeBytes, nodeText } from '../packages/runtime/dist/index.js'
 import { ARROWS, DEATHS, DISTURBANCES, runSeed } from '../packages/sim/dist/index.js'
 
 const ports = { bytes: nodeBytes, text: nodeText }
-const STORIES = [...DEATHS, ...DISTURBANCES]
+const SCENARIOS = [...DEATHS, ...DISTURBANCES]
 /** Each moment of a cell uses its own seeds, so that the cell covers as many clusters as possible. */
-const MOMENTS = [...new Set(STORIES.map(({ moment }) => moment))]
+const MOMENTS = [...new Set(SCENARIOS.map(({ moment }) => moment))]
 
 if (isMainThread) process.exitCode = await main()
 else await work()
@@ -31,19 +31,21 @@ async function main() {
     },
   })
   const seeds = Number(values.seeds)
-  const tasks = STORIES.flatMap(({ name, moment, fall }, story) => {
+  const tasks = SCENARIOS.flatMap(({ name, moment, fall }, scenario) => {
     const left = fall !== undefined && values.fall.length > 0 && !values.fall.includes(fall)
     if (left || !name.includes(values.only)) return []
     const first = 1 + MOMENTS.indexOf(moment)
-    return Array.from({ length: seeds }, (_, i) => ({ story, seed: first + MOMENTS.length * i }))
+    return Array.from({ length: seeds }, (_, i) => ({ scenario, seed: first + MOMENTS.length * i }))
   })
   const results = await tell(tasks, Number(values.workers), values.only !== '')
   const failed = results.filter((r) => !r.ok)
-  for (const { story, seed, message } of failed) console.log(`${STORIES[story].name}, seed ${seed}: ${message}`)
+  for (const { scenario, seed, message } of failed) console.log(`${SCENARIOS[scenario].name}, seed ${seed}: ${message}`)
   const text = page(results, seeds, values.fall)
   if (values.out !== undefined) await writeFile(values.out, text)
   else if (values.only === '') console.log(text)
-  console.log(`${results.length} runs of ${new Set(tasks.map((t) => t.story)).size} stories, ${failed.length} failed`)
+  console.log(
+    `${results.length} runs of ${new Set(tasks.map((t) => t.scenario)).size} scenarios, ${failed.length} failed`,
+  )
   return failed.length > 0 ? 1 : 0
 }
 
@@ -57,7 +59,8 @@ async function tell(tasks, workers, aloud) {
       const next = () => worker.postMessage(waiting.pop())
       worker.on('message', (result) => {
         results.push(result)
-        if (aloud) console.log(`${STORIES[result.story].name}, seed ${result.seed}: ${Math.round(result.gapMs)} ms`)
+        if (aloud)
+          console.log(`${SCENARIOS[result.scenario].name}, seed ${result.seed}: ${Math.round(result.gapMs)} ms`)
         if (results.length % 200 === 0) console.error(`${results.length} of ${tasks.length}`)
         next()
       })
@@ -72,8 +75,8 @@ async function tell(tasks, workers, aloud) {
 async function work() {
   parentPort.on('message', async (task) => {
     if (task === undefined) return parentPort.close()
-    const { plan, play, gapMs } = STORIES[task.story]
-    const { ok, violation } = await runSeed(task.seed, { ports, plan, story: play, quick: true })
+    const { plan, play, gapMs } = SCENARIOS[task.scenario]
+    const { ok, violation } = await runSeed(task.seed, { ports, plan, scenario: play, quick: true })
     parentPort.postMessage({ ...task, ok, message: violation?.message.split('\n')[0], gapMs: gapMs() })
   })
 }
@@ -81,13 +84,13 @@ async function work() {
 function page(results, seeds, falls) {
   const worst = new Map()
   const rowOf = ({ victim, fall, disturbance }) => disturbance ?? `${victim} ${fall}`
-  for (const { story, gapMs } of results) {
-    const key = `${STORIES[story].kind}|${rowOf(STORIES[story])}|${STORIES[story].arrow}`
+  for (const { scenario, gapMs } of results) {
+    const key = `${SCENARIOS[scenario].kind}|${rowOf(SCENARIOS[scenario])}|${SCENARIOS[scenario].arrow}`
     worst.set(key, Math.max(worst.get(key) ?? 0, gapMs))
   }
-  const kinds = [...new Set(STORIES.map((s) => s.kind))]
+  const kinds = [...new Set(SCENARIOS.map((s) => s.kind))]
   const parts = kinds.map((kind) => {
-    const told = STORIES.filter((s, story) => s.kind === kind && results.some((r) => r.story === story))
+    const told = SCENARIOS.filter((s, scenario) => s.kind === kind && results.some((r) => r.scenario === scenario))
     const rows = [...new Set(told.map(rowOf))]
     const cell = (row, arrow) => {
       const ms = worst.get(`${kind}|${row}|${arrow}`)

@@ -57,17 +57,17 @@ export async function runMutants({ only = [], report = () => undefined, fallback
 /** Runs the same scenarios with the same seeds on the real code, where they must pass. */
 async function checkReal(base, mutants) {
   const name = 'the real code'
-  const tasks = new Map(mutants.map((m) => [m.story, m.seeds]))
-  for (const { story, seeds } of mutants) tasks.set(story, Math.max(seeds, tasks.get(story)))
-  for (const [story, seeds] of tasks) {
-    const found = await play(base, { story, seeds })
+  const tasks = new Map(mutants.map((m) => [m.scenario, m.seeds]))
+  for (const { scenario, seeds } of mutants) tasks.set(scenario, Math.max(seeds, tasks.get(scenario)))
+  for (const [scenario, seeds] of tasks) {
+    const found = await play(base, { scenario, seeds })
     if (found !== null) return { name, rule: '', ok: false, by: describe(found), message: found.message }
   }
-  return { name, rule: '', ok: true, by: `holds in ${tasks.size} stories`, message: '' }
+  return { name, rule: '', ok: true, by: `holds in ${tasks.size} scenarios`, message: '' }
 }
 
 async function hunt(scratch, base, mutant, fallback) {
-  const { name, rule, story, seeds } = mutant
+  const { name, rule, scenario, seeds } = mutant
   const dir = await mkdtemp(join(scratch, 'mutant-'))
   await cp(base, dir, { recursive: true, verbatimSymlinks: true })
   try {
@@ -84,12 +84,12 @@ async function hunt(scratch, base, mutant, fallback) {
         text.replace(edit.find, () => edit.replace),
       )
     }
-    let found = await play(dir, { story, seeds })
+    let found = await play(dir, { scenario, seeds })
     if (found === null) {
       found = await play(dir, { seeds: fallback })
       // A seed that also fails on the real code has not caught the mutant.
       if (found === null || (await play(base, { first: found.seed, seeds: found.seed })) !== null)
-        return { name, rule, ok: false, by: `survives story ${story} and ${fallback} seeds`, message: '' }
+        return { name, rule, ok: false, by: `survives scenario ${scenario} and ${fallback} seeds`, message: '' }
     }
     return { name, rule, ok: found.invariant !== 'error', by: describe(found), message: found.message }
   } finally {
@@ -97,8 +97,8 @@ async function hunt(scratch, base, mutant, fallback) {
   }
 }
 
-function describe({ story, seed, invariant }) {
-  return story === undefined ? `seed ${seed} (${invariant})` : `story ${story}, seed ${seed} (${invariant})`
+function describe({ scenario, seed, invariant }) {
+  return scenario === undefined ? `seed ${seed} (${invariant})` : `scenario ${scenario}, seed ${seed} (${invariant})`
 }
 
 async function copyPackages(dir) {
@@ -123,20 +123,20 @@ async function copyPackages(dir) {
  */
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed, MUTANT_STORIES, MUTANTS } from '@coppice/sim'
-const { list, story: name, first = 1, seeds } = JSON.parse(process.argv[2])
+import { runSeed, MUTANT_SCENARIOS, MUTANTS } from '@coppice/sim'
+const { list, scenario: name, first = 1, seeds } = JSON.parse(process.argv[2])
 if (list) {
   console.log(JSON.stringify(MUTANTS))
   process.exit(0)
 }
-const story = name === undefined ? undefined : MUTANT_STORIES.find((s) => s.name === name)
-if (name !== undefined && story === undefined) throw new Error('no story named ' + name)
-const options = { ports: { bytes: nodeBytes, text: nodeText }, quick: true, plan: story?.plan, story: story?.play }
+const scenario = name === undefined ? undefined : MUTANT_SCENARIOS.find((s) => s.name === name)
+if (name !== undefined && scenario === undefined) throw new Error('no scenario named ' + name)
+const options = { ports: { bytes: nodeBytes, text: nodeText }, quick: true, plan: scenario?.plan, scenario: scenario?.play }
 for (let seed = first; seed <= seeds; seed++) {
   const { ok, violation } = await runSeed(seed, options)
   if (ok) continue
   const message = violation.message.split('\\n')[0]
-  console.log(JSON.stringify({ story: name, seed, invariant: violation.invariant, message }))
+  console.log(JSON.stringify({ scenario: name, seed, invariant: violation.invariant, message }))
   process.exit(0)
 }
 console.log('null')
@@ -154,7 +154,7 @@ function play(dir, task) {
       if (code === 0) return resolve(JSON.parse(out.trim().split('\n').at(-1)))
       if (task.list) return reject(new Error(errors))
       const message = errors.trim().split('\n').slice(-12).join(' | ')
-      resolve({ story: task.story, seed: 0, invariant: 'error', message })
+      resolve({ scenario: task.scenario, seed: 0, invariant: 'error', message })
     })
   })
 }

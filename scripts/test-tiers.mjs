@@ -14,7 +14,7 @@ const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/
 const SLOW = [
   'scenario/deaths.',
   'scenario/mutants.',
-  'scenario/stories.',
+  'scenario/scenarios.',
   'conformance/etcd-differential.',
   'unit/cli/machine-bundle.',
   'unit/mergeable/no-edit-lost.',

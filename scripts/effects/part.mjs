@@ -13,8 +13,8 @@ const BEGIN = {
   config: ({ id, address: listen, dataDir, configServers: peers }, logger) =>
     startConfigServer({ id, listen, dataDir, peers, logger }),
   replica: ({ id, address: listen, dataDir, configServers }, logger) => {
-    const further = async () => ({ machine: bank, logger })
-    return startReplica({ id, listen, dataDir, configServers, logger, group: 'main', machine: shop, further })
+    const createGroup = async () => ({ machine: bank, logger })
+    return startReplica({ id, listen, dataDir, configServers, logger, group: 'main', machine: shop, createGroup })
   },
   // The mailer counts as ready only after it has sent some mails. Otherwise it could be killed every time before it
   // made progress.

@@ -67,7 +67,9 @@ export function compareSeed(seed, newReplica, counts) {
     if (again !== reply) expectSame("the restarted replica's reply", print(again), print(reply))
     const { index } = main
     if (restarted !== undefined) {
-      const [one, two] = [main, restarted].map(({ machine }) => print([...machine.deeds.hashesOf(index, index + 1)]))
+      const [one, two] = [main, restarted].map(({ machine }) =>
+        print([...machine.entryHashes.hashesOf(index, index + 1)]),
+      )
       expectSame("the restarted replica's entry hash", two, one)
     }
     const isDone = checkReply(reply, expected, expected.isUnsupported)

@@ -5,12 +5,12 @@
 import { describe, expect, test } from 'vitest'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { DEATHS, DISTURBANCES, runSeed } from '@coppice/sim'
-import type { Death, Story } from '@coppice/sim'
+import type { Death, Scenario } from '@coppice/sim'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 
-async function holds({ plan, play }: Story, seed: number): Promise<void> {
-  const result = await runSeed(seed, { ports, plan, story: play })
+async function holds({ plan, play }: Scenario, seed: number): Promise<void> {
+  const result = await runSeed(seed, { ports, plan, scenario: play })
   expect(result.violation, result.transcript.slice(-60).join('\n')).toBeUndefined()
 }
 
@@ -29,5 +29,5 @@ describe('deaths', () => {
 })
 
 describe('disturbances', () => {
-  test.each(DISTURBANCES)('$name', (story) => holds(story, 1))
+  test.each(DISTURBANCES)('$name', (scenario) => holds(scenario, 1))
 })

@@ -1,9 +1,9 @@
 // The canaries: each rule of the protocol switched off in a copy of the built packages must be seen
-// in its directed story, and the same stories must hold on the real code. Needs a build (`npm test`
+// in its directed scenario, and the same scenarios must hold on the real code. Needs a build (`npm test`
 // makes one).
 import { beforeAll, describe, expect, test } from 'vitest'
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { MUTANT_STORIES, MUTANTS, runSeed } from '@coppice/sim'
+import { MUTANT_SCENARIOS, MUTANTS, runSeed } from '@coppice/sim'
 
 interface Result {
   readonly name: string
@@ -48,13 +48,13 @@ test('mutants_cover_the_list_of_the_protocol', () => {
 })
 
 test('mutants_use_every_story', () => {
-  const used = new Set(MUTANTS.map((m) => m.story))
-  expect([...used].sort()).toEqual(MUTANT_STORIES.map((s) => s.name).sort())
+  const used = new Set(MUTANTS.map((m) => m.scenario))
+  expect([...used].sort()).toEqual(MUTANT_SCENARIOS.map((s) => s.name).sort())
 })
 
-describe.each(MUTANT_STORIES)('$name', ({ plan, play }) => {
+describe.each(MUTANT_SCENARIOS)('$name', ({ plan, play }) => {
   test.each([1, 2])('holds_every_invariant_under_seed_%i', async (seed) => {
-    const result = await runSeed(seed, { ports: { bytes: nodeBytes, text: nodeText }, plan, story: play })
+    const result = await runSeed(seed, { ports: { bytes: nodeBytes, text: nodeText }, plan, scenario: play })
     expect(result.violation, result.transcript.slice(-60).join('\n')).toBeUndefined()
   })
 })

@@ -10,7 +10,7 @@ const PUT_MS = 3_000
 const STEPS = ['requests', 'append', 'written', 'appendAck', 'replies']
 
 test('put_goes_to_all_disks_before_it_is_answered', async () => {
-  const story: RunOptions['story'] = (cluster, _nemesis, workload) => {
+  const scenario: RunOptions['scenario'] = (cluster, _nemesis, workload) => {
     cluster.kernel.at(PUT_MS - 1_000, () => {
       const { host, clerk } = workload.tasks.connect('writer')
       workload.tasks.run(host, async () => {
@@ -25,7 +25,7 @@ test('put_goes_to_all_disks_before_it_is_answered', async () => {
   }
   const result = await runSeed(1, {
     ports: { bytes: nodeBytes, text: nodeText },
-    story,
+    scenario,
     trace: true,
     plan: { clients: 0, spares: 0, healMs: 4_000, passMode: 'codec', fifo: true },
   })

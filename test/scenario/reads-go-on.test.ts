@@ -10,7 +10,7 @@ const READERS = 12
 /** In simulated time, as all of it. */
 const MAX_MS = 40
 
-type Cluster = Parameters<NonNullable<RunOptions['story']>>[0]
+type Cluster = Parameters<NonNullable<RunOptions['scenario']>>[0]
 
 function membersOf({ oracle, replicas }: Cluster) {
   return oracle.registers.newest!.members.map((id) => replicas.find((each) => each.id === id)!)
@@ -32,7 +32,7 @@ const CHANGES: Record<string, (cluster: Cluster) => void> = {
 
 test.each(Object.keys(CHANGES))('reads_goOn_while %s', async (change) => {
   const tookMs: number[] = []
-  const story: RunOptions['story'] = (cluster, _nemesis, workload) => {
+  const scenario: RunOptions['scenario'] = (cluster, _nemesis, workload) => {
     const { kernel, network } = cluster
     network.latency = () => 0.2
     kernel.at(AT_MS, () => CHANGES[change]!(cluster))
@@ -54,7 +54,7 @@ test.each(Object.keys(CHANGES))('reads_goOn_while %s', async (change) => {
     })
   }
   const plan = { clients: 0, spares: 1, wanted: 3, healMs: AT_MS + 1_600, fifo: true, endsHeard: true }
-  const result = await runSeed(1, { ports: { bytes: nodeBytes, text: nodeText }, story, plan })
+  const result = await runSeed(1, { ports: { bytes: nodeBytes, text: nodeText }, scenario, plan })
   expect(result.violation).toBeUndefined()
   expect(result.epochs).toBeGreaterThan(1)
   expect(tookMs.length).toBeGreaterThan(READERS * 100)

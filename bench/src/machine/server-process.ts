@@ -14,8 +14,8 @@ process.on('message', async (question: Question) => process.send!(await tellOfSe
 process.once('disconnect', () => process.exit())
 if (id === 'c1') await startConfigServer({ id, dataDir, logger, listen: configServer, peers: configServers })
 else {
-  const further = async () => ({ machine: shelf, logger })
+  const createGroup = async () => ({ machine: shelf, logger })
   const common = { id, dataDir, logger, configServers, group: 'main', listen: '127.0.0.1:0' }
-  await startReplica({ ...vkvParts({}), ...common, further })
+  await startReplica({ ...vkvParts({}), ...common, createGroup })
 }
 process.send!('ready')

@@ -1,7 +1,7 @@
 // @coppice/etcd-api: etcd's gRPC and JSON APIs at the port of each replica that hosts the key-value store.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { HTTP2_PATH, sendJson, type Route } from '@coppice/lookout'
-import type { GroupAccess, GroupParts, ReadAs } from '@coppice/replica/server'
+import { withRoutes, type GroupAccess, type GroupParts, type ReadAs } from '@coppice/replica/server'
 import type { Servers } from './gateway.js'
 import type { EtcdImport, EtcdSource } from './import/types.js'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, JSON_PATHS } from './paths.js'
@@ -51,9 +51,9 @@ export function etcdRoutes(access: GroupAccess, readLocal: ReadAs = noLocalReads
 }
 
 /** Returns the parts of a key-value group with this API added to their routes. */
-export function withEtcdApi<Parts extends Pick<GroupParts, 'shows'>>(parts: Parts): Parts {
-  const { shows } = parts
-  return { ...parts, shows: (read, access) => new Map([...(shows?.(read, access) ?? []), ...etcdRoutes(access, read)]) }
+export function withEtcdApi<Parts extends Pick<GroupParts, 'routes' | 'shows'>>(parts: Parts): Parts {
+  const own = parts.routes ?? parts.shows
+  return withRoutes(parts, (read, access) => new Map([...(own?.(read, access) ?? []), ...etcdRoutes(access, read)]))
 }
 
 /**

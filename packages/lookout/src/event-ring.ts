@@ -1,12 +1,12 @@
 // Keeps the most recent events of a server for `/events` and the dashboard.
 import { randomId, wallMs } from '@coppice/runtime'
 import { plainFields, type LogFields, type Logger } from '@coppice/runtime/server'
-import type { Happened } from './event-words.js'
+import type { LoggedEvent } from './event-words.js'
 
 const NEWEST = 1_000
 
 /** An event, with its sequence number and time. */
-export interface HappenedEvent extends Happened {
+export interface HappenedEvent extends LoggedEvent {
   /** The sequence number within this process, starting at 1. */
   readonly number: number
   /** By the server's clock, ms since 1970. */

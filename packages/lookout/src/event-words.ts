@@ -3,17 +3,17 @@
 import type { EventName } from '@coppice/protocol'
 
 /** An event that a server logged. */
-export interface Happened {
+export interface LoggedEvent {
   /** One of the fixed event names, or `warning` or `error` for a free-form message. */
   readonly name: EventName | 'warning' | 'error'
   readonly fields: Readonly<Record<string, unknown>>
 }
-type Fields = Happened['fields']
+type Fields = LoggedEvent['fields']
 type Words = (fields: Fields) => string
 
 const MiB = 1024 * 1024
 
-const WORDS: Readonly<Record<Happened['name'], Words>> = {
+const WORDS: Readonly<Record<LoggedEvent['name'], Words>> = {
   warning: ({ text }) => `warns: ${said(text)}`,
   error: ({ text }) => `reports an error: ${said(text)}`,
   // any server
@@ -104,7 +104,7 @@ const TRANSFERS: Readonly<Record<string, string>> = {
 }
 
 /** Describes an event as the rest of a sentence that begins with the server's id, and names the event's group. */
-export function wordsOfEvent({ name, fields }: Happened): string {
+export function wordsOfEvent({ name, fields }: LoggedEvent): string {
   const { group } = fields
   return `${WORDS[name](fields)}${typeof group === 'string' ? ` (group ${group})` : ''}`
 }
@@ -140,3 +140,6 @@ function size(bytes: unknown): string {
   if (typeof bytes !== 'number') return '?'
   return bytes < MiB ? `${Math.ceil(bytes / 1024)} KiB` : `${Math.floor(bytes / MiB)} MiB`
 }
+
+/** @deprecated Use `LoggedEvent`. */
+export type Happened = LoggedEvent

@@ -13,7 +13,7 @@ import {
 } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
 import type { ServerRole } from '@coppice/runtime/server'
-import type { ServerToLookAt } from './server-to-look-at.js'
+import { supervisorOf, type ObservedServer } from './observed-server.js'
 
 /** The statistics that a server's core provides. A config server has `config`, and a replica has `replica`. */
 export interface OwnFigures {
@@ -75,12 +75,12 @@ export interface Figures extends OwnFigures {
   readonly backups?: BackupStatus
 }
 
-export function figuresOf(server: ServerToLookAt, epochs: EpochFigures, backupAtMs: Millis | undefined): Figures {
+export function figuresOf(server: ObservedServer, epochs: EpochFigures, backupAtMs: Millis | undefined): Figures {
   const { id, role } = server
   const { rss, heapUsed } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
   const certificate = server.certificate()
-  const backups = server.keeper?.backups?.()
+  const backups = supervisorOf(server)?.backups?.()
   return {
     id,
     role,

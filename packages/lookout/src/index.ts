@@ -7,5 +7,14 @@ export { actorOf } from './audit/audit-entry.js'
 export { AuditLog } from './audit/audit-log.js'
 export type { BackupStatus, Certificate, Figures, OwnFigures, ProcessFigures } from './figures.js'
 export { HTTP2_PATH, sendJson, sendText, type Call, type Route } from './route.js'
-export type { Answer, Deed, Keeper, Question, ServerToLookAt } from './server-to-look-at.js'
-export type { ReplicaVitals } from './findings/looked.js'
+export type {
+  Answer,
+  DashboardAction,
+  ServerSupervisor,
+  Question,
+  ObservedServer,
+  Deed,
+  Keeper,
+  ServerToLookAt,
+} from './observed-server.js'
+export type { ReplicaVitals } from './findings/inspection.js'

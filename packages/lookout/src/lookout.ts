@@ -2,12 +2,19 @@
 // audit log that it serves.
 import type { Configuration, Liveness } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import type { ClientObserver, Http2Connection, Logger, ObservedClient, OnRequest, Shown } from '@coppice/runtime/server'
+import type {
+  ClientObserver,
+  Http2Connection,
+  Logger,
+  ObservedClient,
+  OnRequest,
+  CallerCredentials,
+} from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
 import { ClientRegistry } from './audit/client-registry.js'
-import { glimpseRoute, type Memory } from './cluster/glimpse.js'
+import { summaryRoute, type Memory } from './cluster/summary.js'
 import { EpochCounts } from './epoch-counts.js'
 import { EventRing } from './event-ring.js'
 import { figuresOf, type Figures } from './figures.js'
@@ -19,18 +26,18 @@ import { HTTP2_PATH, sendText, type Call, type Route } from './route.js'
 import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
 import { eventsRoute } from './routes/events.js'
-import { figuresRoute } from './routes/figures.js'
+import { statsRoute } from './routes/stats.js'
 import { liveRoute, readyRoute } from './routes/health.js'
 import { historyRoute } from './routes/history.js'
 import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
-import { itself, type ServerToLookAt } from './server-to-look-at.js'
+import { supervisorOf, itself, type ObservedServer } from './observed-server.js'
 import { refusalOf, shownBy } from './who-asks.js'
 
 /** The server whose HTTP interface this is. */
-export type LookoutOptions = ServerToLookAt
+export type LookoutOptions = ObservedServer
 
 /** The HTTP interface of one server, or of one group in a process that hosts several. */
 export class Lookout {
@@ -122,8 +129,8 @@ export class Lookout {
   #routes(): ReadonlyMap<string, Route> {
     const server = this.#server
     const memory = this.#memory
-    const stats = figuresRoute(() => this.#figures())
-    const summary = glimpseRoute(server, memory)
+    const stats = statsRoute(() => this.#figures())
+    const summary = summaryRoute(server, memory)
     const additional = (): Lookout[] => [...this.#additionalGroups]
     return new Map<string, Route>([
       ['/livez', liveRoute],
@@ -156,15 +163,15 @@ export class Lookout {
 
   #figures(): Figures {
     // One backup schedule covers all groups of the process.
-    const scheduled = this.#first.#server.keeper?.backups?.()?.lastSuccessAtMs
-    const known = [this.#backupAtMs, this.#server.keeper?.backupAtMs?.(), scheduled].filter(
+    const scheduled = supervisorOf(this.#first.#server)?.backups?.()?.lastSuccessAtMs
+    const known = [this.#backupAtMs, supervisorOf(this.#server)?.backupAtMs?.(), scheduled].filter(
       (atMs) => atMs !== undefined,
     )
     return figuresOf(this.#server, this.#epochs.figures, known.length === 0 ? undefined : Math.max(...known))
   }
 
   /** Records a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */
-  recordCall(who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed'): void {
+  recordCall(who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed'): void {
     this.#record({ group: who.group, actor: actorOf(who, from), action, outcome, details: {} })
   }
 
@@ -234,12 +241,12 @@ function fileAt({ pathname }: URL): Route | undefined {
 }
 
 /** A config server knows all groups; a replica's interface belongs to one. */
-function groupOf({ role, group }: ServerToLookAt, url: URL): string {
+function groupOf({ role, group }: ObservedServer, url: URL): string {
   return (role === 'config' ? url.searchParams.get('group') : null) ?? group
 }
 
 /** The requested group, if this server does not host it. */
-function groupElsewhere({ role, group }: ServerToLookAt, { searchParams }: URL): string | undefined {
+function groupElsewhere({ role, group }: ObservedServer, { searchParams }: URL): string | undefined {
   const asked = searchParams.get('group') ?? group
   return role === 'config' || asked === group ? undefined : asked
 }

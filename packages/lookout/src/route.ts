@@ -1,5 +1,5 @@
 // An HTTP route on a server's port.
-import type { Http2Connection, Shown } from '@coppice/runtime/server'
+import type { Http2Connection, CallerCredentials } from '@coppice/runtime/server'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
 /** One request. */
@@ -8,7 +8,7 @@ export interface Call {
   readonly response: ServerResponse
   /** Only the path and the query come from the caller. */
   readonly url: URL
-  readonly who: Shown
+  readonly who: CallerCredentials
   /** The route may add fields to this object, which becomes the `details` of the request's audit entry. */
   readonly auditDetails?: Record<string, unknown>
 }

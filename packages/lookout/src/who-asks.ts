@@ -1,8 +1,8 @@
 // Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, a person or an application by a
 // token.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
-import type { Asker, Shown } from '@coppice/runtime/server'
-import type { ServerToLookAt } from './server-to-look-at.js'
+import type { Asker, CallerCredentials } from '@coppice/runtime/server'
+import type { ObservedServer } from './observed-server.js'
 import type { IncomingMessage } from './node-types.js'
 
 /** The HTTP status and the message of a refusal. */
@@ -15,7 +15,7 @@ export interface HttpRefusal {
 const FOR = 'coppice-for'
 
 /** The credentials of a request. The token is a bearer token, or the password of basic authentication. */
-export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, group: GroupName): Shown {
+export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, group: GroupName): CallerCredentials {
   const other = headers[FOR]
   if (typeof other === 'string') return { peer: undefined, secure, group, token: other }
   const [kind = '', secret = ''] = (headers.authorization ?? '').split(' ')
@@ -23,7 +23,7 @@ export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, g
 }
 
 /** The headers with which a server forwards a caller's request to another server. */
-export function askingFor({ peer, token }: Shown): Record<string, string> {
+export function askingFor({ peer, token }: CallerCredentials): Record<string, string> {
   return peer !== undefined && peer.role !== 'client' ? {} : { [FOR]: token }
 }
 
@@ -35,12 +35,12 @@ function tokenIn(kind: string, secret: string): string {
 }
 
 /** Whether the caller is a server of the cluster, or an operator on its host. */
-export function isServer({ peer }: Shown): boolean {
+export function isServer({ peer }: CallerCredentials): boolean {
   return peer !== undefined && peer.role !== 'client'
 }
 
 /** Why the caller may not read this server's status; undefined when it may. */
-export async function refusalOf(who: Shown, server: ServerToLookAt): Promise<HttpRefusal | undefined> {
+export async function refusalOf(who: CallerCredentials, server: ObservedServer): Promise<HttpRefusal | undefined> {
   if (server.door() !== 'closed') return undefined
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })

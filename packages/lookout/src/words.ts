@@ -3,9 +3,17 @@
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export type { KnownClient, KnownClients } from './audit/client-registry.js'
 export type { TokenFingerprints } from './routes/audit.js'
-export { wordsOfEvent, type Happened } from './event-words.js'
+export { wordsOfEvent, type LoggedEvent, type Happened } from './event-words.js'
 export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
 export { wordsOfFinding, type Finding } from './findings/finding.js'
 export { minReplicasOf } from './findings/group-health.js'
-export type { Diagnosis, Looked, LookedAt, Vitals, ReplicaVitals } from './findings/looked.js'
-export type { Seen, StartedBy } from './findings/seen.js'
+export type {
+  Diagnosis,
+  InspectedServer,
+  InspectedCluster,
+  Looked,
+  LookedAt,
+  Vitals,
+  ReplicaVitals,
+} from './findings/inspection.js'
+export type { ServerSummary, Seen, StartedBy } from './findings/server-summary.js'

@@ -1,6 +1,7 @@
 // Server side of a replica: the store on disk and the process around the core.
 export * from './shell/options.js'
 export * from './shell/storage.js'
+export { withRoutes } from './shell/deprecated-options.js'
 export { LOG_DIR, openReplicaStore, STORE_FILE, type StoreIdentity } from './shell/open-store.js'
 export { openReplicaCluster } from './shell/replica-cluster.js'
 export { FRAME_BYTES, HEADER_BYTES } from './shell/log/segment-format.js'

@@ -36,7 +36,7 @@ export type {
   RelayTargets,
   Transport,
 } from './link/channel.js'
-export type { Knock } from './websocket/probe-port.js'
+export type { Knock, PortState } from './websocket/probe-port.js'
 export { wsDialer, type WsDialerOptions } from './link/dialer.js'
 export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'

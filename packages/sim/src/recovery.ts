@@ -9,7 +9,7 @@ import { found, stateIn } from './hosts/rebuild.js'
 import { Prng } from './kernel/prng.js'
 import { check } from './kernel/violation.js'
 import { runSeed, type RunResult } from './run.js'
-import { scripted, type Script } from './stories/mutant-kit.js'
+import { scripted, type Script } from './scenarios/mutant-kit.js'
 import type { Workload } from './workload/workload.js'
 
 /**
@@ -50,7 +50,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     ports,
     quick: true,
     plan: { healMs: atMs + 1, spares: 1 },
-    story: (cluster, nemesis, workload) => {
+    scenario: (cluster, nemesis, workload) => {
       nemesis.start()
       // Random faults alone seldom keep a member out of its group for long.
       if (prefer === 'former') cluster.kernel.at(atMs - 2_000, () => cluster.primary?.crash())
@@ -74,7 +74,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     ports,
     quick: true,
     plan,
-    story: (cluster, nemesis, workload) => {
+    scenario: (cluster, nemesis, workload) => {
       found(cluster, stateIn(store, ports.bytes), start, claim.newestEpoch + 1)
       play(cluster, nemesis, workload)
     },

@@ -27,6 +27,8 @@ export interface RunOptions {
   /** Overrides parts of what the seed planned. */
   readonly plan?: Partial<Plan>
   /** A directed scenario: called when the cluster is about to start, instead of the nemesis. */
+  readonly scenario?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
+  /** @deprecated Use `scenario`. */
   readonly story?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
 }
 
@@ -49,6 +51,8 @@ export interface RunResult {
 
 /** Runs one seed. A violation is returned in the result, and never causes a rejection. */
 export async function runSeed(seed: number, options: RunOptions): Promise<RunResult> {
+  const { story, ...others } = options
+  if (story !== undefined) return runSeed(seed, { scenario: story, ...others })
   const result = await runOnce(seed, options, new Trace(options.trace === true, true))
   if (result.ok || options.trace === true || options.quick === true) return result
   return runOnce(seed, options, new Trace(true))
@@ -58,7 +62,7 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
   const random = new Prng(seed)
   // A scenario uses only the register calls, unless its plan enables other workloads.
   const quiet =
-    options.story === undefined
+    options.scenario === undefined
       ? {}
       : {
           bank: false,
@@ -127,8 +131,8 @@ async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, opti
   const healed = (): boolean => cluster.healed
   cluster.start()
   kernel.after(200, () => workload.start())
-  if (options.story === undefined) nemesis.start()
-  else options.story(cluster, nemesis, workload)
+  if (options.scenario === undefined) nemesis.start()
+  else options.scenario(cluster, nemesis, workload)
   for (let time = COMPARE_EVERY_MS; time < plan.healMs && !cluster.healed; time += COMPARE_EVERY_MS) {
     await until(time, healed)
     oracle.compareHashes()

@@ -123,7 +123,7 @@ test('child_thatCannotStart_isToldWithItsReason', async () => {
   const child = new Child({
     commandFile: COMMAND_FILE,
     id: 'r1',
-    keeper: { by: 'dev' },
+    supervisor: { by: 'dev' },
     args: ['server', 'replica', '--id', 'r1', '--listen', 'nowhere', '--data', dir, '--config', 'c1=nowhere'],
     logFile: join(dir, 'r1.log'),
     restartMs: 60_000,

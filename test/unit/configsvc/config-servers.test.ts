@@ -1,7 +1,7 @@
 // PROTOCOL P6, changes of the config servers: one story per rule, on the small network; it fails by
 // itself when a version is chosen twice.
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
-import type { Accepted, ConfigState, Sender, Standing } from '@coppice/protocol'
+import type { Accepted, ConfigState, Sender, LatestVoters } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
 import { changeProblem, changed } from '../../../packages/configsvc/src/core/config-server-changes.js'
 import { genesisState, newerVoters, tally, votersOf } from '../../../packages/configsvc/src/core/register/formation.js'
@@ -240,7 +240,7 @@ describe('votes', () => {
   it('newerVoters_areThoseOfTheNewerValue', () => {
     const accepted = at(2, state('c1', 'c2', 'c3'))
     const own = votersOf(accepted.value, [])
-    const standing = (round: number): Standing => ({
+    const standing = (round: number): LatestVoters => ({
       ballot: { round, node: 'c1' },
       version: 1,
       configServers: [entry('c4')],

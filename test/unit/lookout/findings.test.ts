@@ -1,7 +1,7 @@
 // What a closer look finds: each kind of trouble by its name, with the server and the command, and
 // nothing where all is well.
 import { findingsOf } from '@coppice/lookout/words'
-import type { Looked, LookedAt, Vitals } from '@coppice/lookout/words'
+import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/words'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'
@@ -32,10 +32,10 @@ const ROLES: Readonly<Record<string, ProcessStatus['role']>> = { c1: 'leader', r
 interface Changes {
   readonly status?: Partial<ProcessStatus>
   readonly vitals?: Partial<Vitals>
-  readonly more?: Partial<Looked>
+  readonly more?: Partial<InspectedServer>
 }
 
-function server(id: string, { status, vitals, more }: Changes = {}): Looked {
+function server(id: string, { status, vitals, more }: Changes = {}): InspectedServer {
   const isReplica = id.startsWith('r')
   return {
     id,
@@ -69,7 +69,7 @@ function server(id: string, { status, vitals, more }: Changes = {}): Looked {
 }
 
 /** A cluster in which these are as they are said to be, and all others are well. */
-function cluster(changes: Readonly<Record<string, Changes>> = {}, state: Partial<ConfigState> = {}): LookedAt {
+function cluster(changes: Readonly<Record<string, Changes>> = {}, state: Partial<ConfigState> = {}): InspectedCluster {
   const ids = ['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4']
   return { state: { ...STATE, ...state }, servers: ids.map((id) => server(id, changes[id])) }
 }

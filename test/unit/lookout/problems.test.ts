@@ -1,5 +1,5 @@
 // What `coppice status` says when servers are missing.
-import { problemsOf, type Seen } from '@coppice/lookout/words'
+import { problemsOf, type ServerSummary } from '@coppice/lookout/words'
 import { DEFAULT_PARAMS, STORE_NOT_KNOWN } from '@coppice/protocol'
 import type { ConfigState, Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'
@@ -28,7 +28,7 @@ function state(more: Partial<ConfigState> = {}): ConfigState {
 }
 
 /** Everybody but these answers; the first config server that does leads. */
-function without(...gone: string[]): Seen[] {
+function without(...gone: string[]): ServerSummary[] {
   const configs = ['c1', 'c2', 'c3'].filter((id) => !gone.includes(id))
   const leader = configs.length >= 2 ? configs[0] : undefined
   return ['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4'].map((id) => {
@@ -159,7 +159,7 @@ test('onlyThisClientIsCutOff_noFailoverIsPromised', () => {
 })
 
 /** They answer, but their data directories were lost. */
-function emptied(seen: Seen[], ...ids: string[]): Seen[] {
+function emptied(seen: ServerSummary[], ...ids: string[]): ServerSummary[] {
   return seen.map((each) => {
     if (!ids.includes(each.id)) return each
     if (each.kind === 'replica') return { ...each, role: 'spare', epoch: 0 }

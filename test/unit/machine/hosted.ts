@@ -1,7 +1,7 @@
 // One replica of a machine, whose log a test writes entry by entry.
 import type { AnyMachine } from '@coppice/machine'
 import { Writer } from '@coppice/protocol'
-import type { EntryDeeds } from '@coppice/replica'
+import type { EntryHashes } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect } from 'vitest'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
@@ -68,8 +68,8 @@ export function hosted(machine: AnyMachine, { from, index: last = 0 }: Start = {
     get index() {
       return index
     },
-    get deeds() {
-      return live.deeds as EntryDeeds
+    get entryHashes() {
+      return live.entryHashes as EntryHashes
     },
     restart: () => load(capture()),
     /** Time passes in the log. */

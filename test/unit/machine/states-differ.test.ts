@@ -6,7 +6,7 @@ import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '@coppice/simulate'
-import { EntryHashes } from '../../../packages/machine/src/core/entry-hashes.js'
+import { RecentEntryHashes } from '../../../packages/machine/src/core/entry-hashes.js'
 import { hosted } from './hosted.js'
 import { seats } from './seats.js'
 
@@ -121,15 +121,17 @@ const whatBothKnowIsTheSame = fc.property(fc.nat(20), fc.nat(20), fc.nat(40), (b
   work(one, before)
   const two = hosted(prices, { from: one.capture(), index: one.index })
   for (const each of [one, two]) work(each, after)
-  const [known, other] = [one, two].map(({ deeds }) => deeds.hashesOf(Math.min(from, one.index), one.index + 1))
+  const [known, other] = [one, two].map(({ entryHashes }) =>
+    entryHashes.hashesOf(Math.min(from, one.index), one.index + 1),
+  )
   if (known !== undefined && other !== undefined) expect(other).toEqual(known)
 })
 
-test('deeds_ofAReplicaThatBeganWithASnapshot_areThoseThatItHasSeen', () => {
+test('entryHashes_ofAReplicaThatBeganWithASnapshot_areThoseThatItHasSeen', () => {
   fc.assert(whatBothKnowIsTheSame)
-  const { note } = EntryHashes.prototype
-  const begun = new WeakSet<EntryHashes>()
-  EntryHashes.prototype.note = function (...entry) {
+  const { note } = RecentEntryHashes.prototype
+  const begun = new WeakSet<RecentEntryHashes>()
+  RecentEntryHashes.prototype.note = function (...entry) {
     // As if it had seen the log from its first entry on.
     if (!begun.has(this)) note.call(this, 1, '', 0)
     begun.add(this)
@@ -138,6 +140,6 @@ test('deeds_ofAReplicaThatBeganWithASnapshot_areThoseThatItHasSeen', () => {
   try {
     expect(fc.check(whatBothKnowIsTheSame).failed).toBe(true)
   } finally {
-    EntryHashes.prototype.note = note
+    RecentEntryHashes.prototype.note = note
   }
 })

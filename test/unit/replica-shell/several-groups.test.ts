@@ -44,8 +44,8 @@ async function start(
     listen: '127.0.0.1:0',
     configServers: [{ id: 'c1', address: config }],
     logger,
-    keeper: { by: 'server', backupAtMs: () => BACKUP_AT_MS },
-    further: () => Promise.resolve({ ...vkvParts({}), logger }),
+    supervisor: { by: 'server', backupAtMs: () => BACKUP_AT_MS },
+    createGroup: () => Promise.resolve({ ...vkvParts({}), logger }),
     ...extra,
   })
   onCleanup(() => replica.stop())

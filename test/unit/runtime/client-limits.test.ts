@@ -1,6 +1,6 @@
 // What of a process's open files and memory clients may take.
 import { expect, test } from 'vitest'
-import { connectionLimits, withPatience } from '../../../packages/runtime/dist/process/open-files.js'
+import { connectionLimits, retryWhileOutOfFiles } from '../../../packages/runtime/dist/process/open-files.js'
 import { SendBudget } from '../../../packages/runtime/dist/link/send-budget.js'
 
 const MiB = 1024 * 1024
@@ -19,10 +19,10 @@ test('withPatience_waits_for_a_place_and_for_nothing_else', async () => {
   let tries = 0
   const full = (): Promise<string> =>
     ++tries < 3 ? Promise.reject(Object.assign(new Error('full'), { code: 'EMFILE' })) : Promise.resolve('open')
-  expect(await withPatience(full)).toBe('open')
+  expect(await retryWhileOutOfFiles(full)).toBe('open')
   expect(tries).toBe(3)
   const missing = Object.assign(new Error('none'), { code: 'ENOENT' })
-  await expect(withPatience(() => Promise.reject(missing))).rejects.toBe(missing)
+  await expect(retryWhileOutOfFiles(() => Promise.reject(missing))).rejects.toBe(missing)
 })
 
 class Connection {

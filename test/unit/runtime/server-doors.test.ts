@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import type { Knock } from '../../../packages/runtime/src/websocket/probe-port.js'
+import type { PortState } from '../../../packages/runtime/src/websocket/probe-port.js'
 import { PortProber } from '../../../packages/runtime/src/server/port-prober.js'
 
 const SERVER = { id: 'r1', storeId: 's1' }
 
 /** `answers`: what each knock finds, the last one again and again. */
-function setUp(...answers: Knock[]) {
+function setUp(...answers: PortState[]) {
   const gone: unknown[] = []
   const world = { gone, linked: false, knocks: 0 }
   const knock = async () => answers[Math.min(world.knocks++, answers.length - 1)]!

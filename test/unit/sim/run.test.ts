@@ -19,7 +19,7 @@ test('run_a_disk_that_forgets_is_a_violation_with_step_and_transcript', async ()
   const result = await runSeed(3, {
     ports,
     plan: { healMs: 5_000 },
-    story: (cluster) => {
+    scenario: (cluster) => {
       cluster.kernel.at(3_000, () => {
         const backup = cluster.replicas.find((r) => r.view?.isPrimary === false && r.view.activated)!
         backup.store.records.length -= 1
@@ -38,7 +38,7 @@ test('run_a_core_that_throws_is_a_violation', async () => {
     ports,
     plan: { healMs: 5_000 },
     quick: true,
-    story: (cluster) => {
+    scenario: (cluster) => {
       cluster.kernel.at(3_000, () => {
         const host = cluster.primary as unknown as { core: { step: () => never } }
         host.core.step = () => {

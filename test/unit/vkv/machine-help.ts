@@ -66,11 +66,11 @@ export class DrivenMachine {
     other.machine.use(this.machine.digest)
     other.index = this.index
     other.now = this.now
-    const memories = this.machine.getMemories()
+    const memories = this.machine.getHistory()
     const capture = this.machine.getState()
     const loader = other.machine.setState()
     for (let piece = memories.next(512); piece !== undefined; piece = memories.next(512))
-      other.machine.addMemories(piece.slice())
+      other.machine.addHistory(piece.slice())
     for (let piece = capture.next(512); piece !== undefined; piece = capture.next(512)) {
       const copy = piece.slice()
       change(copy)

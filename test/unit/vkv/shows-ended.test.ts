@@ -28,25 +28,25 @@ async function filled(more = 0) {
   )
   // Within a frame, as a replica has it.
   return (query: Uint8Array, at = 20_000) =>
-    world.driven.machine.isOver(Uint8Array.of(9, ...query, 9), 1, 1 + query.length, at)
+    world.driven.machine.readsExpired(Uint8Array.of(9, ...query, 9), 1, 1 + query.length, at)
 }
 
-test.each(Object.entries(QUERIES))('isOver_%s_onlyWhereAKeyIsOver', async (_, query) => {
-  const isOver = await filled()
+test.each(Object.entries(QUERIES))('readsExpired_%s_onlyWhereAKeyIsOver', async (_, query) => {
+  const readsExpired = await filled()
   const keys = ['a/stays', 'b/ttl', 'c/later', 'd/session', 'e/missing']
-  expect(keys.filter((key) => isOver(query(bytes(key)), 5_000))).toEqual([])
-  expect(keys.filter((key) => isOver(query(bytes(key))))).toEqual(['b/ttl', 'd/session'])
+  expect(keys.filter((key) => readsExpired(query(bytes(key)), 5_000))).toEqual([])
+  expect(keys.filter((key) => readsExpired(query(bytes(key))))).toEqual(['b/ttl', 'd/session'])
 })
 
-test('isOver_bounds_endIsLeftOutAndNoneIsAll', async () => {
-  const isOver = await filled()
-  expect(isOver(q.encodeCount(q.TABLE_KEYS, { end: bytes('b/ttl') }))).toBe(false)
-  expect(isOver(q.encodeCount(q.TABLE_KEYS, {}))).toBe(true)
-  expect(isOver(q.encodeCount(q.TABLE_LOCKS, {}))).toBe(false)
+test('readsExpired_bounds_endIsLeftOutAndNoneIsAll', async () => {
+  const readsExpired = await filled()
+  expect(readsExpired(q.encodeCount(q.TABLE_KEYS, { end: bytes('b/ttl') }))).toBe(false)
+  expect(readsExpired(q.encodeCount(q.TABLE_KEYS, {}))).toBe(true)
+  expect(readsExpired(q.encodeCount(q.TABLE_LOCKS, {}))).toBe(false)
 })
 
-test('isOver_tooMuchToLookAt_rangesWaitAndKeysDoNot', async () => {
-  const isOver = await filled(1_000)
-  expect(isOver(QUERIES.range(bytes('a/')))).toBe(true)
-  expect(isOver(QUERIES.many(bytes('a/stays')))).toBe(false)
+test('readsExpired_tooMuchToLookAt_rangesWaitAndKeysDoNot', async () => {
+  const readsExpired = await filled(1_000)
+  expect(readsExpired(QUERIES.range(bytes('a/')))).toBe(true)
+  expect(readsExpired(QUERIES.many(bytes('a/stays')))).toBe(false)
 })

@@ -61,7 +61,7 @@ export class Clerk implements ClerkLike {
   readonly direct: DirectCalls
   readonly #calls: OpenCalls
   readonly #routing: Routing
-  readonly #fates: RequestOutcomes
+  readonly #outcomes: RequestOutcomes
   readonly #reads: Reads
   readonly #times: Times
   readonly #watches: Watches
@@ -86,7 +86,7 @@ export class Clerk implements ClerkLike {
     const giveUp = (call: Call, why: 'timeout' | 'aborted'): void => this.#giveUp(call, why)
     this.#hold = ports.hold
     this.#calls = new OpenCalls({ clock, timeoutMs, schedule, giveUp })
-    this.#fates = new RequestOutcomes(this.#calls)
+    this.#outcomes = new RequestOutcomes(this.#calls)
     this.#routing = new Routing(
       {
         clock,
@@ -107,7 +107,7 @@ export class Clerk implements ClerkLike {
     this.#reads = new Reads({ clock, random, routing, calls, schedule, maxInFlight, silenceMs, zone })
     this.#times = new Times({ clock, routing, calls, schedule, silenceMs })
     const onTokenDenied = (message: string): void => this.#endLongLived(() => refusedCall('UNAUTHORIZED', message))
-    const sessionPorts = { clock, random, routing, calls, fates: this.#fates, schedule, onTokenDenied }
+    const sessionPorts = { clock, random, routing, calls, outcomes: this.#outcomes, schedule, onTokenDenied }
     this.#writes = new Sessions(sessionPorts, { maxInFlight, maxInFlightBytes, silenceMs }, options.ordered ?? true)
     this.#sessions = this.#writes.all
     this.#watches = new Watches({
@@ -148,7 +148,7 @@ export class Clerk implements ClerkLike {
     return {
       open,
       signals,
-      fates: this.#fates.size,
+      fates: this.#outcomes.size,
       queued,
       incomplete,
       reads: this.#reads.inFlight,
@@ -217,7 +217,7 @@ export class Clerk implements ClerkLike {
     const { requestId, clerkId } = typeof request === 'number' ? { requestId: request, clerkId: undefined } : request
     // A request without an id was never sent.
     if (requestId === undefined) return { outcome: 'not-applied' }
-    const known = this.#fates.find(requestId, clerkId)
+    const known = this.#outcomes.find(requestId, clerkId)
     const open: Call[] = []
     for (const session of this.#sessions) {
       const call = clerkId === undefined || session.clerkId === clerkId ? session.find(requestId) : undefined
@@ -226,8 +226,8 @@ export class Clerk implements ClerkLike {
     if (known.length + open.length > 1) throw ambiguous(requestId)
     const target = open[0]
     if (target === undefined) return known[0] ?? { outcome: 'unknown' }
-    const { promise, call } = newCall<Resolution>(this.#fates, EMPTY_BYTES)
-    if (this.#begin(call, options)) this.#fates.await(call, target)
+    const { promise, call } = newCall<Resolution>(this.#outcomes, EMPTY_BYTES)
+    if (this.#begin(call, options)) this.#outcomes.await(call, target)
     return promise
   }
 

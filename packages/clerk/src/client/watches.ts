@@ -157,8 +157,8 @@ export class Watches {
   tick(now: Millis): void {
     if (this.#held.size > 0) this.#ports.schedule()
     for (const watch of this.#asked) {
-      const patienceMs = backoffMs(Math.min(watch.silences, MAX_SILENCE_DOUBLINGS), this.#ports.silenceMs)
-      if (now - watch.askedAt < patienceMs) continue
+      const waitMs = backoffMs(Math.min(watch.silences, MAX_SILENCE_DOUBLINGS), this.#ports.silenceMs)
+      if (now - watch.askedAt < waitMs) continue
       watch.silences++
       const { member } = watch
       this.#leave(watch)

@@ -24,13 +24,13 @@ export function membersAfter(state: Known, change: Change): NodeId[] {
     return [...members, ...change.ids]
   }
   if (change.kind === 'remove') {
-    for (const id of checkedList(state, change.ids)) refuseStranger(state, id)
+    for (const id of checkedList(state, change.ids)) requireMember(state, id)
     const left = members.filter((id) => !change.ids.includes(id))
     refuseTooFew(state, left)
     return left
   }
   checkedList(state, [change.old, change.by])
-  refuseStranger(state, change.old)
+  requireMember(state, change.old)
   refuseMember(state, change.by)
   // A spare never becomes the primary directly: the next member takes over, and the spare is added last.
   if (change.old === members[0]) return [...members.slice(1), change.by]
@@ -61,7 +61,7 @@ function refuseMember({ members, servers }: Known, id: NodeId): void {
   throw new CliError(EXIT.conditionNotMet, `${id} is already a member; ${others}`)
 }
 
-function refuseStranger({ members }: Known, id: NodeId): void {
+function requireMember({ members }: Known, id: NodeId): void {
   if (members.includes(id)) return
   throw new CliError(EXIT.conditionNotMet, `${id} is not a member; members: ${members.join(', ')}`)
 }

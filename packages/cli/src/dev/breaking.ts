@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Deed } from '@coppice/lookout'
+import type { DashboardAction } from '@coppice/lookout'
 import { CliError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
 import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'
@@ -13,7 +13,7 @@ export const HELD_DIR = 'held'
 const HANDOVER_MS = 30_000
 
 /** Performs an action that was requested on the dashboard, and resolves with a message that describes the result. */
-export async function carryOut(dataDir: string, { what, id }: Deed): Promise<string> {
+export async function carryOut(dataDir: string, { what, id }: DashboardAction): Promise<string> {
   const cluster = readClusterFile(dataDir)
   if (cluster === undefined) throw new Error(`there is no dev cluster in ${dataDir}`)
   if (what === 'handover') return handOver(cluster, id)

@@ -95,7 +95,7 @@ export class Supervisor {
     return new Child({
       commandFile: COMMAND_FILE,
       id,
-      keeper: { by: 'dev', carryOut: (deed) => carryOut(this.#dataDir, deed) },
+      supervisor: { by: 'dev', carryOut: (action) => carryOut(this.#dataDir, action) },
       args,
       restartMs,
       logFile: join(this.#dataDir, 'logs', `${id}.log`),

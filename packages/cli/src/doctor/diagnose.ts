@@ -99,7 +99,7 @@ async function ofProcess(here: ServerHere, address: string): Promise<Diagnosis |
 
 /** Diagnoses a server whose data directory no process is using. */
 function ofDead(
-  { id, dir, hasData, freeBytes = Infinity, lastWords, isKept, startWith }: ServerHere,
+  { id, dir, hasData, freeBytes = Infinity, crashReason, isKept, startWith }: ServerHere,
   address: string,
 ): Diagnosis {
   if (!hasData) {
@@ -113,9 +113,9 @@ function ofDead(
     const words = `its process has exited, and only ${Math.floor(freeBytes / MiB)} MiB are left on the disk of ${dir}`
     return { name: 'disk', words, next: `Free some space there, then ${again}` }
   }
-  if (lastWords !== undefined) {
-    const next = `${whatToMend(lastWords, address)}, ${again}`
-    return { name: 'ended', words: `it exited with an error: ${lastWords.words}`, next }
+  if (crashReason !== undefined) {
+    const next = `${whatToMend(crashReason, address)}, ${again}`
+    return { name: 'ended', words: `it exited with an error: ${crashReason.words}`, next }
   }
   if (isKept) return { name: 'ended', words: 'its process has died', next: `Wait a moment: ${again}` }
   return { name: 'ended', words: 'its process is not running', ...(startWith === undefined ? {} : { startWith }) }

@@ -30,7 +30,7 @@ export interface ServerHere {
   /** The free space on the server's disk, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined
   /** The crash reason, if the server recorded one. */
-  readonly lastWords: CrashReason | undefined
+  readonly crashReason: CrashReason | undefined
   /** Whether a running supervisor restarts the server automatically. */
   readonly isKept: boolean
   /** The command that starts it again. */
@@ -81,7 +81,7 @@ async function serverIn(
 ): Promise<ServerHere> {
   const space = await statfs(dir).catch(() => undefined)
   const freeBytes = space === undefined ? undefined : space.bavail * space.bsize
-  return { ...known, dir, hasData: existsSync(dir), freeBytes, lastWords: readCrashReason(dir) }
+  return { ...known, dir, hasData: existsSync(dir), freeBytes, crashReason: readCrashReason(dir) }
 }
 
 /** Identifies the server that last used this directory, by its LOCK file. */

@@ -1,6 +1,6 @@
 // Queries each server of a cluster once, on all of its status endpoints.
 import type { AdminClient } from '@coppice/clerk'
-import type { Looked, Vitals } from '@coppice/lookout/words'
+import type { InspectedServer, Vitals } from '@coppice/lookout/words'
 import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpWay } from '../base/ask-http.js'
@@ -17,7 +17,9 @@ const OK = 200
 /** The responses of one server. */
 export type Said =
   | { readonly silent: Silent }
-  | (Pick<Looked, 'vitals' | 'groups' | 'events' | 'clockAheadMs' | 'tookMs'> & { readonly status: ProcessStatus })
+  | (Pick<InspectedServer, 'vitals' | 'groups' | 'events' | 'clockAheadMs' | 'tookMs'> & {
+      readonly status: ProcessStatus
+    })
 
 /** A config server's response about the group. */
 export interface SaidOfGroup {
@@ -29,13 +31,13 @@ export interface SaidOfGroup {
 export class Interview {
   readonly #clientOf: (address: string, group?: string) => AdminClient
   readonly way: HttpWay
-  readonly #patienceMs: number
+  readonly #timeoutMs: number
   readonly #said = new Map<string, Promise<Said>>()
 
-  private constructor(clientOf: (address: string, group?: string) => AdminClient, way: HttpWay, patienceMs: number) {
+  private constructor(clientOf: (address: string, group?: string) => AdminClient, way: HttpWay, timeoutMs: number) {
     this.#clientOf = clientOf
     this.way = way
-    this.#patienceMs = patienceMs
+    this.#timeoutMs = timeoutMs
   }
 
   static async begin(settings: Settings): Promise<Interview> {
@@ -100,11 +102,11 @@ export class Interview {
 
   /** Returns undefined if the server's version lacks the path, or if it does not respond. */
   async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
-    const answer = await askHttp(address, path, way, { withinMs: this.#patienceMs }).catch(() => undefined)
+    const answer = await askHttp(address, path, way, { withinMs: this.#timeoutMs }).catch(() => undefined)
     return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined
   }
 }
 
-function withAge({ name, fields, atMs }: SeenEvent): NonNullable<Looked['events']>[number] {
-  return { name: name as NonNullable<Looked['events']>[number]['name'], fields, agoMs: Date.now() - atMs }
+function withAge({ name, fields, atMs }: SeenEvent): NonNullable<InspectedServer['events']>[number] {
+  return { name: name as NonNullable<InspectedServer['events']>[number]['name'], fields, agoMs: Date.now() - atMs }
 }

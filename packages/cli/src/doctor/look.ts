@@ -1,5 +1,5 @@
 // Inspects a cluster: the responses of its servers in all groups, and the processes on this host.
-import type { Looked, LookedAt } from '@coppice/lookout/words'
+import type { InspectedServer, InspectedCluster } from '@coppice/lookout/words'
 import type { ConfigState } from '@coppice/protocol'
 import { configAddresses } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -11,7 +11,7 @@ import { lookAtOtherGroups } from './other-groups.js'
 import { withoutAliases, knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
 
 /** The results of the inspection. */
-export interface View extends LookedAt {
+export interface View extends InspectedCluster {
   /** Messages about the checks that could not be made. */
   readonly unseen: readonly string[]
   readonly here: readonly ServerHere[]
@@ -27,7 +27,7 @@ export async function lookAround(settings: Settings): Promise<View> {
   return isOutdated || disagrees(liveness, servers.map(probed), state.group) ? lookOnce(settings) : view
 }
 
-function probed({ id, address, status }: Looked): Probed {
+function probed({ id, address, status }: InspectedServer): Probed {
   return { id, address, role: status?.role ?? 'unreachable' }
 }
 
@@ -80,7 +80,7 @@ async function lookedAt(
   said: Said,
   here: readonly ServerHere[],
   state: ConfigState | undefined,
-): Promise<Looked> {
+): Promise<InspectedServer> {
   if ('silent' in said) {
     if (known === UNKNOWN) return { id: address, kind, address, zone, diagnosis: await diagnoseGiven(said.silent) }
     const ownProcess = here.find(({ id }) => id === known)
@@ -94,7 +94,7 @@ async function lookedAt(
   return { id: known === UNKNOWN ? said.status.id : known, kind, address, zone, ...said }
 }
 
-function unseen(servers: readonly Looked[]): string[] {
+function unseen(servers: readonly InspectedServer[]): string[] {
   const old = servers.filter(({ status, vitals }) => status !== undefined && vitals === undefined)
   if (old.length === 0) return []
   const ids = old.map(({ id }) => id).join(', ')

@@ -1,5 +1,5 @@
 // Inspects the groups other than the selected one: their registers, and the status of each replica in them.
-import type { Diagnosis, Looked, LookedAt } from '@coppice/lookout/words'
+import type { Diagnosis, InspectedServer, InspectedCluster } from '@coppice/lookout/words'
 import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
 import type { Interview } from './interview.js'
 
@@ -10,13 +10,13 @@ import type { Interview } from './interview.js'
 const MAX_GROUPS = 64
 const CONCURRENCY = 8
 
-type OtherGroup = NonNullable<LookedAt['otherGroups']>[number]
+type OtherGroup = NonNullable<InspectedCluster['otherGroups']>[number]
 
 /** `skipped` names the groups that this client may not inspect, or that exceed the limit. */
 export async function lookAtOtherGroups(
   interview: Interview,
   selected: string,
-  servers: readonly Looked[],
+  servers: readonly InspectedServer[],
   liveness: Liveness | undefined,
 ): Promise<{ readonly otherGroups: readonly OtherGroup[]; readonly skipped: readonly string[] }> {
   const hosted = servers.flatMap(({ groups = [] }) => groups.map(({ group }) => group))
@@ -42,9 +42,9 @@ export async function lookAtOtherGroups(
 async function replicaIn(
   { group, members }: ConfigState,
   { id, address, zone }: ServerEntry,
-  servers: readonly Looked[],
+  servers: readonly InspectedServer[],
   interview: Interview,
-): Promise<Looked> {
+): Promise<InspectedServer> {
   const known = { id, kind: 'replica' as const, address, zone: zone ?? null }
   const process = servers.find((each) => each.id === id)
   if (process !== undefined && process.status === undefined) return { ...known, diagnosis: process.diagnosis }

@@ -31,7 +31,7 @@ export function guardAhead(tag: string, leftMs: number): Guard | undefined {
 }
 
 export class Guard {
-  readonly #family: ProcessTree
+  readonly #tree: ProcessTree
   readonly #isOwnSession: boolean
   #process: ChildProcess
   #order: GuardOrder
@@ -45,7 +45,7 @@ export class Guard {
    */
   constructor(family: ProcessTree, isOwnSession: boolean, order: GuardOrder) {
     this.#order = order
-    this.#family = family
+    this.#tree = family
     this.#isOwnSession = isOwnSession
     this.#process = this.#start()
   }
@@ -92,7 +92,7 @@ export class Guard {
     })
     guard.unref()
     guard.channel?.unref()
-    if (guard.pid !== undefined) this.#family.strangers.add(guard.pid)
+    if (guard.pid !== undefined) this.#tree.excluded.add(guard.pid)
     guard.on('error', () => undefined) // The guard could not be started or reached; the holder still supervises the command.
     guard.once('exit', (_code, by) => {
       if (this.#ended) return

@@ -30,7 +30,7 @@ export function sharedGroup(): NonNullable<FamilyMark['shared']> {
 
 export class ProcessTree {
   /** The guard processes, which would otherwise be mistaken for processes of the command. */
-  readonly strangers = new Set<number>()
+  readonly excluded = new Set<number>()
   readonly #mark: FamilyMark
   /**
    * Process groups that the command's processes created outside the shared one, as `timeout` does. Orphans are
@@ -73,7 +73,7 @@ export class ProcessTree {
     for (let at: ProcessLine | undefined = line; at !== undefined && at.pid > 1; at = byPid.get(at.parent)) {
       if (at.pid === this.#mark.pid || this.#groups.has(at.group)) return true
       if (at.pid === starter || at.pid === process.pid || others.includes(at.pid)) return false
-      if (this.strangers.has(at.pid)) return false
+      if (this.excluded.has(at.pid)) return false
     }
     return group > 0 && line.group === group
   }

@@ -18,7 +18,7 @@ import { KnowsOneGroup } from '../groups/ask-groups.js'
 const LAG = 10_000
 
 /** A registered server and the status that it reports. */
-export interface Seen {
+export interface ServerHealth {
   readonly id: NodeId
   readonly kind: 'configsvc' | 'replica'
   readonly address: string
@@ -30,7 +30,7 @@ export interface Seen {
 }
 export interface Health {
   readonly state: ConfigState
-  readonly servers: readonly Seen[]
+  readonly servers: readonly ServerHealth[]
   /** The reasons why the cluster is not healthy. Empty if it is healthy. */
   readonly problems: readonly string[]
 }
@@ -73,16 +73,16 @@ async function otherProblems(own: GroupName, ask: () => ReturnType<Asked['groups
 
 async function see(
   admin: AdminClient,
-  kind: Seen['kind'],
+  kind: ServerHealth['kind'],
   { id, address }: { readonly id: NodeId; readonly address: string },
-): Promise<Seen> {
+): Promise<ServerHealth> {
   const askedAt = performance.now()
   const answer = await askServer(admin, kind === 'configsvc' ? 'config' : 'replica', address)
   if ('silence' in answer) return { id, kind, address, askedAt, status: undefined, silence: answer.silence }
   return { id, kind, address, askedAt, status: answer, silence: '' }
 }
 
-function configProblems(servers: readonly Seen[]): string[] {
+function configProblems(servers: readonly ServerHealth[]): string[] {
   const problems: string[] = []
   const configServers = servers.filter(({ kind }) => kind === 'configsvc')
   for (const { id, status, silence, address } of configServers) {
@@ -98,7 +98,7 @@ function configProblems(servers: readonly Seen[]): string[] {
   return problems
 }
 
-function memberProblems({ group, epoch, members, wanted }: ConfigState, servers: readonly Seen[]): string[] {
+function memberProblems({ group, epoch, members, wanted }: ConfigState, servers: readonly ServerHealth[]): string[] {
   const problems: string[] = []
   if (members.length < wanted)
     problems.push(

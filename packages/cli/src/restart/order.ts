@@ -2,13 +2,13 @@
 // touching a member, and their leader comes last. Then spares and backups follow, and the primary
 // last.
 import type { NodeId } from '@coppice/protocol'
-import type { Health, Seen } from './health.js'
+import type { Health, ServerHealth } from './health.js'
 
 export type Part = 'config server' | 'config leader' | 'spare' | 'backup' | 'primary'
 
 export interface Target {
   readonly id: NodeId
-  readonly kind: Seen['kind']
+  readonly kind: ServerHealth['kind']
   readonly address: string
   /** The server's current role, which a handover or an election can change. */
   readonly part: Part
@@ -25,7 +25,7 @@ export function targetsOf({ state, servers }: Pick<Health, 'state' | 'servers'>)
   return targets.sort((x, y) => rank(x) - rank(y) || (x.id < y.id ? -1 : 1))
 }
 
-function partOf({ id, kind, status }: Seen, members: readonly NodeId[]): Part {
+function partOf({ id, kind, status }: ServerHealth, members: readonly NodeId[]): Part {
   if (kind === 'configsvc') return status?.role === 'leader' ? 'config leader' : 'config server'
   const at = members.indexOf(id)
   return at < 0 ? 'spare' : at === 0 ? 'primary' : 'backup'

@@ -87,4 +87,4 @@ export const ASK_ACCESS_MS = 1_000
 /** The maximum number of requests that wait for a token check. */
 export const MAX_ASKING_ACCESS = 10_000
 /** The interval at which a rejected registration is logged, in ms. */
-export const TELL_STRANGER_MS = 30_000
+export const UNKNOWN_STORE_LOG_MS = 30_000

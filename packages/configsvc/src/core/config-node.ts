@@ -15,7 +15,7 @@ import type {
   NodeId,
   Report,
   Sender,
-  Standing,
+  LatestVoters,
   ToConfigServer,
 } from '@coppice/protocol'
 import { Access } from './access.js'
@@ -25,7 +25,7 @@ import { sameBallot } from './register/ballot.js'
 import { answerClient, putOff } from './clients.js'
 import { DurableWrites } from './register/durable-writes.js'
 import { Election } from './register/election.js'
-import { isVoter, newerVoters, standingOf, votersOf } from './register/formation.js'
+import { isVoter, newerVoters, latestVotersOf, votersOf } from './register/formation.js'
 import type { Voters } from './register/formation.js'
 import { FsyncMeter } from './register/fsync-meter.js'
 import type { ConfigEffect, ConfigInput, ConfigOptions, RecoveredRegister } from './io.js'
@@ -214,7 +214,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
 
   // ---- acceptor
 
-  #onPreVote(from: Sender, round: number, standing: Standing): void {
+  #onPreVote(from: Sender, round: number, standing: LatestVoters): void {
     this.#meet(standing?.configServers ?? [])
     this.#election.onPreVote(this.#now, from, round, standing)
     // P6: a sender that does not know that it has no vote is notified.
@@ -222,7 +222,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       this.#tell(from.id, this.#learned.refusal(this.#election.leaderHint(this.#now)))
   }
 
-  #onPrepare(from: Sender, ballot: Ballot, standing: Standing): void {
+  #onPrepare(from: Sender, ballot: Ballot, standing: LatestVoters): void {
     // A wiped store, a removed server or an unknown server must not take the leadership from the voters.
     if (ballot.node !== from.id || !isVoter(this.#votersBy(standing), from)) return
     const answer = this.#acceptor.onPrepare(ballot, this.#options.address)
@@ -272,7 +272,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     for (const { id, address } of servers) this.#out.newAddress(id, address)
   }
 
-  #votersBy(standing: Standing): Voters {
+  #votersBy(standing: LatestVoters): Voters {
     return newerVoters(this.#voters, this.#accepted, standing)
   }
 
@@ -381,7 +381,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
           return node.#voters
         },
         get standing() {
-          return standingOf(node.#accepted)
+          return latestVotersOf(node.#accepted)
         },
         votersBy: (standing) => this.#votersBy(standing),
         askChosen: () => this.#askChosen(),

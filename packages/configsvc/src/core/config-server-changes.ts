@@ -52,7 +52,7 @@ export class ConfigServerChanges {
   removedSelf = false
   readonly #host: ChangesHost
   #pending: Pending | undefined
-  readonly #whereabouts: AddressTracker
+  readonly #addresses: AddressTracker
   /** Groups whose copy of the list is being brought up to date. */
   readonly #copying = new Set<GroupName>()
   /**
@@ -63,7 +63,7 @@ export class ConfigServerChanges {
 
   constructor(host: ChangesHost) {
     this.#host = host
-    this.#whereabouts = new AddressTracker(host.proposers)
+    this.#addresses = new AddressTracker(host.proposers)
   }
 
   /** Whether a change is in progress, or a group's copy of the list is outdated. */
@@ -102,7 +102,7 @@ export class ConfigServerChanges {
     if (main === undefined) return
     this.#copyToGroups(main)
     const p = this.#pending
-    if (p === undefined) this.#whereabouts.follow(main)
+    if (p === undefined) this.#addresses.follow(main)
     // P6 after P3: the values of all groups must be recommitted and held by a quorum of the current voters, so that the
     // quorums that chose them intersect the quorums of the next voters.
     if (p === undefined || p.proposing || !this.#settled) return
@@ -114,7 +114,7 @@ export class ConfigServerChanges {
 
   /** Records the learner's store when it answers. If another store answers later, learning starts again. */
   onHeard(from: Sender): void {
-    this.#whereabouts.onHeard(from)
+    this.#addresses.onHeard(from)
     const { learner } = this.#host.electorate
     if (learner?.id === from.id) learner.storeId = from.storeId
   }

@@ -82,12 +82,12 @@ class ConfigHost implements LivingServer {
   readonly #early: ConfigInput[] = []
 
   constructor(options: HostConfigServerOptions) {
-    const { id, store, peers, keeper, transport = wsTransport } = options
+    const { id, store, peers, transport = wsTransport } = options
     const lookout = new Lookout({
       role: 'config',
       id,
       group: DEFAULT_GROUP,
-      keeper,
+      supervisor: options.supervisor ?? options.keeper,
       dataDir: options.dataDir,
       door: () => this.#wire.door,
       clusterId: () => this.#clusterId,
@@ -136,7 +136,7 @@ class ConfigHost implements LivingServer {
       logger: { ...logger, event },
       requests: lookout.requests,
       transport: options.transport,
-      speaks: options.speaks,
+      speaks: options.maxProtocolVersion ?? options.speaks,
     })
   }
 

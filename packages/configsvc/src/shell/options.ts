@@ -1,7 +1,7 @@
 // The options and the result types of starting a config server.
 import { advertiseProblem, isEveryInterface, parseHostPort } from '@coppice/protocol'
 import type { ElectionParams, NodeId, Params } from '@coppice/protocol'
-import type { Keeper } from '@coppice/lookout'
+import type { ServerSupervisor } from '@coppice/lookout'
 import type { Transport } from '@coppice/runtime'
 import type { HostedServer, Logger, RunningServer, ServerStopped } from '@coppice/runtime/server'
 import type { RegisterStore } from './register-store.js'
@@ -39,7 +39,9 @@ export interface StartConfigServerOptions {
   /** The transport to other servers and to clients. Default: WebSockets over TCP. */
   readonly transport?: Transport | undefined
   /** The supervisor of this server, which determines the advice and the buttons on its dashboard. Default: none. */
-  readonly keeper?: Keeper | undefined
+  readonly supervisor?: ServerSupervisor | undefined
+  /** @deprecated Use `supervisor`. */
+  readonly keeper?: ServerSupervisor | undefined
 }
 
 /** The options of `hostConfigServer`, which takes an open store. */
@@ -48,6 +50,8 @@ export interface HostConfigServerOptions extends Omit<StartConfigServerOptions, 
   readonly dataDir?: string | undefined
   readonly store: RegisterStore
   /** The highest wire protocol version that the server uses. Default: the newest. */
+  readonly maxProtocolVersion?: number | undefined
+  /** @deprecated Use `maxProtocolVersion`. */
   readonly speaks?: number | undefined
 }
 

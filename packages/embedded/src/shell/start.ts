@@ -120,7 +120,7 @@ class Launcher {
       group: name,
       configServers: this.#named(configServers),
       machine: machine?.inDevelopment ?? machine ?? ((bytes) => new KvMachine(bytes)),
-      ...(listen && machine === undefined ? { shows: (read, access) => etcdRoutes(access, read) } : {}),
+      ...(listen && machine === undefined ? { routes: (read, access) => etcdRoutes(access, read) } : {}),
     })
   }
 
@@ -131,7 +131,7 @@ class Launcher {
       dataDir: this.#disks.dirOf(id),
       transport: this.network.transportOf(id, this.#settings.listen),
       logger: this.#loggerOf(id),
-      speaks: this.#settings.speaks?.(id),
+      maxProtocolVersion: this.#settings.speaks?.(id),
     }
   }
 

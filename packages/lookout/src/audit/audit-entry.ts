@@ -1,6 +1,6 @@
 // The entries of the audit log. They contain no keys, values or secrets.
 import { tokenHash } from '@coppice/runtime'
-import type { Shown } from '@coppice/runtime/server'
+import type { CallerCredentials } from '@coppice/runtime/server'
 
 /** The identity of a caller. */
 export interface Actor {
@@ -37,7 +37,7 @@ export function fingerprintOf(hash: string): string {
 }
 
 /** @internal */
-export function actorOf({ peer, token }: Pick<Shown, 'peer' | 'token'>, address: string): Actor {
+export function actorOf({ peer, token }: Pick<CallerCredentials, 'peer' | 'token'>, address: string): Actor {
   if (peer !== undefined && peer.role !== 'client') return { kind: 'server', name: peer.id, address }
   if (token === '') return { kind: 'anonymous', address }
   return { kind: 'token', fingerprint: fingerprintOf(tokenHash(token)), address }

@@ -11,11 +11,11 @@ import type {
 } from '@coppice/protocol'
 import { clearInterval, setInterval, setTimeout, wallMs, type Timer } from '@coppice/runtime'
 import { problemsOf } from '../findings/index.js'
-import { seenOf } from '../findings/seen.js'
+import { summarize } from '../findings/server-summary.js'
 import type { ToldEvent } from '../routes/events.js'
-import { itself, type ServerToLookAt } from '../server-to-look-at.js'
-import { glimpseOf, type Glimpse, type Heard, type Memory, type Standing } from './glimpse.js'
-import { askGlimpse, KnownServer, type Place } from './known-server.js'
+import { supervisorOf, itself, type ObservedServer } from '../observed-server.js'
+import { summaryOf, type Summary, type Heard, type Memory, type ReplicaSummary } from './summary.js'
+import { askSummary, KnownServer, type Place } from './known-server.js'
 
 const EVERY_MS = 1_000
 /** Healthy servers respond within this time; for the others, the last known status is shown. */
@@ -33,7 +33,7 @@ export interface ClusterEvent extends ToldEvent {
 export interface SeenServer extends Place {
   readonly status: ProcessStatus | null
   readonly row: readonly number[] | null
-  readonly standing: Standing | null
+  readonly standing: ReplicaSummary | null
   /** The reason why the server does not respond, or null if it responds. */
   readonly silence: string | null
 }
@@ -61,7 +61,7 @@ export interface ClusterLook {
 }
 
 export class ClusterView {
-  readonly #server: ServerToLookAt
+  readonly #server: ObservedServer
   readonly #memory: Memory
   readonly #group: GroupName
   readonly #known = new Map<string, KnownServer>()
@@ -76,7 +76,7 @@ export class ClusterView {
   #events: ClusterEvent[] = []
   #forgotten = 0
 
-  constructor(server: ServerToLookAt, memory: Memory, group: GroupName) {
+  constructor(server: ObservedServer, memory: Memory, group: GroupName) {
     this.#server = server
     this.#memory = memory
     this.#group = group
@@ -165,10 +165,10 @@ export class ClusterView {
     const { connect } = this.#server
     const who = { ...itself(this.#server), group: this.#group }
     const ask = isSelf
-      ? (heard: Heard | undefined) => glimpseOf(this.#server, this.#memory, who, heard)
+      ? (heard: Heard | undefined) => summaryOf(this.#server, this.#memory, who, heard)
       : connect === undefined
         ? () => Promise.reject(new Error('cannot be asked from here'))
-        : askGlimpse(place.address, this.#group, connect)
+        : askSummary(place.address, this.#group, connect)
     return new KnownServer(place, ask, (of, events) => this.#hear(of, events))
   }
 
@@ -184,9 +184,9 @@ export class ClusterView {
     this.#forgotten += surplus
   }
 
-  #learn(glimpse: Glimpse | undefined): void {
-    if (glimpse === undefined) return
-    const { state, begun } = glimpse
+  #learn(summary: Summary | undefined): void {
+    if (summary === undefined) return
+    const { state, begun } = summary
     if (state !== undefined && state !== null && state.version > (this.#state?.version ?? 0)) this.#state = state
     for (const [epoch, atMs] of begun) this.#begun.set(epoch, Math.min(atMs, this.#begun.get(epoch) ?? Infinity))
   }
@@ -203,12 +203,12 @@ export class ClusterView {
       silence: silence ?? (last === undefined ? 'does not answer' : null),
     }))
     const seen = servers.map((server) => ({
-      ...seenOf(server, server.silence === null ? (server.status ?? undefined) : undefined),
+      ...summarize(server, server.silence === null ? (server.status ?? undefined) : undefined),
       // The last status of a new member may predate its epoch, which would look like a member without data.
       epoch: null,
     }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
-    const { by = 'server' } = this.#server.keeper ?? {}
+    const { by = 'server' } = supervisorOf(this.#server) ?? {}
     const liveness = [...this.#known.values()].find(
       ({ last, silence }) => silence === undefined && last?.liveness !== undefined,
     )?.last?.liveness

@@ -3,7 +3,7 @@
 import type { GroupName, NodeId } from '@coppice/protocol'
 import { askHttp, monotonicMs, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { ToldEvent } from '../routes/events.js'
-import type { Glimpse, Heard } from './glimpse.js'
+import type { Summary, Heard } from './summary.js'
 
 /** A server that has not responded within this time is shown as unresponsive. */
 const SILENT_MS = 1_500
@@ -20,17 +20,17 @@ export interface Place {
 
 export class KnownServer {
   place: Place
-  last: Glimpse | undefined
+  last: Summary | undefined
   /** The reason why the server does not respond. Undefined if it responds or has not timed out yet. */
   silence: string | undefined
-  readonly #ask: (heard: Heard | undefined) => Promise<Glimpse>
+  readonly #ask: (heard: Heard | undefined) => Promise<Summary>
   readonly #onEvents: (of: KnownServer, events: readonly ToldEvent[]) => void
   #askedAtMs: number | undefined
   #heard: Heard | undefined
 
   constructor(
     place: Place,
-    ask: (heard: Heard | undefined) => Promise<Glimpse>,
+    ask: (heard: Heard | undefined) => Promise<Summary>,
     onEvents: (of: KnownServer, events: readonly ToldEvent[]) => void,
   ) {
     this.place = place
@@ -46,10 +46,10 @@ export class KnownServer {
     }
     this.#askedAtMs = monotonicMs()
     try {
-      const glimpse = await this.#ask(this.#heard)
-      this.last = glimpse
+      const summary = await this.#ask(this.#heard)
+      this.last = summary
       this.silence = undefined
-      const { run, events } = glimpse
+      const { run, events } = summary
       const before = this.#heard?.run === run ? this.#heard.number : 0
       this.#heard = { run, number: events.at(-1)?.number ?? before }
       if (events.length > 0) this.#onEvents(this, events)
@@ -61,14 +61,14 @@ export class KnownServer {
 }
 
 /** Requests a summary over HTTP, with this server's credentials. */
-export function askGlimpse(address: string, group: GroupName, connect: Connect) {
-  return async (heard: Heard | undefined): Promise<Glimpse> => {
+export function askSummary(address: string, group: GroupName, connect: Connect) {
+  return async (heard: Heard | undefined): Promise<Summary> => {
     const path = pathOfGroup(
       heard === undefined ? '/glimpse' : `/glimpse?run=${heard.run}&after=${heard.number}`,
       group,
     )
     const { status, body } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
-    if (status === 200) return JSON.parse(body) as Glimpse
+    if (status === 200) return JSON.parse(body) as Summary
     // Version 0.1.0 does not have this path.
     throw new Error(status === 426 ? 'is running, but its version is too old for the dashboard' : body.trim())
   }

@@ -1,18 +1,18 @@
 // Caches one view per group, which all viewers of that group share.
 import type { GroupName } from '@coppice/protocol'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { ClusterView } from './cluster-view.js'
-import type { Memory } from './glimpse.js'
+import type { Memory } from './summary.js'
 
 /** The cache is bounded, because group names come from the callers. */
 const MAX_ENTRIES = 16
 
 export class Views {
-  readonly #server: ServerToLookAt
+  readonly #server: ObservedServer
   readonly #memory: Memory
   readonly #views = new Map<GroupName, ClusterView>()
 
-  constructor(server: ServerToLookAt, memory: Memory) {
+  constructor(server: ObservedServer, memory: Memory) {
     this.#server = server
     this.#memory = memory
   }

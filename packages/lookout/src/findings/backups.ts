@@ -1,12 +1,12 @@
 // Finds scheduled backups that fail or are overdue.
 import type { Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 
 const NAME = 'backup'
 /** A backup is overdue after two intervals and this much time to write it. */
 const GRACE_MS = 10 * 60_000
 
-export function backupFindings({ state, servers }: LookedAt): Finding[] {
+export function backupFindings({ state, servers }: InspectedCluster): Finding[] {
   return servers.flatMap(({ id, vitals }) => {
     if (vitals?.backups === undefined) return []
     const { failing, lastError, lastSuccessAtMs, sinceMs, everyMs, nowMs } = vitals.backups

@@ -1,11 +1,11 @@
 // Finds hosts whose clock differs from the median of all clocks.
 import { listOf, type Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 
 /** Hosts that use NTP are within a few milliseconds of each other. */
 const APART_MS = 1_000
 
-export function clockFindings({ servers }: LookedAt): Finding[] {
+export function clockFindings({ servers }: InspectedCluster): Finding[] {
   const known = servers.flatMap(({ id, clockAheadMs }) => (clockAheadMs === undefined ? [] : [{ id, clockAheadMs }]))
   if (known.length === 0) return []
   // The observer's own clock counts as one of the samples.

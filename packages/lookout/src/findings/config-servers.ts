@@ -13,7 +13,7 @@ import {
   type Context,
   type Remedy,
 } from './remedies.js'
-import { countWords, missingWords, reasonsOf, silenceWords, type Count, type Seen } from './seen.js'
+import { countWords, missingWords, reasonsOf, silenceWords, type Count, type ServerSummary } from './server-summary.js'
 
 const NAME = 'config-servers'
 const WITHOUT_CONFIG_SERVICE =
@@ -34,7 +34,7 @@ export function configServerFindings(
   count: Count,
   hasLeader: boolean,
   groups: readonly GroupHealth[],
-  seen: readonly Seen[],
+  seen: readonly ServerSummary[],
   context: Context,
 ): Finding[] {
   const { up, gone } = count
@@ -96,7 +96,7 @@ export function configRedundancyFindings({ ids, up }: Count, context: Context): 
 }
 
 /** Config servers that were removed and are still running. */
-export function removedConfigServers({ formerConfigServers }: ConfigState, seen: readonly Seen[]): Finding[] {
+export function removedConfigServers({ formerConfigServers }: ConfigState, seen: readonly ServerSummary[]): Finding[] {
   return seen
     .filter(({ id, kind, role }) => kind === 'config' && role !== 'unreachable' && formerConfigServers.includes(id))
     .map(({ id }) => ({
@@ -109,7 +109,7 @@ export function removedConfigServers({ formerConfigServers }: ConfigState, seen:
 }
 
 /** Explains why no config server returned the group's register. */
-export function unknownGroup(all: readonly Seen[], context: Context): Finding[] {
+export function unknownGroup(all: readonly ServerSummary[], context: Context): Finding[] {
   const seen = all.filter(({ kind }) => kind === 'config')
   const silent = seen
     .filter(({ role }) => role === 'unreachable')

@@ -1,9 +1,9 @@
 // Finds servers that the cluster can reach although the observer cannot: the fault is on the observer's side.
 import type { Liveness, NodeId } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
-import { reasonsOf, type Seen } from './seen.js'
+import { reasonsOf, type ServerSummary } from './server-summary.js'
 
-export function cutOffFindings(seen: readonly Seen[], liveness: Liveness | undefined): Finding[] {
+export function cutOffFindings(seen: readonly ServerSummary[], liveness: Liveness | undefined): Finding[] {
   if (liveness === undefined) return []
   const groups = Object.entries(liveness.groups)
   const isUp = (id: NodeId): boolean =>

@@ -1,11 +1,11 @@
 // The condition of each group, from the servers' own status and the config leader's view of them.
 import { shortageOf, type ConfigState, type GroupName, type Liveness, type NodeId } from '@coppice/protocol'
-import { countOf, reconciled, type Count, type Seen } from './seen.js'
+import { countOf, reconciled, type Count, type ServerSummary } from './server-summary.js'
 
 /** A group's register, and its replicas as the observer saw them. */
 export interface SeenGroup {
   readonly state: ConfigState
-  readonly seen: readonly Seen[]
+  readonly seen: readonly ServerSummary[]
 }
 
 export interface GroupHealth {
@@ -18,7 +18,7 @@ export interface GroupHealth {
   /** The spares that could become members now. */
   readonly eligible: readonly NodeId[]
   /** The group's replicas, corrected by the config leader's view. */
-  readonly seen: readonly Seen[]
+  readonly seen: readonly ServerSummary[]
 }
 
 /** The fewest members that an automatic change may leave in a group that should have `wanted` members. */
@@ -41,7 +41,7 @@ export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Livene
     ...others.map(([group, { members, wanted, up, down }]) => {
       const ids = [...new Set([...members, ...up, ...down])]
       // The status of a process in one group says nothing about its role in another.
-      const seen = ids.map((id): Seen => {
+      const seen = ids.map((id): ServerSummary => {
         const process = first.seen.find((each) => each.id === id)
         if (process?.role === 'unreachable') return process
         return { id, kind: 'replica', role: process === undefined && down.includes(id) ? 'unreachable' : 'up' }
@@ -54,7 +54,7 @@ export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Livene
 function healthOf(
   state: Pick<ConfigState, 'group' | 'wanted' | 'params'> & { readonly members: readonly NodeId[] },
   ids: readonly NodeId[],
-  observed: readonly Seen[],
+  observed: readonly ServerSummary[],
   liveness: Liveness | undefined,
 ): GroupHealth {
   const { group, members, wanted } = state

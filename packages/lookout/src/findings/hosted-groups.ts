@@ -1,9 +1,9 @@
 // Finds replicas that do not host an additional group, and therefore cannot replace its members.
 import { listOf, type Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 import { commandOf, manually, run, type Context } from './remedies.js'
 
-export function hostedGroupFindings({ servers }: LookedAt, context: Context): Finding[] {
+export function hostedGroupFindings({ servers }: InspectedCluster, context: Context): Finding[] {
   const replicas = servers.flatMap(({ id, groups }) => (groups === undefined ? [] : [{ id, groups }]))
   const additional = new Map(replicas.flatMap(({ groups }) => groups.slice(1)).map((each) => [each.group, each]))
   return [...additional.values()].flatMap(({ group, machine }) => {

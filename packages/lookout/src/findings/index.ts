@@ -15,14 +15,14 @@ import { acceptsWrites, healthOfGroups, type GroupHealth, type SeenGroup } from 
 import { hostedGroupFindings } from './hosted-groups.js'
 import { linkFindings } from './links.js'
 import { loadFindings } from './load.js'
-import type { Looked, LookedAt } from './looked.js'
+import type { InspectedServer, InspectedCluster } from './inspection.js'
 import { emptyConfigServerFindings, emptyConfigServers, emptyMemberFindings, forgottenCluster } from './lost-data.js'
 import { memberFindings, silentReplicas, singleCopyFindings } from './members.js'
 import { nameFindings } from './names.js'
 import { noteFindings } from './notes.js'
 import type { Context } from './remedies.js'
 import { roomFindings } from './room.js'
-import { countOf, reconciled, seenOf, type Count, type Seen, type StartedBy } from './seen.js'
+import { countOf, reconciled, summarize, type Count, type ServerSummary, type StartedBy } from './server-summary.js'
 import { slowDisks } from './slow-disks.js'
 import { notAdmitted } from './token.js'
 import { versionFindings } from './versions.js'
@@ -31,7 +31,7 @@ import { writerFindings } from './writers.js'
 /** The condition of a cluster, from which the findings are derived. */
 interface Assessment {
   readonly state: ConfigState | undefined
-  readonly seen: readonly Seen[]
+  readonly seen: readonly ServerSummary[]
   readonly liveness: Liveness | undefined
   readonly configServers: Count
   readonly groups: readonly GroupHealth[]
@@ -47,9 +47,9 @@ const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'lost-data'])
  */
 export function problemsOf(
   state: ConfigState | undefined,
-  seen: readonly Seen[],
+  seen: readonly ServerSummary[],
   by: StartedBy,
-  more: Pick<LookedAt, 'liveness' | 'options'> = {},
+  more: Pick<InspectedCluster, 'liveness' | 'options'> = {},
 ): string[] {
   return statusFindings(assess(state, seen, [], by, more))
     .filter(({ isAdvice }) => isAdvice !== true)
@@ -57,7 +57,7 @@ export function problemsOf(
 }
 
 /** All findings of a full inspection. Problems that stop the cluster come first. */
-export function findingsOf(looked: LookedAt, by: StartedBy): Finding[] {
+export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
   if (looked.refusal !== undefined) return [notAdmitted(looked.refusal)]
   const assessment = assessLooked(looked, by)
   const { groups, configServers, context } = assessment
@@ -92,7 +92,10 @@ export function findingsOf(looked: LookedAt, by: StartedBy): Finding[] {
  * of its epoch and a primary that the observer can reach.
  * @internal
  */
-export function availabilityOf(looked: LookedAt): { readonly hasQuorum: boolean; readonly stopped: readonly string[] } {
+export function availabilityOf(looked: InspectedCluster): {
+  readonly hasQuorum: boolean
+  readonly stopped: readonly string[]
+} {
   const { groups, seen, context } = assessLooked(looked, 'server')
   const isReachable = (id: string | undefined): boolean =>
     !seen.some((each) => each.id === id && each.role === 'unreachable')
@@ -100,19 +103,19 @@ export function availabilityOf(looked: LookedAt): { readonly hasQuorum: boolean;
   return { hasQuorum: context.hasQuorum, stopped: stopped.map(({ group }) => group) }
 }
 
-function assessLooked(looked: LookedAt, by: StartedBy): Assessment {
-  const seenIn = (servers: readonly Looked[]): Seen[] =>
-    servers.map((each) => seenOf(each, each.status, each.diagnosis))
+function assessLooked(looked: InspectedCluster, by: StartedBy): Assessment {
+  const seenIn = (servers: readonly InspectedServer[]): ServerSummary[] =>
+    servers.map((each) => summarize(each, each.status, each.diagnosis))
   const others = (looked.otherGroups ?? []).map(({ state, servers }) => ({ state, seen: seenIn(servers) }))
   return assess(looked.state, seenIn(looked.servers), others, by, looked)
 }
 
 function assess(
   state: ConfigState | undefined,
-  seen: readonly Seen[],
+  seen: readonly ServerSummary[],
   others: readonly SeenGroup[],
   by: StartedBy,
-  { liveness, options = '' }: Pick<LookedAt, 'liveness' | 'options'>,
+  { liveness, options = '' }: Pick<InspectedCluster, 'liveness' | 'options'>,
 ): Assessment {
   const ids = state?.configServers.map(({ id }) => id) ?? []
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), emptyConfigServers(seen))

@@ -2,19 +2,19 @@
 // advertised address.
 import type { PeerLink } from '@coppice/runtime/server'
 import { listOf, type Finding } from './finding.js'
-import type { Looked, LookedAt } from './looked.js'
+import type { InspectedServer, InspectedCluster } from './inspection.js'
 
 /** A needed peer is redialed at once and an attempt takes at most 3 s, so an older failure has passed. */
 const LATELY_MS = 5_000
 const SLOW_ANSWER_MS = 1_000
 
 interface Cut {
-  readonly to: Looked
-  readonly from: Looked[]
+  readonly to: InspectedServer
+  readonly from: InspectedServer[]
   readonly link: PeerLink
 }
 
-export function linkFindings({ servers }: LookedAt): Finding[] {
+export function linkFindings({ servers }: InspectedCluster): Finding[] {
   // Servers that do not respond at all have findings of their own.
   const answering = servers.filter(({ status }) => status !== undefined)
   const cuts = new Map<string, Cut>()
@@ -35,7 +35,7 @@ export function linkFindings({ servers }: LookedAt): Finding[] {
 }
 
 /** How long a server has been running without a stall. */
-function awakeMs({ status, tookMs = 0, events = [] }: Looked): number {
+function awakeMs({ status, tookMs = 0, events = [] }: InspectedServer): number {
   if (tookMs > SLOW_ANSWER_MS) return 0
   const stalls = events.filter(({ name }) => name === 'loopStalled').map(({ agoMs }) => agoMs)
   return Math.min(status?.uptimeMs ?? 0, ...stalls)

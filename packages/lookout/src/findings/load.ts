@@ -1,7 +1,7 @@
 // Finds processes that are short of CPU time, heap, file descriptors or watch slots.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import type { Finding } from './finding.js'
-import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
+import { LATELY_MS, type InspectedServer, type InspectedCluster } from './inspection.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
@@ -10,11 +10,11 @@ const STALL_MS = 500
 /** This many watches on one connection suggest a leak, because a single watch can cover a whole prefix. */
 const MANY_WATCHES = MAX_WATCHES_PER_CONNECTION / 10
 
-export function loadFindings({ servers }: LookedAt): Finding[] {
+export function loadFindings({ servers }: InspectedCluster): Finding[] {
   return servers.flatMap((server) => [...stalls(server), ...heap(server), ...openFiles(server), ...watches(server)])
 }
 
-function stalls({ id, events = [] }: Looked): Finding[] {
+function stalls({ id, events = [] }: InspectedServer): Finding[] {
   const longest = Math.max(
     0,
     ...events
@@ -33,7 +33,7 @@ function stalls({ id, events = [] }: Looked): Finding[] {
 }
 
 /** Checks the JavaScript heap limit. The memory of the host is checked in room.ts. */
-function heap({ id, vitals }: Looked): Finding[] {
+function heap({ id, vitals }: InspectedServer): Finding[] {
   if (vitals === undefined) return []
   const { usedBytes, limitBytes } = vitals.heap
   if (usedBytes < limitBytes * NEARLY) return []
@@ -48,7 +48,7 @@ function heap({ id, vitals }: Looked): Finding[] {
   ]
 }
 
-function openFiles({ id, vitals }: Looked): Finding[] {
+function openFiles({ id, vitals }: InspectedServer): Finding[] {
   if (vitals === undefined) return []
   const { count, most, files } = vitals.connections
   if (count < most * NEARLY) return []
@@ -62,7 +62,7 @@ function openFiles({ id, vitals }: Looked): Finding[] {
   ]
 }
 
-function watches({ id, vitals }: Looked): Finding[] {
+function watches({ id, vitals }: InspectedServer): Finding[] {
   const { count = 0, mostOfOne = 0 } = vitals?.replica?.watches ?? {}
   if (mostOfOne < MANY_WATCHES && count < MAX_WATCHES * NEARLY) return []
   return [

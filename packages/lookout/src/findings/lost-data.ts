@@ -3,14 +3,14 @@
 import { findCondition, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { GroupHealth } from './group-health.js'
-import { LATELY_MS, type LookedAt } from './looked.js'
+import { LATELY_MS, type InspectedCluster } from './inspection.js'
 import { commandOf, manually, run, together, type Context } from './remedies.js'
-import type { Seen } from './seen.js'
+import type { ServerSummary } from './server-summary.js'
 
 const NAME = 'lost-data'
 const RESTART = manually('If its previous directory still exists, start it with that directory')
 
-export function emptyConfigServers(seen: readonly Seen[]): NodeId[] {
+export function emptyConfigServers(seen: readonly ServerSummary[]): NodeId[] {
   return seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
 }
 
@@ -50,7 +50,7 @@ export function emptyMemberFindings({ group, members }: GroupHealth, context: Co
 }
 
 /** Config servers that have all lost their data cannot detect it. They form a new cluster, which refuses the old replicas. */
-export function forgottenCluster({ state, servers }: LookedAt): Finding[] {
+export function forgottenCluster({ state, servers }: InspectedCluster): Finding[] {
   if (state === undefined || state.epoch > 0) return []
   const refused = servers
     .flatMap(({ kind, events = [] }) => (kind === 'config' ? events : []))

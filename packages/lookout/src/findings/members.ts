@@ -2,7 +2,7 @@
 import { listOf, type Finding } from './finding.js'
 import type { GroupHealth } from './group-health.js'
 import { bringBack, byRemedy, commandOf, manually, removeHosts, run, together, type Context } from './remedies.js'
-import { countOf, countWords, missingWords, silenceWords, type Seen } from './seen.js'
+import { countOf, countWords, missingWords, silenceWords, type ServerSummary } from './server-summary.js'
 
 const NAME = 'members'
 
@@ -78,7 +78,7 @@ export function singleCopyFindings(health: GroupHealth, context: Context): Findi
 }
 
 /** Failed replicas of a group whose register cannot be read. */
-export function silentReplicas(seen: readonly Seen[], context: Context): Finding[] {
+export function silentReplicas(seen: readonly ServerSummary[], context: Context): Finding[] {
   const replicas = seen.filter(({ kind }) => kind === 'replica')
   const ids = replicas.map(({ id }) => id)
   return byRemedy(countOf(ids, replicas).gone, replicas).map((some) => ({

@@ -1,16 +1,16 @@
 // Finds mistaken identities: two processes with one id, or an address that leads to another server.
 import type { Finding } from './finding.js'
-import { LATELY_MS, type Looked, type LookedAt } from './looked.js'
+import { LATELY_MS, type InspectedServer, type InspectedCluster } from './inspection.js'
 
 /** A server normally registers once. Two processes with one id keep replacing each other's registration. */
 const TURNS = 3
 
-export function nameFindings(looked: LookedAt): Finding[] {
+export function nameFindings(looked: InspectedCluster): Finding[] {
   return [...astray(looked), ...elsewhere(looked), ...twice(looked)]
 }
 
 /** Checks the addresses that the observer was given. A wrong registered address is reported as a failed server. */
-function astray({ state, servers }: LookedAt): Finding[] {
+function astray({ state, servers }: InspectedCluster): Finding[] {
   const known = [...(state?.configServers ?? []), ...(state?.servers ?? [])].map(({ id }) => id)
   return servers
     .filter(({ id, diagnosis }) => diagnosis?.name === 'other-cluster' && !known.includes(id))
@@ -22,7 +22,7 @@ function astray({ state, servers }: LookedAt): Finding[] {
     }))
 }
 
-function elsewhere({ servers }: LookedAt): Finding[] {
+function elsewhere({ servers }: InspectedCluster): Finding[] {
   return servers.flatMap(({ id, address, kind, status }) => {
     if (status === undefined || status.id === id || status.id === '') return []
     const option = kind === 'config' ? '--peers' : '--advertise'
@@ -37,7 +37,7 @@ function elsewhere({ servers }: LookedAt): Finding[] {
   })
 }
 
-function twice({ servers }: LookedAt): Finding[] {
+function twice({ servers }: InspectedCluster): Finding[] {
   const events = servers.flatMap(({ events: own = [] }) => own.filter(({ agoMs }) => agoMs < LATELY_MS))
   return servers.flatMap((server) => {
     const places = events.flatMap(({ name, fields }) =>
@@ -62,6 +62,6 @@ function twice({ servers }: LookedAt): Finding[] {
   })
 }
 
-function isWell({ status }: Looked): boolean {
+function isWell({ status }: InspectedServer): boolean {
   return status !== undefined && status.epoch > 0
 }

@@ -2,12 +2,12 @@
 // describe the progress of a membership change.
 import { findCondition, type ConditionCode, type StatusCondition } from '@coppice/protocol'
 import type { Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 import { commandOf, type Context } from './remedies.js'
 
 /** `isCovered`: other findings already cover the config leader's note. `eligible`: the group's usable spares. */
 export function noteFindings(
-  { state, servers }: LookedAt,
+  { state, servers }: InspectedCluster,
   isCovered: boolean,
   eligible: readonly string[],
   context: Context,

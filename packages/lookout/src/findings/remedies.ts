@@ -2,7 +2,7 @@
 // carries the options that select the inspected cluster and group.
 import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
-import type { Seen, StartedBy } from './seen.js'
+import type { ServerSummary, StartedBy } from './server-summary.js'
 
 /** The context that every finding needs to build its advice. */
 export interface Context {
@@ -49,7 +49,7 @@ export function together(...remedies: readonly (Remedy | undefined)[]): Remedy {
 }
 
 /** Splits failed servers by remedy: those that only need a restart stay together, and each other one stands alone. */
-export function byRemedy(gone: readonly NodeId[], seen: readonly Seen[]): NodeId[][] {
+export function byRemedy(gone: readonly NodeId[], seen: readonly ServerSummary[]): NodeId[][] {
   const needsRestart = (id: NodeId): boolean => seen.find((each) => each.id === id)?.diagnosis?.next === undefined
   const dead = gone.filter(needsRestart)
   return [...(dead.length === 0 ? [] : [dead]), ...gone.filter((id) => !needsRestart(id)).map((id) => [id])]
@@ -61,7 +61,7 @@ export function bringBack(
   atLeast: number,
   kind: 'configsvc' | 'replica',
   context: Context,
-  seen: readonly Seen[],
+  seen: readonly ServerSummary[],
 ): Remedy {
   const diagnosed = gone.map((id) => ({ id, ...seen.find((each) => each.id === id)?.diagnosis }))
   const cures = diagnosed.flatMap(({ next, command }) =>
@@ -90,7 +90,11 @@ export function bringBack(
 const STILL_THERE = new Set(['paused', 'blocked', 'starting', 'refuses', 'isolated', 'group-stopped'])
 
 /** How to give up on failed servers; undefined when that is impossible or makes no sense. */
-export function removeHosts(gone: readonly NodeId[], context: Context, seen: readonly Seen[]): Remedy | undefined {
+export function removeHosts(
+  gone: readonly NodeId[],
+  context: Context,
+  seen: readonly ServerSummary[],
+): Remedy | undefined {
   const isLost = (id: NodeId): boolean => !STILL_THERE.has(seen.find((each) => each.id === id)?.diagnosis?.name ?? '')
   if (!context.hasQuorum || context.by === 'dev' || gone.length === 0 || !gone.every(isLost)) return undefined
   const command = commandOf(context, `host remove ${gone.join(' ')}`)

@@ -1,7 +1,7 @@
 // Finds servers that are out of disk space or memory, or will be within a few days.
 import { shortageOf } from '@coppice/protocol'
 import type { Finding } from './finding.js'
-import type { Seen } from './seen.js'
+import type { ServerSummary } from './server-summary.js'
 
 const HOUR_MS = 3_600_000
 const SOON_MS = 7 * 24 * HOUR_MS
@@ -9,7 +9,7 @@ const SHORT =
   'A server that is low on space cannot become the primary or a member. When too few members have space, the group accepts only reads and deletes'
 const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 
-export function roomFindings(seen: readonly Seen[]): Finding[] {
+export function roomFindings(seen: readonly ServerSummary[]): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn }) => [
     ...roomIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs),
     ...roomIn('memory', id, shortageOf({ freeDiskBytes: Infinity, memory: memory ?? undefined }), fullIn?.memoryMs),

@@ -1,6 +1,6 @@
 // Finds a member whose slow disk delays all writes.
 import type { Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 import { commandOf, manually, run, type Context } from './remedies.js'
 
 /** A disk is slow when a small durable write takes SLOW_MS, and SLOW_FACTOR times as long as on any other member. */
@@ -8,7 +8,11 @@ const SLOW_MS = 30
 const SLOW_FACTOR = 4
 
 /** `eligible`: the spares that could become members now. */
-export function slowDisks({ state, servers }: LookedAt, eligible: readonly string[], context: Context): Finding[] {
+export function slowDisks(
+  { state, servers }: InspectedCluster,
+  eligible: readonly string[],
+  context: Context,
+): Finding[] {
   const members = state?.members ?? []
   const took = servers
     .flatMap(({ id, vitals }) => (vitals?.replica?.diskMs === undefined ? [] : [{ id, ms: vitals.replica.diskMs }]))

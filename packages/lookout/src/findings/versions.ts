@@ -1,8 +1,8 @@
 // Finds servers that were missed in an upgrade.
 import { listOf, type Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 
-export function versionFindings({ servers }: LookedAt): Finding[] {
+export function versionFindings({ servers }: InspectedCluster): Finding[] {
   const known = servers.flatMap(({ id, status }) => (status === undefined ? [] : [{ id, status }]))
   // Releases before protocol version 4 did not report their version.
   const speaks = ({ status }: (typeof known)[number]): number => status.protocol ?? 3

@@ -1,6 +1,6 @@
 // Finds a primary that is in a different zone than most of its writers.
 import type { Finding } from './finding.js'
-import type { LookedAt } from './looked.js'
+import type { InspectedCluster } from './inspection.js'
 import { commandOf, run, together, type Context } from './remedies.js'
 
 /** The other zone must send this many times the writes of the primary's zone. */
@@ -8,7 +8,7 @@ const FACTOR = 3
 /** The other zone must have sent at least this many writes. */
 const MIN_WRITES = 100
 
-export function writerFindings({ state, servers }: LookedAt, context: Context): Finding[] {
+export function writerFindings({ state, servers }: InspectedCluster, context: Context): Finding[] {
   const [primary, ...backups] = state?.members ?? []
   const writes = servers.find(({ id }) => id === primary)?.vitals?.replica?.writes
   if (state === undefined || writes === undefined || !context.hasQuorum) return []

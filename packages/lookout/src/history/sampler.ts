@@ -1,7 +1,7 @@
 // Samples a replica's statistics once a second, for the dashboard's charts.
 import type { ReplicaFigures } from '@coppice/protocol'
 import { monotonicMs, wallMs } from '@coppice/runtime'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { COLUMNS, rowOf } from './columns.js'
 import { History } from './history.js'
 
@@ -9,11 +9,11 @@ const EVERY_MS = 1_000
 
 export class Sampler {
   readonly history = new History(COLUMNS.map(({ thinning }) => thinning))
-  readonly #server: Pick<ServerToLookAt, 'figures'>
+  readonly #server: Pick<ObservedServer, 'figures'>
   #nextMs = 0
   #before: ReplicaFigures | undefined
 
-  constructor(server: Pick<ServerToLookAt, 'figures'>) {
+  constructor(server: Pick<ObservedServer, 'figures'>) {
     this.#server = server
   }
 

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sendText, type Call, type Route } from '../route.js'
-import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+import { itself, type ObservedServer } from '../observed-server.js'
 
 const HERE = fileURLToPath(new URL('../../page', import.meta.url))
 const TYPES: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ export const fileRoute: Route = {
   },
 }
 
-export function startRoute(server: ServerToLookAt): Route {
+export function startRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: async (call) => {
@@ -43,7 +43,7 @@ function policy(others: readonly string[]): string {
   return `default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src ${connect}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`
 }
 
-async function addressesOf(server: ServerToLookAt): Promise<string[]> {
+async function addressesOf(server: ObservedServer): Promise<string[]> {
   const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
   const { configuration } = answer.kind === 'config' ? answer : { configuration: null }
   const all = [...(configuration?.configServers ?? []), ...(configuration?.servers ?? [])].map(({ address }) => address)

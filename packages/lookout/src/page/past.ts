@@ -4,11 +4,11 @@ import { askHttp, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { Place } from '../cluster/known-server.js'
 import type { Views } from '../cluster/views.js'
 import { sendJson, type Route } from '../route.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 3_000
 
-export function pastRoute(server: ServerToLookAt, views: Views): Route {
+export function pastRoute(server: ObservedServer, views: Views): Route {
   return {
     for: 'readers',
     answer: async ({ response, url, who }) => {

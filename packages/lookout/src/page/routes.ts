@@ -1,15 +1,15 @@
 // The routes from which the dashboard gets its data.
-import type { Memory } from '../cluster/glimpse.js'
+import type { Memory } from '../cluster/summary.js'
 import { Views } from '../cluster/views.js'
 import type { Route } from '../route.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
-import { deedRoute } from './deeds.js'
+import { supervisorOf, type ObservedServer } from '../observed-server.js'
+import { actionRoute } from './actions.js'
 import { startRoute } from './files.js'
 import { pastRoute } from './past.js'
 import { streamRoute } from './stream.js'
 import { tableRoute } from './tables.js'
 
-export function pageRoutes(server: ServerToLookAt, memory: Memory): readonly (readonly [string, Route])[] {
+export function pageRoutes(server: ObservedServer, memory: Memory): readonly (readonly [string, Route])[] {
   const views = new Views(server, memory)
   return [
     ['/', startRoute(server)],
@@ -17,6 +17,6 @@ export function pageRoutes(server: ServerToLookAt, memory: Memory): readonly (re
     ['/page/past', pastRoute(server, views)],
     ['/page/locks', tableRoute(server, views, '/locks')],
     ['/page/sessions', tableRoute(server, views, '/sessions')],
-    ['/page/do', deedRoute(server.keeper)],
+    ['/page/do', actionRoute(supervisorOf(server))],
   ]
 }

@@ -2,18 +2,18 @@
 import type { ClusterLook } from '../cluster/cluster-view.js'
 import type { Views } from '../cluster/views.js'
 import type { Route } from '../route.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { refusalOf } from '../who-asks.js'
 
 /** The viewer's token is verified again after this many updates. */
 const ASK_AGAIN = 30
 
-export function streamRoute(server: ServerToLookAt, views: Views): Route {
+export function streamRoute(server: ObservedServer, views: Views): Route {
   return {
     for: 'readers',
     answer: async ({ request, response, who }) => {
       const view = views.of(who.group)
-      const { carryOut } = server.keeper ?? {}
+      const { carryOut } = supervisorOf(server) ?? {}
       const from = { id: server.id, canBreak: carryOut !== undefined }
       let position = 0
       let looks = 0

@@ -3,12 +3,12 @@
 import { askHttp, pathOfGroup } from '@coppice/runtime'
 import type { Views } from '../cluster/views.js'
 import { sendText, type Route } from '../route.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { askingFor } from '../who-asks.js'
 
 const TIMEOUT_MS = 3_000
 
-export function tableRoute(server: ServerToLookAt, views: Views, path: '/locks' | '/sessions'): Route {
+export function tableRoute(server: ObservedServer, views: Views, path: '/locks' | '/sessions'): Route {
   return {
     for: 'readers',
     answer: async ({ response, url, who }) => {

@@ -3,7 +3,7 @@ import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'
 import { sendJson, sendText, type Route } from '../route.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { isServer } from '../who-asks.js'
 
 const DEFAULT_LIMIT = 1_000
@@ -16,7 +16,7 @@ export interface TokenFingerprints {
 }
 
 /** `?since=MS&limit=N`. Only the primary can verify the scope `admin`, so a secured cluster requires a server's certificate. */
-export function auditRoute(server: ServerToLookAt, log: AuditLog): Route {
+export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   return {
     for: 'readers',
     answer: async ({ response, who, url: { searchParams } }) => {
@@ -36,7 +36,7 @@ export function clientsRoute(registry: ClientRegistry): Route {
 }
 
 /** Lists the tokens in the same order as the admin client does, for callers that may list them. */
-export function tokensRoute(server: ServerToLookAt): Route {
+export function tokensRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: async ({ response, who }) => {

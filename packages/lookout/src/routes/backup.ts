@@ -1,14 +1,14 @@
 // /backup: streams one group of this server as a backup file. The rate is limited, to protect the server's clients.
 import { pipeline } from 'node:stream/promises'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { sendText, type Route } from '../route.js'
 
 /** About 1 GiB in two minutes. */
 const BYTES_PER_MS = 8 * 1024
 
 /** `taken` is called when a complete backup has been sent. */
-export function backupRoute(server: ServerToLookAt, taken: () => void): Route {
+export function backupRoute(server: ObservedServer, taken: () => void): Route {
   return {
     for: 'readers',
     audit: 'backup.download',

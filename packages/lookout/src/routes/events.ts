@@ -3,7 +3,7 @@
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
 import type { EventRing, HappenedEvent } from '../event-ring.js'
 import { wordsOfEvent } from '../event-words.js'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../route.js'
 
 const WAIT_MS = 30_000
@@ -22,7 +22,7 @@ export interface ToldEvents {
   readonly events: readonly ToldEvent[]
 }
 
-export function eventsRoute({ id }: ServerToLookAt, ring: EventRing): Route {
+export function eventsRoute({ id }: ObservedServer, ring: EventRing): Route {
   return {
     for: 'readers',
     answer: async ({ request, response, url: { searchParams: asked } }) => {

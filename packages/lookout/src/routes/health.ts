@@ -1,7 +1,7 @@
 // /livez and /readyz, for supervisors and load balancers. A full disk or a lost quorum makes a server
 // unready but does not fail /livez, because a restart would not help.
 import { sendText, type Route } from '../route.js'
-import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+import { itself, type ObservedServer } from '../observed-server.js'
 import { livenessOf } from './liveness.js'
 
 /** Succeeds while the event loop runs. */
@@ -14,7 +14,7 @@ export const liveRoute: Route = {
  * Succeeds when the server can serve reads. With `?all`, it covers every group of the process and also accepts a
  * spare that its group does not need, which is the condition for restarting the next host.
  */
-export function readyRoute(server: ServerToLookAt, allGroups: () => readonly ServerToLookAt[]): Route {
+export function readyRoute(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Route {
   return {
     for: 'anybody',
     answer: async ({ response, url }) => {
@@ -24,7 +24,7 @@ export function readyRoute(server: ServerToLookAt, allGroups: () => readonly Ser
   }
 }
 
-async function problemOf(server: ServerToLookAt): Promise<string | undefined> {
+async function problemOf(server: ObservedServer): Promise<string | undefined> {
   try {
     if (server.whyNotReady !== undefined) return await server.whyNotReady()
     await server.ask(itself(server), { kind: 'status', requestId: 1 })
@@ -34,7 +34,7 @@ async function problemOf(server: ServerToLookAt): Promise<string | undefined> {
   }
 }
 
-async function problemOfAll(server: ServerToLookAt, hosted: readonly ServerToLookAt[]): Promise<string | undefined> {
+async function problemOfAll(server: ObservedServer, hosted: readonly ObservedServer[]): Promise<string | undefined> {
   if (server.role === 'config') return problemOf(server)
   // Reading through each group would wake the quiescent ones at every probe, so the config leader is asked instead.
   const liveness = await livenessOf(server).catch(() => undefined)

@@ -3,11 +3,11 @@
 import type { ConfigFigures, Liveness } from '@coppice/protocol'
 import { askHttp } from '@coppice/runtime'
 import { sendJson, sendText, type Route } from '../route.js'
-import { itself, type ServerToLookAt } from '../server-to-look-at.js'
+import { itself, type ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 1_000
 
-export function livenessRoute(server: ServerToLookAt): Route {
+export function livenessRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: async ({ response }) => {
@@ -19,7 +19,7 @@ export function livenessRoute(server: ServerToLookAt): Route {
 }
 
 /** Undefined when this server cannot reach a config leader. */
-export async function livenessOf(server: ServerToLookAt): Promise<Liveness | undefined> {
+export async function livenessOf(server: ObservedServer): Promise<Liveness | undefined> {
   const own = server.figures().config?.liveness
   const { connect } = server
   if (own !== undefined || connect === undefined) return own

@@ -2,19 +2,19 @@
 import { getHeapStatistics } from 'node:v8'
 import { wallMs } from '@coppice/runtime'
 import { acceptedConnections } from '@coppice/runtime/server'
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../route.js'
-import type { Vitals } from '../findings/looked.js'
+import type { Vitals } from '../findings/inspection.js'
 
 /** V8's heap limit includes this space, which only the young generation may use. */
 const YOUNG_BYTES = 48 * 1024 * 1024
 
-export function processRoute(server: ServerToLookAt): Route {
+export function processRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: ({ response }) => {
       const { used_heap_size, heap_size_limit } = getHeapStatistics()
-      const backups = server.keeper?.backups?.()
+      const backups = supervisorOf(server)?.backups?.()
       const vitals: Vitals = {
         clusterId: server.clusterId(),
         heap: { usedBytes: used_heap_size, limitBytes: heap_size_limit - YOUNG_BYTES },

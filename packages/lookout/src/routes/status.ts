@@ -1,8 +1,8 @@
 // /status: a line of "coppice status", as JSON.
-import type { ServerToLookAt } from '../server-to-look-at.js'
+import type { ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../route.js'
 
-export function statusRoute(server: ServerToLookAt): Route {
+export function statusRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: async ({ response, who }) => {

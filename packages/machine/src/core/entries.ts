@@ -4,7 +4,7 @@ import type { ChangeSink, TimerRun } from '@coppice/replica'
 import { copyOf } from './data/copy.js'
 import type { Data } from './data/data.js'
 import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
-import { EntryHashes } from './entry-hashes.js'
+import { RecentEntryHashes } from './entry-hashes.js'
 import { OUTBOX_COMMANDS, type Effect } from './outbox.js'
 import type { MachinePorts } from './ports.js'
 import { answersTo, RECEIVE, type IncomingCalls } from './received-calls.js'
@@ -43,7 +43,7 @@ interface Expected {
 
 export class Entries {
   /** Undefined in development mode, which rejects nondeterministic commands instead. */
-  readonly hashes: EntryHashes | undefined
+  readonly hashes: RecentEntryHashes | undefined
   /** The last entry that changed the state. */
   lastChange: Index = 0
   timers = new TimerQueue()
@@ -59,7 +59,7 @@ export class Entries {
     this.#versions = versions
     this.#supervisor = supervisor
     this.#ports = ports
-    this.hashes = ports.isDevelopment ? undefined : new EntryHashes()
+    this.hashes = ports.isDevelopment ? undefined : new RecentEntryHashes()
   }
 
   /** True while the state may contain commands that the replica has not applied yet. */

@@ -1,8 +1,8 @@
 // A hash of what each recent entry has done. Replicas compare these hashes to find a nondeterministic command.
 import { DEEDS_KEPT, type Index } from '@coppice/protocol'
-import type { EntryDeeds } from '@coppice/replica'
+import type { EntryHashes } from '@coppice/replica'
 
-export class EntryHashes implements EntryDeeds {
+export class RecentEntryHashes implements EntryHashes {
   /** Must increase whenever the hashes are computed differently. */
   readonly format = 2
   readonly #hashes = new Uint32Array(DEEDS_KEPT)

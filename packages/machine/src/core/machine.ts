@@ -2,7 +2,7 @@
 import { DecodeError, readU32, SeededRandom, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type {
   ChangeSink,
-  EntryDeeds,
+  EntryHashes,
   RepeatRules,
   StateCapture,
   StateHashing,
@@ -87,7 +87,12 @@ export class DefinedMachine implements StateMachine {
     return firstPoisoned(this.#holder.root.poisoned)
   }
 
-  get deeds(): EntryDeeds | undefined {
+  /** @deprecated Use `entryHashes`. */
+  get deeds(): EntryHashes | undefined {
+    return this.entryHashes
+  }
+
+  get entryHashes(): EntryHashes | undefined {
     return this.#entries.hashes
   }
 

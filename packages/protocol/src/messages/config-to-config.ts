@@ -19,7 +19,9 @@ const standing = z
   .strictObject({ ballot: ballotSchema, version: index, configServers: z.array(configServerSchema) })
   .nullable()
 /** The ballot, version and voters of a candidate's newest accepted value of `main`; null if it has accepted none. */
-export type Standing = z.infer<typeof standing>
+export type LatestVoters = z.infer<typeof standing>
+/** @deprecated Use `LatestVoters`. */
+export type Standing = LatestVoters
 const preVote = z.strictObject({ kind: z.literal('preVote'), round: index, standing })
 const preVoteReply = z.strictObject({ kind: z.literal('preVoteReply'), round: index, granted: z.boolean() })
 const prepare = z.strictObject({ kind: z.literal('prepare'), ballot: ballotSchema, standing })

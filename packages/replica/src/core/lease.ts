@@ -1,6 +1,6 @@
 // The holder's side of a lease (PROTOCOL 3, L1, L3). A lease is kept in memory only, and any doubt
 // ends it.
-import { holderLeaseMs, Tenure } from '@coppice/protocol'
+import { holderLeaseMs, LeaseDeadline } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { Shared } from './shared.js'
 
@@ -18,7 +18,7 @@ export class Lease {
   readonly #s: Shared
   /** By nonce: the latest possible time just before the request was sent. */
   readonly #asked = new Map<string, Millis>()
-  readonly #tenure = new Tenure()
+  readonly #deadline = new LeaseDeadline()
   /** The epoch of the current lease, or undefined if there is none. */
   #epoch: Epoch | undefined
   /** How much more time than H_p shows may have passed, as last reported by the driver. */
@@ -49,9 +49,9 @@ export class Lease {
     const sentAt = this.#asked.get(nonce)
     if (sentAt === undefined || epoch !== s.meta.epoch || !s.activated || epoch < this.noLeaseBelow) return
     this.#asked.delete(nonce)
-    if (this.#epoch !== epoch) this.#tenure.end()
+    if (this.#epoch !== epoch) this.#deadline.end()
     this.#epoch = epoch
-    this.#tenure.prolong(sentAt, holderLeaseMs(s.params))
+    this.#deadline.prolong(sentAt, holderLeaseMs(s.params))
   }
 
   /**
@@ -62,12 +62,12 @@ export class Lease {
     const s = this.#s
     const epoch = this.#epoch
     if (epoch === undefined || epoch !== s.meta.epoch || !s.activated || s.reloading) return false
-    return this.#tenure.holds(now + this.#doubtMs) && s.acceptedByPrimary && epoch >= this.noLeaseBelow
+    return this.#deadline.holds(now + this.#doubtMs) && s.acceptedByPrimary && epoch >= this.noLeaseBelow
   }
 
   /** The remaining duration in milliseconds, or 0 if there is no lease. */
   left(now: Millis): Millis {
-    return this.valid(now) ? this.#tenure.until - now - this.#doubtMs : 0
+    return this.valid(now) ? this.#deadline.until - now - this.#doubtMs : 0
   }
 
   /** RELINQUISH(r). */
@@ -81,7 +81,7 @@ export class Lease {
     this.#asked.clear()
     if (this.#epoch === undefined) return
     this.#epoch = undefined
-    this.#tenure.end()
+    this.#deadline.end()
     this.#s.event('leaseLost', { reason })
   }
 

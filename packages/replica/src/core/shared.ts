@@ -37,7 +37,7 @@ import type {
   UnfinishedSnapshot,
 } from './io.js'
 import { Space } from './space.js'
-import type { EntryDeeds, MachineRules, MachineSize, StateMachine } from './state/state-machine.js'
+import type { EntryHashes, MachineRules, MachineSize, StateMachine } from './state/state-machine.js'
 import type { Supervision } from './state/supervision.js'
 import { ABORTS_LOG_FORMAT, type Versions } from './state/versions.js'
 
@@ -146,8 +146,9 @@ export class Shared extends EpochState {
   readonly olderClients = new Set<ConnectionId>()
 
   /** The rejection message that an older client gets instead of such a reply, as of the last applied entry. */
-  refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.#machine.refusalInWords?.(buffer, start, end)
+  legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
+    const machine = this.#machine
+    return (machine.refusalInWords ?? machine.legacyRejection)?.call(machine, buffer, start, end)
   }
 
   /** The time at which the state machine needs a tick, as of the last applied entry. */
@@ -161,8 +162,8 @@ export class Shared extends EpochState {
   }
 
   /** The state machine's hashes of recent entries, as of the last applied entry. */
-  get machineDeeds(): EntryDeeds | undefined {
-    return this.#machine.deeds
+  get entryHashes(): EntryHashes | undefined {
+    return this.#machine.deeds ?? this.#machine.entryHashes
   }
 
   /** The members whose states this replica, as primary, has found to differ. A server that rejoins keeps its store. */

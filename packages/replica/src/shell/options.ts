@@ -1,6 +1,6 @@
 // The options for starting a replica, and the resulting handles.
 import type { BytesPort, ClusterId, GroupName, NodeId } from '@coppice/protocol'
-import type { HttpRefusal, Keeper, Lookout, Route } from '@coppice/lookout'
+import type { HttpRefusal, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
 import type { Connect, Dial, Door, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
@@ -9,7 +9,7 @@ import type {
   Logger,
   RunningServer,
   ServerStopped,
-  Shown,
+  CallerCredentials,
 } from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
 import type { MachineView } from './machine-watch.js'
@@ -68,18 +68,18 @@ export interface GroupAccess {
   /** Returns why this replica cannot serve reads now, or undefined if it can. */
   readonly whyNotReady: () => Promise<string | undefined>
   /** Returns this replica's backup file, or why the caller may not have it. */
-  readonly backup: (who: Shown) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  readonly backup: (who: CallerCredentials) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** Records a call in the audit log. `from` is the caller's address. */
-  readonly audit: (who: Shown, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
+  readonly audit: (who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
   /** Registers `run` to be called when the replica stops. The replica waits for it. */
   readonly atEnd: (run: () => Promise<void>) => void
 }
 
 /** Creates additional HTTP routes for a replica's port, by path. */
-export type Shows = (read: ReadAs, access: GroupAccess) => ReadonlyMap<string, Route>
+export type MakeRoutes = (read: ReadAs, access: GroupAccess) => ReadonlyMap<string, Route>
 
 /** The components of one group in a process that hosts several. */
-export interface GroupParts extends Pick<StartReplicaOptions, 'machine' | 'shows' | 'logger'> {}
+export interface GroupParts extends Pick<StartReplicaOptions, 'machine' | 'routes' | 'shows' | 'logger'> {}
 
 /**
  * Creates the components of a group. `machine` is the state machine's file, if one was named, and `directory` is the
@@ -110,9 +110,13 @@ export interface StartReplicaOptions {
   /**
    * The supervisor that started the replica, which determines the texts and buttons of its dashboard. Default: none.
    */
-  readonly keeper?: Keeper | undefined
+  readonly supervisor?: ServerSupervisor | undefined
+  /** @deprecated Use `supervisor`. */
+  readonly keeper?: ServerSupervisor | undefined
   /** HTTP routes that expose the state machine's data. */
-  readonly shows?: Shows | undefined
+  readonly routes?: MakeRoutes | undefined
+  /** @deprecated Use `routes`. */
+  readonly shows?: MakeRoutes | undefined
   /** If set, a data directory that belongs to another cluster is rejected. */
   readonly clusterId?: ClusterId
   /**
@@ -130,15 +134,17 @@ export interface StartReplicaOptions {
    * Creates the components of each additional group that this process is told to host. If undefined, the process hosts
    * only one group.
    */
+  readonly createGroup?: MakeGroup | undefined
+  /** @deprecated Use `createGroup`. */
   readonly further?: MakeGroup | undefined
-  /** With `further`: whether it starts hosting the additional groups that the other replicas host. Default: false. */
+  /** With `createGroup`: whether the process starts hosting the additional groups that the other replicas host. Default: false. */
   readonly adoptGroups?: boolean | undefined
   /** Wraps the opened storage, for example to observe, delay or replace it. */
   readonly storage?: (opened: ReplicaStorage) => ReplicaStorage
 }
 
 /** The resources that the additional groups of a process share with its first group. */
-export interface Beside {
+export interface SharedHost {
   /** The address at which others reach the process. */
   readonly reached: string
   readonly machine: MachineView
@@ -149,18 +155,25 @@ export interface Beside {
 }
 
 /** The options of `hostReplica`, which takes an open store. */
-export interface HostReplicaOptions extends Omit<StartReplicaOptions, 'dataDir' | 'clusterId' | 'storage' | 'further'> {
+export interface HostReplicaOptions extends Omit<
+  StartReplicaOptions,
+  'dataDir' | 'clusterId' | 'storage' | 'createGroup' | 'further'
+> {
   /** The store's directory, for messages and for monitoring free space. Undefined if the store is not on a disk. */
   readonly dataDir?: string | undefined
   readonly store: ReplicaStorage
   /** The place where the log's time is recorded for the next process. Default: a file in `dataDir`. */
   readonly times?: TimeNotes | undefined
   /** The highest wire protocol version that the replica uses. Default: the newest. */
+  readonly maxProtocolVersion?: number | undefined
+  /** @deprecated Use `maxProtocolVersion`. */
   readonly speaks?: number | undefined
   /**
    * The resources of the process's first replica, which is already listening. Undefined if this replica is the first.
    */
-  readonly beside?: Beside | undefined
+  readonly sharedHost?: SharedHost | undefined
+  /** @deprecated Use `sharedHost`. */
+  readonly beside?: SharedHost | undefined
   /** Called when the replica's group has been removed from the cluster. */
   readonly onGroupEnded?: (() => void) | undefined
   /** The desired number of members when the group is formed. Default: the config servers' setting. */
@@ -175,3 +188,9 @@ export type RunningReplica = RunningServer
 
 /** A replica whose host can simulate the events of its process, such as a pause or a crash. */
 export type HostedReplica = HostedServer
+
+/** @deprecated Use `MakeRoutes`. */
+export type Shows = MakeRoutes
+
+/** @deprecated Use `SharedHost`. */
+export type Beside = SharedHost

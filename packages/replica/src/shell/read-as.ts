@@ -1,15 +1,15 @@
 // Runs one query on this process's state machine, with the permissions of an HTTP caller.
 import type { HttpRefusal } from '@coppice/lookout'
 import { readU32, writeU32 } from '@coppice/protocol'
-import type { HostWire, Shown } from '@coppice/runtime/server'
+import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 
 /** Queries this replica's state machine with the given credentials. */
-export type ReadAs = (who: Shown, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>
+export type ReadAs = (who: CallerCredentials, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>
 
 /** The result may be slightly stale, which is acceptable for display. */
 export async function readAs(
   wire: HostWire<'replica'>,
-  who: Shown,
+  who: CallerCredentials,
   query: Uint8Array,
 ): Promise<Uint8Array | HttpRefusal> {
   const buffer = new Uint8Array(4 + query.length)

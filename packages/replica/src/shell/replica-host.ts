@@ -24,7 +24,7 @@ import {
   type LivingServer,
   type LogFields,
   type Logger,
-  type Shown,
+  type CallerCredentials,
 } from '@coppice/runtime/server'
 import { Counts } from '../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../core/io.js'
@@ -40,7 +40,7 @@ import { Leadership } from './leadership.js'
 import { MachineWatch, type MachineView } from './machine-watch.js'
 import { loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
-import type { Beside, GroupAccess, HostReplicaOptions } from './options.js'
+import type { SharedHost, GroupAccess, HostReplicaOptions } from './options.js'
 import { whyNotReady } from './readiness.js'
 import { StallMeter } from './stall-meter.js'
 import { TimeFile, TimeKeeper } from './time-notes.js'
@@ -98,12 +98,12 @@ export class ReplicaHost implements LivingServer {
   #loadCost: LogFields = {}
 
   constructor(options: HostReplicaOptions) {
-    const { id, group, store, keeper, shows, transport = wsTransport } = options
+    const { id, group, store, supervisor, routes, transport = wsTransport } = options
     const shared = {
       door: () => this.#wire.door,
       configServers: () => this.#configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
-      backup: async (who: Shown) =>
+      backup: async (who: CallerCredentials) =>
         (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
     }
     const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
@@ -113,7 +113,7 @@ export class ReplicaHost implements LivingServer {
         role: 'replica',
         id,
         group,
-        keeper,
+        supervisor,
         dataDir: options.dataDir,
         tokens: { all: () => this.#core?.tokens ?? [], refusalOf: (who) => this.refusalOfAll(who) },
         clusterId: () => store.meta.clusterId,
@@ -125,13 +125,13 @@ export class ReplicaHost implements LivingServer {
         connect: transport.connect,
         routes: new Map([
           ['/backup/code', machineCodeRoute(options.dataDir, (who) => this.refusalOfAll(who))],
-          ...(shows?.(
+          ...(routes?.(
             (who, query) => readAs(this.#wire, who, query),
             this.#access.within(options, { ...shared, audit }),
           ) ?? []),
         ]),
       },
-      options.beside?.lookout,
+      options.sharedHost?.lookout,
     )
     this.#lookout = lookout
     const logger = lookout.hearing(options.logger)
@@ -169,10 +169,10 @@ export class ReplicaHost implements LivingServer {
       logger: this.#wireLogger(),
       requests: lookout.requests,
     }
-    const { beside } = options
-    this.#own = beside === undefined ? this.#makeOwn(onWire) : undefined
-    this.#wire = this.#own?.wire ?? beside!.join(onWire)
-    this.#machine = this.#own?.watch ?? beside!.machine
+    const { sharedHost } = options
+    this.#own = sharedHost === undefined ? this.#makeOwn(onWire) : undefined
+    this.#wire = this.#own?.wire ?? sharedHost!.join(onWire)
+    this.#machine = this.#own?.watch ?? sharedHost!.machine
     store.onWritten = (token) => this.#onWritten(token)
     // The message includes the free space, because a full disk is the most likely cause.
     store.onFailed = (reason) =>
@@ -184,8 +184,8 @@ export class ReplicaHost implements LivingServer {
     // Listening comes first, so that a port in use is reported immediately, and peers can see the server while it is
     // still loading.
     this.#address = await this.#wire.listen()
-    const { advertise, beside } = this.#options
-    this.#reached = beside?.reached ?? advertise ?? (await reachableAddress(this.#address, this.#configServers))
+    const { advertise, sharedHost } = this.#options
+    this.#reached = sharedHost?.reached ?? advertise ?? (await reachableAddress(this.#address, this.#configServers))
     await this.#own?.watch.start()
     this.#refuseEnded()
     const core = await this.#load()
@@ -204,7 +204,7 @@ export class ReplicaHost implements LivingServer {
       onHalt: (reason) => this.life.halt(reason),
       onEvent: (name, fields) => this.#event(name, fields),
       health: (sleptMs) => this.#health(sleptMs),
-      pulsed: beside !== undefined,
+      pulsed: sharedHost !== undefined,
     })
     this.#event('started', { address: this.#reached, version: VERSION, dataDir: this.#options.dataDir })
     this.#resume()
@@ -217,7 +217,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   /** The resources that additional groups of this process share with this one. */
-  get forOthers(): Beside {
+  get sharedHost(): SharedHost {
     const { wire, watch } = this.#own!
     return {
       reached: this.#reached!,
@@ -228,12 +228,12 @@ export class ReplicaHost implements LivingServer {
   }
 
   /** Returns the reason why a caller may not change the groups that this server hosts, or undefined if it may. */
-  refusalOfAll(who: Shown): Promise<HttpRefusal | undefined> {
+  refusalOfAll(who: CallerCredentials): Promise<HttpRefusal | undefined> {
     return refusalOfAll(who, this.#wire)
   }
 
   #makeOwn(onWire: GroupOnWire<'replica'>): Own {
-    const { id, listen, transport, speaks, dataDir } = this.#options
+    const { id, listen, transport, maxProtocolVersion, dataDir } = this.#options
     const { store } = this
     const wire = new ServerWire({
       ...onWire,
@@ -243,7 +243,7 @@ export class ReplicaHost implements LivingServer {
       address: () => this.#reached,
       clusterId: () => store.meta.clusterId,
       transport,
-      speaks,
+      speaks: maxProtocolVersion,
     })
     return { wire, watch: new MachineWatch(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0)) }
   }
@@ -389,7 +389,7 @@ export class ReplicaHost implements LivingServer {
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       ...(wanted === undefined ? {} : { wanted }),
       // The heartbeats of a process's first group prove liveness for all its groups.
-      ...(this.#options.beside === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
+      ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       counts: this.#counts,
       configServers,
       pid: process.pid,

@@ -2,6 +2,7 @@
 import { advertiseProblem } from '@coppice/protocol'
 import { refuseFenced } from '@coppice/runtime/server'
 import { refuseHalfRestored } from './backup/restore-mark.js'
+import { withCurrentNames } from './deprecated-options.js'
 import { groupRoutes } from './groups/group-routes.js'
 import { ReplicaProcess } from './groups/replica-process.js'
 import { openReplicaStore } from './open-store.js'
@@ -21,8 +22,8 @@ export async function startReplica(options: StartReplicaOptions): Promise<Runnin
   refuseHalfRestored(dataDir)
   const opened = await openReplicaStore(dataDir, { id, group, clusterId })
   const store = options.storage?.(opened) ?? opened
-  const { further } = options
-  return further === undefined ? hostReplica({ ...options, store }) : hostSeveral({ ...options, store }, further)
+  const hosted = withCurrentNames({ ...options, store })
+  return hosted.createGroup === undefined ? hostReplica(hosted) : hostSeveral(hosted, hosted.createGroup)
 }
 
 /**
@@ -30,20 +31,20 @@ export async function startReplica(options: StartReplicaOptions): Promise<Runnin
  * The store is closed when the replica stops.
  */
 export async function hostReplica(options: HostReplicaOptions): Promise<HostedReplica> {
-  return new ReplicaHost(options).life.begin()
+  return new ReplicaHost(withCurrentNames(options)).life.begin()
 }
 
 /** Starts a replica whose process can also host additional groups. */
 async function hostSeveral(
   options: StartReplicaOptions & { readonly store: ReplicaStorage },
-  further: MakeGroup,
+  createGroup: MakeGroup,
 ): Promise<RunningReplica> {
   let process: ReplicaProcess | undefined
   const host: ReplicaHost = new ReplicaHost({
     ...options,
-    shows: (read, access) =>
+    routes: (read, access) =>
       new Map([
-        ...(options.shows?.(read, access) ?? []),
+        ...(options.routes?.(read, access) ?? []),
         ...groupRoutes(
           () => process,
           (who) => host.refusalOfAll(who),
@@ -52,7 +53,7 @@ async function hostSeveral(
   })
   const first = await host.life.begin()
   try {
-    process = new ReplicaProcess(options, further, host, first)
+    process = new ReplicaProcess(options, createGroup, host, first)
   } catch (error) {
     await first.stop()
     throw error

@@ -1,7 +1,7 @@
 // The layer below a link: one connection that carries whole frames in both directions, in order. Over TCP it is a
 // WebSocket (ws-channel.ts).
 import type { Connect } from '../http/client.js'
-import type { Knock } from '../websocket/probe-port.js'
+import type { PortState } from '../websocket/probe-port.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import type { OnRequest } from '../http/request.js'
 import type { Door } from '../tls/credentials.js'
@@ -96,7 +96,7 @@ export interface Transport {
   /** Connects to other servers for HTTP. Undefined if the transport does not support this. */
   readonly connect?: Connect | undefined
   /** Probes whether a process listens at an address. Undefined if the transport does not support this. */
-  readonly knock?: ((address: string) => Promise<Knock>) | undefined
+  readonly knock?: ((address: string) => Promise<PortState>) | undefined
   /** Undefined if every client is admitted. */
   readonly doorkeeper?: Doorkeeper | undefined
   /**

@@ -67,7 +67,7 @@ export function acceptedConnections(): { readonly count: number; readonly most: 
 }
 
 /** Opens a file that a server needs, and retries while the process or the host has no free descriptor. */
-export async function withPatience<T>(open: () => Promise<T>): Promise<T> {
+export async function retryWhileOutOfFiles<T>(open: () => Promise<T>): Promise<T> {
   const until = monotonicMs() + TIMEOUT_MS
   for (;;) {
     try {
@@ -79,3 +79,6 @@ export async function withPatience<T>(open: () => Promise<T>): Promise<T> {
     }
   }
 }
+
+/** @deprecated Use `retryWhileOutOfFiles`. */
+export const withPatience: typeof retryWhileOutOfFiles = retryWhileOutOfFiles

@@ -11,7 +11,7 @@ const WITHOUT_TOKEN: Caller = { kind: 'anybody', lacks: 'token' }
 const SERVER: Caller = { kind: 'server' }
 
 /** The credentials that a client has presented. */
-export interface Shown {
+export interface CallerCredentials {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
   /** '': none. */
@@ -19,7 +19,7 @@ export interface Shown {
   readonly group: GroupName
 }
 
-export function callerWho({ peer, secure, token, group }: Shown, door: Door): Caller {
+export function callerWho({ peer, secure, token, group }: CallerCredentials, door: Door): Caller {
   if (door === 'open') return ANYBODY
   const isServer = peer !== undefined && peer.role !== 'client'
   // A server that shows such a token speaks for a client, with that client's rights. From anyone else it proves nothing.
@@ -31,3 +31,6 @@ export function callerWho({ peer, secure, token, group }: Shown, door: Door): Ca
   if (!secure) return WITHOUT_TLS
   return token === '' ? WITHOUT_TOKEN : ANYBODY
 }
+
+/** @deprecated Use `CallerCredentials`. */
+export type Shown = CallerCredentials

@@ -1,10 +1,10 @@
 // The hooks through which a server audits its client connections. Reads and writes that succeed never reach them.
 import type { Message } from '@coppice/protocol'
-import type { Shown } from './caller.js'
+import type { CallerCredentials } from './caller.js'
 
 /** A client that has completed its handshake. */
 export interface ObservedClient {
-  readonly shown: Shown
+  readonly shown: CallerCredentials
   /** The remote host:port. */
   readonly address: string
   /** The fingerprints of the CAs that the client says it trusts; older clients do not say. */

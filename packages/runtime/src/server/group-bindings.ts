@@ -14,11 +14,11 @@ export interface GroupBinding<R extends ServerRole> extends GroupAddress {
   readonly requests?: OnRequest | undefined
 }
 
-export class GroupSeats<R extends ServerRole> {
+export class GroupBindings<R extends ServerRole> {
   /** The group in the server's hello. */
   readonly #first: GroupBinding<R>
   readonly #role: R
-  readonly #further = new Map<GroupName, GroupBinding<R>>()
+  readonly #additional = new Map<GroupName, GroupBinding<R>>()
 
   constructor(role: R, first: GroupBinding<R>) {
     this.#role = role
@@ -26,34 +26,35 @@ export class GroupSeats<R extends ServerRole> {
   }
 
   get all(): readonly GroupBinding<R>[] {
-    return [this.#first, ...this.#further.values()]
+    return [this.#first, ...this.#additional.values()]
   }
 
-  add(seat: GroupBinding<R>): void {
-    if (this.of(seat.group) !== undefined) throw new Error(`this server already hosts group ${seat.group}`)
-    this.#further.set(seat.group, seat)
+  add(binding: GroupBinding<R>): void {
+    if (this.of(binding.group) !== undefined) throw new Error(`this server already hosts group ${binding.group}`)
+    this.#additional.set(binding.group, binding)
   }
 
-  remove(seat: GroupBinding<R>): void {
-    this.#further.delete(seat.group)
+  remove(binding: GroupBinding<R>): void {
+    this.#additional.delete(binding.group)
   }
 
   /** Returns undefined if this server does not host the group. */
   of(group: GroupName): GroupBinding<R> | undefined {
-    return group === this.#first.group ? this.#first : this.#further.get(group)
+    return group === this.#first.group ? this.#first : this.#additional.get(group)
   }
 
   /** Delivers a message from another server to its group. A message for a group that is not hosted here is dropped. */
   hear(theirs: Hello, sender: Sender, message: Message, speaker: GroupAddress | undefined): void {
     const from = speaker === undefined ? sender : { ...sender, storeId: speaker.storeId }
-    const seat = this.#role === 'config' ? this.#first : this.of(groupOf(theirs, message, speaker) ?? this.#first.group)
-    seat?.handlers.onMessage(from, message as WireMessages[R]['hears'])
+    const binding =
+      this.#role === 'config' ? this.#first : this.of(groupOf(theirs, message, speaker) ?? this.#first.group)
+    binding?.handlers.onMessage(from, message as WireMessages[R]['hears'])
   }
 
   /** A request for an unknown group goes to the first group, which authorizes it before it reports that. */
   readonly #onRequest: OnRequest = (request, response, asker) => {
-    const seat = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
-    return seat.requests?.(request, response, asker) ?? false
+    const binding = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
+    return binding.requests?.(request, response, asker) ?? false
   }
 
   /** An HTTP/2 connection names no group, so it belongs to the first one. */

@@ -1,7 +1,7 @@
 // The connections of an additional group. The group has its own clients, and shares the process's port and links to
 // other servers.
 import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
-import type { Shown } from './caller.js'
+import type { CallerCredentials } from './caller.js'
 import type { Doorkeeper } from '../link/channel.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import type { GroupBinding } from './group-bindings.js'
@@ -22,16 +22,16 @@ export interface SharedWire {
 
 export class GroupWire<R extends ServerRole> implements HostWire<R> {
   readonly #shared: SharedWire
-  readonly #seat: GroupBinding<R>
-  readonly #voice: GroupEncoder
+  readonly #binding: GroupBinding<R>
+  readonly #encoder: GroupEncoder
   readonly #leave: () => void
   #closed = false
 
   /** `leave` removes the group's binding. */
-  constructor(shared: SharedWire, seat: GroupBinding<R>, leave: () => void) {
+  constructor(shared: SharedWire, binding: GroupBinding<R>, leave: () => void) {
     this.#shared = shared
-    this.#seat = seat
-    this.#voice = new GroupEncoder(seat)
+    this.#binding = binding
+    this.#encoder = new GroupEncoder(binding)
     this.#leave = leave
   }
 
@@ -57,15 +57,15 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
   }
 
   send(to: NodeId, message: WireMessages[R]['says']): void {
-    if (!this.#closed) this.#shared.say(to, message as Message, this.#voice)
+    if (!this.#closed) this.#shared.say(to, message as Message, this.#encoder)
   }
 
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void {
-    this.#seat.clients.reply(connection, message)
+    this.#binding.clients.reply(connection, message)
   }
 
-  ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
-    return this.#seat.clients.ask(who, message)
+  ask(who: CallerCredentials, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+    return this.#binding.clients.ask(who, message)
   }
 
   /** Closes the group's client connections. The links to other servers stay open. */
@@ -73,6 +73,6 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
     if (this.#closed) return
     this.#closed = true
     this.#leave()
-    this.#seat.clients.close(`group ${this.#seat.group} has stopped on this server`, CLOSE_GOING_AWAY)
+    this.#binding.clients.close(`group ${this.#binding.group} has stopped on this server`, CLOSE_GOING_AWAY)
   }
 }

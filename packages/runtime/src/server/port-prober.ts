@@ -1,21 +1,21 @@
 // Detects that a server's process has exited: its links are closed, and an address that accepted connections before now
 // refuses them. An address that was never reachable from here proves nothing.
 import type { NodeId, ServerStore } from '@coppice/protocol'
-import type { Knock } from '../websocket/probe-port.js'
+import type { PortState } from '../websocket/probe-port.js'
 import { setTimeout } from '../time/timers.js'
 
 /** An exiting process closes its sockets one by one, possibly the listening one last. */
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 
 export class PortProber {
-  readonly #knock: (address: string) => Promise<Knock>
+  readonly #knock: (address: string) => Promise<PortState>
   readonly #onGone: (server: ServerStore) => void
   readonly #isLinked: (id: NodeId) => boolean
   /** For each server, the address at which it accepted a connection. */
   readonly #openAt = new Map<NodeId, string>()
 
   constructor(
-    knock: (address: string) => Promise<Knock>,
+    knock: (address: string) => Promise<PortState>,
     isLinked: (id: NodeId) => boolean,
     onGone: (server: ServerStore) => void,
   ) {

@@ -11,7 +11,7 @@ import {
   type Message,
 } from '@coppice/protocol'
 import { isAdminRequest, isAuditedOutcome, type ClientObserver } from './client-observer.js'
-import { callerWho, type Shown } from './caller.js'
+import { callerWho, type CallerCredentials } from './caller.js'
 import { CLOSE_POLICY } from '../link/close-codes.js'
 import type { Hello, Refusal } from '../link/hello.js'
 import type { Link } from '../link/link.js'
@@ -36,7 +36,7 @@ export class ServerClients<R extends ServerRole> {
   readonly #observers = new Map<ConnectionId, ClientObserver>()
   readonly #shares = new TokenShares()
   /** Connections that need a token and have not been served yet, so that their token may be invalid. */
-  readonly #guests = new Set<ConnectionId>()
+  readonly #unverified = new Set<ConnectionId>()
   /** The callbacks of single requests without a link, such as those over HTTP. */
   readonly #visitors = new Map<ConnectionId, (answer: WireMessages[R]['answer']) => void>()
   #door: Door
@@ -64,7 +64,7 @@ export class ServerClients<R extends ServerRole> {
     const caller = callerWho(shownOn(link), this.#door)
     const observer = handlers.observe?.({ shown: shownOn(link), address, trusts: link.theirs!.trusts })
     if (observer !== undefined) this.#observers.set(connection, observer)
-    if (caller.kind === 'token') this.#guests.add(connection)
+    if (caller.kind === 'token') this.#unverified.add(connection)
     else this.#admit(connection)
     // Without authentication, the core needs no identity.
     if (this.#door !== 'open') handlers.onCaller(connection, caller)
@@ -75,7 +75,7 @@ export class ServerClients<R extends ServerRole> {
       },
       onClose: (reason) => {
         this.#links.delete(connection)
-        this.#guests.delete(connection)
+        this.#unverified.delete(connection)
         this.#observers.delete(connection)
         observer?.onClose()
         if (share !== undefined) this.#shares.leave(share)
@@ -86,7 +86,7 @@ export class ServerClients<R extends ServerRole> {
   }
 
   /** Sends one request to the server with a client's credentials. Rejects on a timeout. */
-  async ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+  async ask(who: CallerCredentials, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
     const connection = this.#nextConnection++
     if (this.#door !== 'open') this.#handlers.onCaller(connection, callerWho(who, this.#door))
     try {
@@ -120,7 +120,7 @@ export class ServerClients<R extends ServerRole> {
 
   /** Any reply other than a refusal shows that the client's token is valid. */
   #tells(connection: ConnectionId, { kind }: WireMessages[R]['answer']): void {
-    if (this.#guests.size === 0 || REFUSALS.has(kind) || !this.#guests.delete(connection)) return
+    if (this.#unverified.size === 0 || REFUSALS.has(kind) || !this.#unverified.delete(connection)) return
     this.#admit(connection)
   }
 
@@ -142,7 +142,7 @@ export class ServerClients<R extends ServerRole> {
   }
 }
 
-function shownOn({ peer, secure = false, theirs }: Link): Shown {
+function shownOn({ peer, secure = false, theirs }: Link): CallerCredentials {
   const { token, group } = theirs!
   return { peer, secure, token, group }
 }

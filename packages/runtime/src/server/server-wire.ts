@@ -10,10 +10,10 @@ import {
   type NodeId,
   type Sender,
 } from '@coppice/protocol'
-import type { Shown } from './caller.js'
+import type { CallerCredentials } from './caller.js'
 import type { Channel, Doorkeeper, Listener, Transport } from '../link/channel.js'
 import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.js'
-import { GroupSeats, type GroupBinding } from './group-bindings.js'
+import { GroupBindings, type GroupBinding } from './group-bindings.js'
 import { GroupWire } from './group-wire.js'
 import type { Hello, Refusal } from '../link/hello.js'
 import { Link, type LinkOwner } from '../link/link.js'
@@ -34,15 +34,15 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   readonly #incarnation = randomId()
   readonly #peers = new Map<NodeId, Peer>()
   /** The groups hosted here, and their clients. */
-  readonly #seats: GroupSeats<R>
+  readonly #bindings: GroupBindings<R>
   readonly #first: GroupBinding<R>
   /** Connections that have not finished their hello. */
-  readonly #strangers = new Set<Link>()
+  readonly #unidentified = new Set<Link>()
   #listener: Listener | undefined
   #closed = false
   #door: Door
   readonly #forgetDoor: (() => void) | undefined
-  readonly #voice = new GroupEncoder()
+  readonly #encoder = new GroupEncoder()
   /** Detects replica processes that have exited. */
   readonly #doors: PortProber | undefined
 
@@ -51,8 +51,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     this.#transport = options.transport ?? wsTransport
     const { doorkeeper } = this.#transport
     this.#door = doorkeeper?.door ?? 'open'
-    this.#first = this.#seatOf(options)
-    this.#seats = new GroupSeats(options.role, this.#first)
+    this.#first = this.#bindingOf(options)
+    this.#bindings = new GroupBindings(options.role, this.#first)
     this.#doors = this.#makeDoors()
     this.#forgetDoor = doorkeeper?.onChange(() => {
       if (doorkeeper.problem !== undefined)
@@ -69,7 +69,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       this.#options.listen,
       (channel, from) => this.#onAccepted(channel, from),
       (from, reason) => this.#noteRefused(from, reason, { code: 'NOT_PROVED', reason }),
-      this.#seats.onRequest,
+      this.#bindings.onRequest,
       (address) => this.#relayTargets(address),
     )
     return this.#listener.address
@@ -77,8 +77,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   /** Adds an additional group to this process, and returns its connections. Throws if the group is already hosted. */
   join(group: GroupOnWire<R>): HostWire<R> {
-    const seat = this.#seatOf(group)
-    this.#seats.add(seat)
+    const binding = this.#bindingOf(group)
+    this.#bindings.add(binding)
     const wire = this
     return new GroupWire(
       {
@@ -97,8 +97,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
         setAddress: (id, address, dial) => wire.setAddress(id, address, dial),
         say: (to, message, voice) => wire.#say(to, message, voice),
       },
-      seat,
-      () => this.#seats.remove(seat),
+      binding,
+      () => this.#bindings.remove(binding),
     )
   }
 
@@ -114,7 +114,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
    * Sends to another server; lost when it cannot be reached now. A message to oneself is lost too.
    */
   send(to: NodeId, message: WireMessages[R]['says']): void {
-    this.#say(to, message as Message, this.#voice)
+    this.#say(to, message as Message, this.#encoder)
   }
 
   /** The servers to which this one is connected, or tries to connect. */
@@ -133,7 +133,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   }
 
   /** Sends one request to this server with a client's credentials. Rejects on a timeout. */
-  ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
+  ask(who: CallerCredentials, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
     return this.#first.clients.ask(who, message)
   }
 
@@ -148,8 +148,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     this.#closed = true
     this.#forgetDoor?.()
     for (const peer of this.#peers.values()) peer.close(STOPPING, CLOSE_GOING_AWAY)
-    for (const { clients } of this.#seats.all) clients.close(STOPPING, CLOSE_GOING_AWAY)
-    for (const link of this.#strangers) link.close(STOPPING, CLOSE_GOING_AWAY)
+    for (const { clients } of this.#bindings.all) clients.close(STOPPING, CLOSE_GOING_AWAY)
+    for (const link of this.#unidentified) link.close(STOPPING, CLOSE_GOING_AWAY)
     await this.#listener?.close()
   }
 
@@ -167,14 +167,14 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     if (peer !== undefined) voice.say(peer, message)
   }
 
-  #seatOf({ group, storeId, handlers, requests, logger }: GroupOnWire<R>): GroupBinding<R> {
+  #bindingOf({ group, storeId, handlers, requests, logger }: GroupOnWire<R>): GroupBinding<R> {
     return { group, storeId, handlers, requests, clients: new ServerClients(handlers, logger, this.#door) }
   }
 
   /** A client gets the hello of the group that it asked for. */
   #hello(theirs?: Hello): Hello {
     const { role, id, clusterId } = this.#options
-    const { group, storeId } = (theirs?.role === 'client' ? this.#seats.of(theirs.group) : undefined) ?? this.#first
+    const { group, storeId } = (theirs?.role === 'client' ? this.#bindings.of(theirs.group) : undefined) ?? this.#first
     const incarnation = this.#incarnation
     const speaks = this.#options.speaks ?? NEWEST_PROTOCOL
     const address = this.#options.address?.()
@@ -229,7 +229,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
         peer.onOpen(link)
         this.#onLinked(link)
       },
-      onMessage: (link, message, speaker) => this.#seats.hear(link.theirs!, sender, message, speaker),
+      onMessage: (link, message, speaker) => this.#bindings.hear(link.theirs!, sender, message, speaker),
       onClose: (link, reason, refusal) => {
         peer.onClose(link, reason)
         this.#onUnlinked(link)
@@ -247,18 +247,18 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
         return this.#refuseUnproved(link, theirs) ?? this.#refuseServer(theirs)
       },
       onOpen: () => {
-        this.#strangers.delete(link)
+        this.#unidentified.delete(link)
         role = link.theirs!.role === 'client' ? this.#clientsOf(link.theirs!).enter(link, from) : this.#serverOn(link)
       },
       onMessage: (_, message, speaker) => role!.onMessage(message, speaker),
       onClose: (_, reason, refusal) => {
-        this.#strangers.delete(link)
+        this.#unidentified.delete(link)
         // No handler knows a connection before its hello, so log a bad first frame or a refusal here.
         if (role === undefined) this.#noteRefused(from, reason, refusal)
         else role.onClose(reason)
       },
     })
-    this.#strangers.add(link)
+    this.#unidentified.add(link)
     if (this.#closed) link.close(STOPPING, CLOSE_GOING_AWAY)
   }
 
@@ -269,7 +269,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     peer.onOpen(link)
     this.#onLinked(link)
     return {
-      onMessage: (message, speaker) => this.#seats.hear(link.theirs!, sender, message, speaker),
+      onMessage: (message, speaker) => this.#bindings.hear(link.theirs!, sender, message, speaker),
       onClose: (reason) => {
         peer.onClose(link, reason)
         this.#onUnlinked(link)
@@ -281,7 +281,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   /** A config server has the clients of all groups. */
   #clientsOf({ group }: Hello): ServerClients<R> {
-    return (this.#seats.of(group) ?? this.#first).clients
+    return (this.#bindings.of(group) ?? this.#first).clients
   }
 
   #refuseClient(theirs: Hello): Refusal | undefined {
@@ -303,9 +303,9 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     this.#door = door
     if (door === 'closed') {
       for (const peer of this.#peers.values()) peer.closeUnproved(TLS_ONLY, CLOSE_POLICY)
-      for (const link of this.#strangers) if (!link.secure) link.close(TLS_ONLY, CLOSE_POLICY)
+      for (const link of this.#unidentified) if (!link.secure) link.close(TLS_ONLY, CLOSE_POLICY)
     }
-    for (const { clients } of this.#seats.all) clients.onDoor(door, TLS_ONLY)
+    for (const { clients } of this.#bindings.all) clients.onDoor(door, TLS_ONLY)
   }
 
   #refuseServer(theirs: Hello): Refusal | undefined {

@@ -18,7 +18,7 @@ import type {
   ToConfigServer,
   ToReplicaServer,
 } from '@coppice/protocol'
-import type { Shown } from './caller.js'
+import type { CallerCredentials } from './caller.js'
 import type { ClientObserver, ObservedClient } from './client-observer.js'
 import type { Doorkeeper, Transport } from '../link/channel.js'
 import type { GroupAddress } from '../link/group-frames.js'
@@ -76,7 +76,7 @@ export interface HostWire<R extends ServerRole> {
   /** Sends a reply to a client. The reply is dropped if the client has disconnected. */
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void
   /** Sends one request to this server with a client's credentials. Rejects on a timeout. */
-  ask(who: Shown, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']>
+  ask(who: CallerCredentials, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']>
   /** The servers to which this one is connected, or tries to connect. */
   readonly links: readonly PeerLink[]
   /** The authentication mode. */

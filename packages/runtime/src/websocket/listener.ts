@@ -13,7 +13,7 @@ import { divertHttp2 } from './http2-preface.js'
 import { isOwnName, originRefusal } from './origin.js'
 import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
 import { StartupError } from '../process/startup-error.js'
-import { strangers } from './unauthenticated.js'
+import { unauthenticated } from './unauthenticated.js'
 import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
 import { Relay } from './relay.js'
@@ -62,8 +62,8 @@ export async function listenOn(
   divertHttp2(http, (socket) => {
     socket.allowHalfOpen = false
     http2Sockets.add(socket.once('close', () => http2Sockets.delete(socket)))
-    strangers.hears(socket)
-    const authenticated = (): void => strangers.knows(socket)
+    unauthenticated.hears(socket)
+    const authenticated = (): void => unauthenticated.knows(socket)
     const connection = { socket, peer: proofOf(socket)?.name, refusal: () => refuse(socket), authenticated }
     if (onRequest.http2?.(connection) !== true) socket.destroy()
   })
@@ -80,7 +80,7 @@ export async function listenOn(
   }
   http.on('request', (request, response) => {
     const { socket } = request
-    strangers.asks(request)
+    unauthenticated.asks(request)
     // Node closes idle connections only if the HTTP server is the one that listens.
     response.setHeader('connection', 'close')
     const refusal = refusalOf(request)
@@ -105,11 +105,11 @@ export async function listenOn(
   const { address: ip, port: boundPort } = server.address() as AddressInfo
   return {
     address: textOfHostPort({ host: ip, port: boundPort }),
-    full: () => (accepted.count - strangers.count > accepted.limits.clients ? wordsOfFull() : undefined),
+    full: () => (accepted.count - unauthenticated.count > accepted.limits.clients ? wordsOfFull() : undefined),
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve())
-        strangers.leave(boundPort)
+        unauthenticated.leave(boundPort)
         http.closeAllConnections()
         for (const socket of http2Sockets) socket.destroy()
       }),
@@ -133,8 +133,8 @@ function nameOf(socket: Socket): string {
 function takePlace(socket: Socket): void {
   accepted.count++
   socket.once('close', () => accepted.count--)
-  if (accepted.count > accepted.limits.all && !strangers.makeRoom()) turnAway(socket, 503, wordsOfFull())
-  else strangers.admit(socket)
+  if (accepted.count > accepted.limits.all && !unauthenticated.makeRoom()) turnAway(socket, 503, wordsOfFull())
+  else unauthenticated.admit(socket)
 }
 
 function turnAway(socket: Socket, status: number, reason: string): void {

@@ -7,15 +7,15 @@ import { lookup } from '../dns/lookup.js'
 const TIMEOUT_MS = 200
 
 /** `silent`: the connection was neither accepted nor refused within the timeout. */
-export type Knock = 'open' | 'refused' | 'silent'
+export type PortState = 'open' | 'refused' | 'silent'
 
 /** Connects over TCP without sending anything. */
-export function knockAt(address: string): Promise<Knock> {
+export function knockAt(address: string): Promise<PortState> {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.resolve('silent')
   return new Promise((resolve) => {
     const socket = connect({ ...at, lookup })
-    const end = (found: Knock): void => {
+    const end = (found: PortState): void => {
       socket.destroy()
       resolve(found)
     }
@@ -24,3 +24,6 @@ export function knockAt(address: string): Promise<Knock> {
     socket.once('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED' ? 'refused' : 'silent'))
   })
 }
+
+/** @deprecated Use `PortState`. */
+export type Knock = PortState

@@ -9,7 +9,7 @@ import type { IncomingMessage, ServerResponse, Socket } from '../process/node-ty
 import { accepted } from '../process/open-files.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 import { proofOf } from '../tls/proof.js'
-import { strangers } from './unauthenticated.js'
+import { unauthenticated } from './unauthenticated.js'
 
 const CONNECT_TIMEOUT_MS = 1_000
 /** The relay cannot tell whether a client is authorized, so relayed clients get only this share of the connections. */
@@ -84,7 +84,7 @@ export class Relay {
       relayed--
       accepted.count--
     })
-    strangers.hears(client)
+    unauthenticated.hears(client)
     // A client without TLS must not look like one with TLS to the other server.
     const connect = proofOf(client) === undefined ? plainConnect : this.#connectSecure
     const problems: string[] = []

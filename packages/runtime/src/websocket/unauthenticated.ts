@@ -10,7 +10,7 @@ const TIMEOUT_MS = 5_000
 /** The limit per remote address. It exceeds the number of clients that reconnect at once. */
 const MAX_PER_ADDRESS = 4_096
 
-interface Stranger {
+interface Pending {
   readonly socket: Socket
   readonly address: string
   timer: Timer
@@ -19,17 +19,17 @@ interface Stranger {
 export class UnauthenticatedConnections {
   readonly #mostOfOne: () => number
   /** Keyed by the connection's endpoints, in the order of arrival. */
-  readonly #all = new Map<string, Stranger>()
+  readonly #all = new Map<string, Pending>()
   readonly #byAddress = new Map<string, number>()
   /** Connections that have identified themselves and have not been served yet. */
-  readonly #guests = new Map<string, Socket>()
+  readonly #unverified = new Map<string, Socket>()
 
   constructor(mostOfOne = () => Math.min(MAX_PER_ADDRESS, accepted.limits.clients / 2)) {
     this.#mostOfOne = mostOfOne
   }
 
   get count(): number {
-    return this.#all.size + this.#guests.size
+    return this.#all.size + this.#unverified.size
   }
 
   admit(socket: Socket): void {
@@ -46,11 +46,11 @@ export class UnauthenticatedConnections {
 
   /** Records a plain HTTP request. The request must arrive in time, but the response may take longer. */
   asks(request: IncomingMessage): void {
-    const stranger = this.#all.get(keyOf(request.socket))
-    if (stranger === undefined) return
-    clearTimeout(stranger.timer)
-    stranger.timer = setTimeout(() => {
-      if (!request.complete) stranger.socket.destroy()
+    const pending = this.#all.get(keyOf(request.socket))
+    if (pending === undefined) return
+    clearTimeout(pending.timer)
+    pending.timer = setTimeout(() => {
+      if (!request.complete) pending.socket.destroy()
     }, TIMEOUT_MS).unref()
   }
 
@@ -60,9 +60,9 @@ export class UnauthenticatedConnections {
    */
   hears(socket: Socket): void {
     const key = keyOf(socket)
-    const stranger = this.#all.get(key)
+    const pending = this.#all.get(key)
     this.#forget(key)
-    if (stranger !== undefined) this.#guests.set(key, stranger.socket)
+    if (pending !== undefined) this.#unverified.set(key, pending.socket)
   }
 
   /** Records that the connection is authenticated, or needs no authentication. */
@@ -73,7 +73,7 @@ export class UnauthenticatedConnections {
   /** Closes the oldest connection. Returns false if there is none. */
   makeRoom(): boolean {
     if (this.#cutFirst(() => true)) return true
-    for (const [key, socket] of this.#guests) {
+    for (const [key, socket] of this.#unverified) {
       this.#forget(key)
       socket.destroy()
       return true
@@ -86,25 +86,25 @@ export class UnauthenticatedConnections {
     while (this.#cutFirst(({ socket }) => socket.localPort === port)) continue
   }
 
-  #cutFirst(isMeant: (stranger: Stranger) => boolean): boolean {
-    for (const [key, stranger] of this.#all) {
-      if (!isMeant(stranger)) continue
+  #cutFirst(isMeant: (pending: Pending) => boolean): boolean {
+    for (const [key, pending] of this.#all) {
+      if (!isMeant(pending)) continue
       this.#forget(key)
-      stranger.socket.destroy()
+      pending.socket.destroy()
       return true
     }
     return false
   }
 
   #forget(key: string): void {
-    this.#guests.delete(key)
-    const stranger = this.#all.get(key)
-    if (stranger === undefined) return
-    clearTimeout(stranger.timer)
+    this.#unverified.delete(key)
+    const pending = this.#all.get(key)
+    if (pending === undefined) return
+    clearTimeout(pending.timer)
     this.#all.delete(key)
-    const left = this.#byAddress.get(stranger.address)! - 1
-    if (left === 0) this.#byAddress.delete(stranger.address)
-    else this.#byAddress.set(stranger.address, left)
+    const left = this.#byAddress.get(pending.address)! - 1
+    if (left === 0) this.#byAddress.delete(pending.address)
+    else this.#byAddress.set(pending.address, left)
   }
 }
 
@@ -113,4 +113,4 @@ function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): 
 }
 
 /** The instance that all servers in this process share. */
-export const strangers = new UnauthenticatedConnections()
+export const unauthenticated = new UnauthenticatedConnections()

@@ -8,7 +8,7 @@ import type { FrameReader } from './frame-reader.js'
 import { plain } from '../process/node-bytes.js'
 import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
 import { takeReads } from './socket-reads.js'
-import { strangers } from './unauthenticated.js'
+import { unauthenticated } from './unauthenticated.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import { NotProved, proofOf } from '../tls/proof.js'
 
@@ -21,7 +21,7 @@ export class WsChannel implements Channel {
   #socket: Socket | undefined
   #reader: FrameReader | undefined
   /** The connection was accepted and has not sent a frame yet. */
-  #isStranger = false
+  #awaitsHello = false
 
   /**
    * An accepted connection comes with its TCP `socket`; a dialed one (socket undefined) waits for
@@ -77,7 +77,7 @@ export class WsChannel implements Channel {
   }
 
   admit(): void {
-    if (this.#socket !== undefined) strangers.knows(this.#socket)
+    if (this.#socket !== undefined) unauthenticated.knows(this.#socket)
   }
 
   close(code: number, reason: string): void {
@@ -90,15 +90,15 @@ export class WsChannel implements Channel {
 
   #begin(socket: Socket, accepted: boolean): void {
     this.#socket = socket
-    this.#isStranger = accepted
+    this.#awaitsHello = accepted
     socket.on('drain', () => this.owner.onDrain())
     this.#reader = takeReads(socket, accepted, this.#onBinaryFrame)
   }
 
   readonly #onBinaryFrame = (frame: Uint8Array): void => {
-    if (this.#isStranger) {
-      this.#isStranger = false
-      strangers.hears(this.#socket!)
+    if (this.#awaitsHello) {
+      this.#awaitsHello = false
+      unauthenticated.hears(this.#socket!)
     }
     // The receiver may keep a large frame instead of copying it, so it must not be in the buffer that the next read
     // overwrites. A fragment is copied into its message.

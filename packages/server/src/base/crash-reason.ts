@@ -5,9 +5,9 @@ import { z } from 'zod'
 import { messageOf } from './exit.js'
 
 const FILE = 'last-words.json'
-const lastWordsSchema = z.object({ words: z.string(), code: z.string().optional() })
+const crashReasonSchema = z.object({ words: z.string(), code: z.string().optional() })
 /** `code`: the kind of a StartupError. */
-export type CrashReason = z.infer<typeof lastWordsSchema>
+export type CrashReason = z.infer<typeof crashReasonSchema>
 
 /** Every server leaves this file in its data directory. */
 const LOCK_FILE = 'LOCK'
@@ -31,7 +31,7 @@ export function removeCrashReason(dataDir: string): void {
 
 export function readCrashReason(dataDir: string): CrashReason | undefined {
   try {
-    return lastWordsSchema.parse(JSON.parse(readFileSync(join(dataDir, FILE), 'utf8')))
+    return crashReasonSchema.parse(JSON.parse(readFileSync(join(dataDir, FILE), 'utf8')))
   } catch {
     // The server was killed, or could not write the file.
     return undefined

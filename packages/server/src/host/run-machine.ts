@@ -30,10 +30,10 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
   const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
-  const steward = new HostReconciler(dataDir, machine, servers, admin)
+  const reconciler = new HostReconciler(dataDir, machine, servers, admin)
   const ending = new Ending()
   ending.onStop = async (signal) => {
-    steward.stop()
+    reconciler.stop()
     admin.close()
     await servers.stop(signal === 'SIGTERM' ? 'SIGTERM' : 'SIGINT')
   }
@@ -56,7 +56,7 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
       throw error instanceof Error && error.name === 'Error' ? new CliError(EXIT.error, error.message) : error
     }
   }
-  if (!ending.begun) steward.start()
+  if (!ending.begun) reconciler.start()
   await ending.done
   refuseFencedHost(dataDir, machine)
 }

@@ -61,7 +61,7 @@ export class MachineServers {
 function childOf(commandFile: string, id: string, args: readonly string[], onDeath: () => void): Child {
   return new Child({
     id,
-    keeper: { by: 'run' },
+    supervisor: { by: 'run' },
     commandFile,
     args,
     restartMs: RESTART_MS,

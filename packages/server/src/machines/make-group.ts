@@ -19,7 +19,7 @@ export interface GroupMakerOptions {
   /** The ids of changes to machines that the operator accepts without a new version. */
   readonly acceptedChanges?: readonly string[] | undefined
   /** Creates the parts of a group that hosts the key-value store. */
-  readonly store: () => Pick<GroupParts, 'machine' | 'shows'>
+  readonly store: () => Pick<GroupParts, 'machine' | 'routes'>
   readonly loggerOf: (group: GroupName) => Logger
 }
 

@@ -4,14 +4,14 @@ import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
 import { backoffMs } from '@coppice/protocol'
-import type { Keeper } from '@coppice/lookout'
+import type { ServerSupervisor } from '@coppice/lookout'
 import { isPaused, startTimeOf } from './processes.js'
 import { answerChild, FROM_DEV, type FromChild } from './parent.js'
 
 export interface ChildOptions {
   readonly id: string
   /** The supervisor that started the server, and carries out the admin actions of its dashboard. */
-  readonly keeper: Keeper
+  readonly supervisor: ServerSupervisor
   /** The file that runs the coppice command. */
   readonly commandFile: string
   /** Arguments of the coppice command. */
@@ -61,7 +61,7 @@ export class Child {
 
   /** Resolves when the server is ready. Rejects with its error message if it exits before that. */
   start(): Promise<void> {
-    const { commandFile, args, keeper, logFile, onChange } = this.#options
+    const { commandFile, args, supervisor, logFile, onChange } = this.#options
     return new Promise((resolve, reject) => {
       const log = logFile === undefined ? 2 : openSync(logFile, 'a')
       const logFrom = logFile === undefined ? 0 : statSync(logFile).size
@@ -69,7 +69,7 @@ export class Child {
       const child = spawn(process.execPath, [commandFile, ...args], {
         detached: true,
         stdio: ['ignore', log, log, 'ipc'],
-        env: { GLIBC_TUNABLES: LARGE_PAGES, ...process.env, [FROM_DEV]: keeper.by },
+        env: { GLIBC_TUNABLES: LARGE_PAGES, ...process.env, [FROM_DEV]: supervisor.by },
       })
       if (logFile !== undefined) closeSync(log)
       this.#process = child
@@ -78,7 +78,7 @@ export class Child {
       this.#isReady = false
       onChange('started', '')
       child.on('message', (said: FromChild) => {
-        if (!('ready' in said)) return answerChild(child, said, keeper.carryOut)
+        if (!('ready' in said)) return answerChild(child, said, supervisor.carryOut)
         this.#isReady = true
         this.#failures = 0
         onChange('ready', '')
@@ -87,7 +87,7 @@ export class Child {
       child.once('error', reject)
       child.once('exit', (code, signal) => {
         const how = signal ?? `exit code ${code}`
-        const said = logFile === undefined || signal !== null ? undefined : lastWords(logFile, logFrom)
+        const said = logFile === undefined || signal !== null ? undefined : lastErrorIn(logFile, logFrom)
         this.#onExit(said === undefined ? how : `${how}: ${said}`, code === 0 && this.#isReady)
         if (!this.#isReady) reject(new Error(said ?? `${this.id} exited with ${how}`))
       })
@@ -143,7 +143,7 @@ export class Child {
 }
 
 /** The reason why a server has exited, in one line from its output. */
-function lastWords(logFile: string, from: number): string | undefined {
+function lastErrorIn(logFile: string, from: number): string | undefined {
   const log = readFileSync(logFile)
     .subarray(Math.max(from, statSync(logFile).size - LOG_TAIL_BYTES))
     .toString()

@@ -1,12 +1,12 @@
 // The IPC channel between `coppice dev` or `coppice run` and its children. A child reports when it is ready, stops when
 // the channel closes, and forwards the admin actions of its dashboard.
-import type { Deed, Keeper } from '@coppice/lookout'
+import type { DashboardAction, ServerSupervisor } from '@coppice/lookout'
 
 /** Set in the environment of a child: the command that started it. */
 export const FROM_DEV = 'COPPICE_FROM_DEV'
 
 /** A message from a child. */
-export type FromChild = { readonly ready: true } | { readonly deed: Deed; readonly number: number }
+export type FromChild = { readonly ready: true } | { readonly deed: DashboardAction; readonly number: number }
 /** The parent's reply. */
 interface Done {
   readonly number: number
@@ -15,7 +15,7 @@ interface Done {
 }
 
 /** The supervisor that started this process. */
-export function keeperOf(): Keeper {
+export function supervisorOfProcess(): ServerSupervisor {
   const by = process.env[FROM_DEV]
   if (by === 'run') return { by }
   return by === 'dev' && process.send !== undefined ? { by, carryOut: askParent } : { by: 'server' }
@@ -29,7 +29,7 @@ interface ChildChannel {
 
 let asked = 0
 
-function askParent(deed: Deed): Promise<string> {
+function askParent(deed: DashboardAction): Promise<string> {
   const number = ++asked
   return new Promise((resolve, reject) => {
     const onDone = (done: Done): void => {
@@ -44,7 +44,7 @@ function askParent(deed: Deed): Promise<string> {
 }
 
 /** The parent's handler for a request from a child. */
-export function answerChild(child: ChildChannel, said: FromChild, carryOut: Keeper['carryOut']): void {
+export function answerChild(child: ChildChannel, said: FromChild, carryOut: ServerSupervisor['carryOut']): void {
   if (!('deed' in said) || carryOut === undefined) return
   const answer = (words: string, failed: boolean): void => {
     const done: Done = { number: said.number, words, failed }

@@ -2,7 +2,7 @@
 import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { DEFAULT_AFFINITY, DEFAULT_GROUP } from '@coppice/protocol'
 import { createLogger } from '@coppice/runtime/server'
-import { keeperOf } from '../process/parent.js'
+import { supervisorOfProcess } from '../process/parent.js'
 import { Doorway } from '../security/doorway.js'
 import { findConfigServers, type ConfigServerAddress, type NamedServer } from './find-config-servers.js'
 import { credentialsOf, type ServerOptions } from './options.js'
@@ -39,6 +39,15 @@ export async function serveConfig(options: ServeConfigOptions): Promise<RunningC
   }
   const doorway = await Doorway.open({ ...options, configServers: peers, logger })
   return doorway.through((transport) =>
-    startConfigServer({ dataDir, id, listen, peers, logger, transport, keeper: keeperOf(), ...optional }),
+    startConfigServer({
+      dataDir,
+      id,
+      listen,
+      peers,
+      logger,
+      transport,
+      supervisor: supervisorOfProcess(),
+      ...optional,
+    }),
   )
 }

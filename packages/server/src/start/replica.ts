@@ -9,7 +9,7 @@ import { OwnBackups, type BackupOptions } from '../backup/own-backups.js'
 import { CliError, EXIT } from '../base/exit.js'
 import { ARCHIVES_DIR, findArchive } from '../machines/archive.js'
 import { groupMaker } from '../machines/make-group.js'
-import { keeperOf } from '../process/parent.js'
+import { supervisorOfProcess } from '../process/parent.js'
 import { Doorway } from '../security/doorway.js'
 import { findConfigServers, type ConfigServerAddress } from './find-config-servers.js'
 import { credentialsOf, type ServerOptions } from './options.js'
@@ -60,7 +60,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   const store = (): ReturnType<typeof storeParts> => storeParts(options)
   const configServers = await findConfigServers(options.configServers, group, dataDir, credentialsOf(options))
   const doorway = await Doorway.open({ ...options, configServers, logger })
-  const loading = { inDevelopment: keeperOf().by === 'dev', acceptedChanges: options.acceptedChanges }
+  const loading = { inDevelopment: supervisorOfProcess().by === 'dev', acceptedChanges: options.acceptedChanges }
   const warn = (message: string): void => logger.warn(message)
   const own =
     machine === undefined
@@ -82,9 +82,13 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       configServers,
       logger,
       transport,
-      keeper: { ...keeperOf(), backupAtMs: () => backups?.status.lastSuccessAtMs, backups: () => backups?.status },
+      supervisor: {
+        ...supervisorOfProcess(),
+        backupAtMs: () => backups?.status.lastSuccessAtMs,
+        backups: () => backups?.status,
+      },
       adoptGroups: options.adoptGroups ?? true,
-      further: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
+      createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
       // The store knows the config servers that have replaced those on the command line.
       storage: (opened) => {
         learned = () => opened.meta.configServers ?? []

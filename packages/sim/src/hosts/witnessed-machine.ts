@@ -76,8 +76,8 @@ export class WitnessedMachine implements StateMachine {
   readsTime(buffer: Uint8Array, start: number): boolean {
     return this.#machine.readsTime(buffer, start)
   }
-  needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
-    return this.#machine.needsNoRoom(buffer, start, end)
+  allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
+    return this.#machine.allowedWhenFull(buffer, start, end)
   }
   get size(): MachineSize {
     return this.#machine.size
@@ -97,8 +97,8 @@ export class WitnessedMachine implements StateMachine {
   denialOfWatch(stream: number, exact: boolean, topic: Uint8Array, allowed: Allowed): NotAllowed | undefined {
     return this.#machine.denialOfWatch(stream, exact, topic, allowed)
   }
-  isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
-    return this.#machine.isOver(buffer, start, end, elapsedMs)
+  readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
+    return this.#machine.readsExpired(buffer, start, end, elapsedMs)
   }
   get dueAt(): Millis {
     return this.#machine.dueAt
@@ -132,11 +132,11 @@ export class WitnessedMachine implements StateMachine {
     this.#witness.answered(this.#bytes.latin1(out.buffer, from, out.length), version)
     return version
   }
-  getMemories(): StateCapture {
-    return this.#machine.getMemories()
+  getHistory(): StateCapture {
+    return this.#machine.getHistory()
   }
-  addMemories(piece: Uint8Array): void {
-    this.#machine.addMemories(piece)
+  addHistory(piece: Uint8Array): void {
+    this.#machine.addHistory(piece)
   }
   getState(): StateCapture {
     return this.#count.before(this.#machine.getState())

@@ -1,7 +1,7 @@
 // Mutants of the client cache (PROTOCOL 9).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const CACHE_MUTANTS: readonly Mutant[] = [
+export const CACHE_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'write beside a lease',
     rule: 'PROTOCOL 9',
@@ -17,7 +17,7 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
         replace: ';',
       },
     ],
-    story: 'cached-key-is-written',
+    scenario: 'cached-key-is-written',
     seeds: 2,
   },
   {
@@ -26,11 +26,11 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/client/cache/cache-holder.js',
-        find: 'return this.#tenure.holds(latest);',
+        find: 'return this.#deadline.holds(latest);',
         replace: 'return this.#id !== 0;',
       },
     ],
-    story: 'cache-is-cut-off',
+    scenario: 'cache-is-cut-off',
     seeds: 2,
   },
   {
@@ -39,12 +39,12 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'protocol/dist/tenure.js',
+        file: 'protocol/dist/lease-deadline.js',
         find: 'return clock.latest === undefined ? clock.now() : clock.latest();',
         replace: 'return clock.now();',
       },
     ],
-    story: 'cache-sleeps-while-its-key-is-written',
+    scenario: 'cache-sleeps-while-its-key-is-written',
     seeds: 1,
   },
 ]

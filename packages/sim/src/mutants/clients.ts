@@ -1,8 +1,8 @@
 // Mutants of the KV store's clients: what a connection releases when it is closed, and how updates of one key are
 // ordered.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const CLIENT_MUTANTS: readonly Mutant[] = [
+export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
   {
     // Other clients have to wait for the ttl of a lock whose holder closed its connection gracefully.
     name: 'lock kept by a closed connection',
@@ -10,11 +10,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/client/locks/held-lock.js',
-        find: 'belongingsOf(clerk).add(this.#giveBack);',
+        find: 'heldResourcesOf(clerk).add(this.#giveBack);',
         replace: '',
       },
     ],
-    story: 'holder-closes-its-connection',
+    scenario: 'holder-closes-its-connection',
     seeds: 1,
   },
   {
@@ -27,7 +27,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: 'connection-closes-while-it-asks-for-a-lock',
+    scenario: 'connection-closes-while-it-asks-for-a-lock',
     seeds: 3,
   },
   {
@@ -42,7 +42,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replace: 'return encodePut(this.#key, bytes, { guards }, this.#lifetime);',
       },
     ],
-    story: 'updates-of-several-clients',
+    scenario: 'updates-of-several-clients',
     seeds: 1,
   },
   {
@@ -55,7 +55,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replace: "session.lose('it was closed')",
       },
     ],
-    story: 'connection-closes-with-a-session',
+    scenario: 'connection-closes-with-a-session',
     seeds: 1,
   },
   {
@@ -64,11 +64,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/client/cache/cache-holder.js',
-        find: 'belongingsOf(this.#clerk).add(this.#giveBack);',
+        find: 'heldResourcesOf(this.#clerk).add(this.#giveBack);',
         replace: '',
       },
     ],
-    story: 'connection-closes-with-a-cache',
+    scenario: 'connection-closes-with-a-cache',
     seeds: 1,
   },
   {
@@ -87,7 +87,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replace: ';',
       },
     ],
-    story: 'waiter-closes-its-connection',
+    scenario: 'waiter-closes-its-connection',
     seeds: 1,
   },
   {
@@ -100,16 +100,20 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replace: ';\n        const held = new',
       },
     ],
-    story: 'lock-is-answered-during-the-farewell',
+    scenario: 'lock-is-answered-during-the-farewell',
     seeds: 1,
   },
   {
     name: 'lock taken over during the farewell',
     rule: 'PROTOCOL 9 close',
     edits: [
-      { file: 'vkv/dist/client/locks/take-over.js', find: 'if (belongingsOf(clerk).closing)', replace: 'if (false)' },
+      {
+        file: 'vkv/dist/client/locks/take-over.js',
+        find: 'if (heldResourcesOf(clerk).closing)',
+        replace: 'if (false)',
+      },
     ],
-    story: 'lock-is-answered-during-the-farewell',
+    scenario: 'lock-is-answered-during-the-farewell',
     seeds: 1,
   },
 ]

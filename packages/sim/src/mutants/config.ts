@@ -1,14 +1,14 @@
 // Mutants of the config service (PROTOCOL 1–3).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 
-export const CONFIG_MUTANTS: readonly Mutant[] = [
+export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'grant without confirm',
     rule: 'L2, P4',
     edits: [{ file: `${CORE}/group/controller.js`, find: 'this.#host.afterRound(grant);', replace: 'grant();' }],
-    story: 'deposed-leader-is-asked-for-leases',
+    scenario: 'deposed-leader-is-asked-for-leases',
     seeds: 3,
   },
   {
@@ -21,7 +21,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: 'const byOthers = -Infinity;',
       },
     ],
-    story: 'new-leader-is-asked-at-once',
+    scenario: 'new-leader-is-asked-at-once',
     seeds: 3,
   },
   {
@@ -34,14 +34,14 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: '-Infinity;',
       },
     ],
-    story: 'member-is-cut-off-and-left-out',
+    scenario: 'member-is-cut-off-and-left-out',
     seeds: 3,
   },
   {
     name: 'a refused port says nothing',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${CORE}/liveness/detector.js`, find: 'k.goneAt = now;', replace: '' }],
-    story: 'primary-is-killed-and-its-port-refuses',
+    scenario: 'primary-is-killed-and-its-port-refuses',
     seeds: 3,
   },
   {
@@ -60,7 +60,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: 'const dead = [];',
       },
     ],
-    story: 'holder-seems-to-have-ended',
+    scenario: 'holder-seems-to-have-ended',
     seeds: 3,
   },
   {
@@ -84,7 +84,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         const until = this.#running?.until;`,
       },
     ],
-    story: 'activation-on-its-way',
+    scenario: 'activation-on-its-way',
     seeds: 3,
   },
   {
@@ -98,7 +98,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: 'reservedEpoch: s.epoch + 1 }',
       },
     ],
-    story: 'controller-dies-between-two-enters',
+    scenario: 'controller-dies-between-two-enters',
     seeds: 3,
   },
   {
@@ -109,7 +109,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
       { file: 'replica/dist/core/epochs/seal.js', find: 'if (epoch < m.prev)', replace: 'if (false)' },
       { file: `${CORE}/attempt/seal.js`, find: 'if (a.ownEpoch < prev.epoch)', replace: 'if (false)' },
     ],
-    story: 'member-comes-back-from-an-old-image',
+    scenario: 'member-comes-back-from-an-old-image',
     seeds: 3,
   },
   {
@@ -129,7 +129,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         this.#maybeAddController(first.group);`,
       },
     ],
-    story: 'next-leader-changes-servers-at-once',
+    scenario: 'next-leader-changes-servers-at-once',
     seeds: 3,
   },
   {
@@ -143,7 +143,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: 's.id === sender.id',
       },
     ],
-    story: 'lost-store-is-asked-for-its-vote',
+    scenario: 'lost-store-is-asked-for-its-vote',
     seeds: 3,
   },
   {
@@ -157,7 +157,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: 'changed(this.#main, entry, p.change.remove)',
       },
     ],
-    story: 'server-takes-the-place-of-another',
+    scenario: 'server-takes-the-place-of-another',
     seeds: 1,
   },
   {
@@ -166,7 +166,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     name: 'added before it holds what is chosen',
     rule: 'P6',
     edits: [{ file: `${CORE}/config-server-changes.js`, find: '!holdsAll || ', replace: '' }],
-    story: 'values-reach-the-new-server-late',
+    scenario: 'values-reach-the-new-server-late',
     seeds: 1,
   },
   {
@@ -176,7 +176,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
       { file: `${CORE}/group/planner.js`, find: 'if (next.length === members.length)', replace: 'if (true)' },
       { file: `${CORE}/group/operators.js`, find: ' || s.members.includes(id))', replace: ')' },
     ],
-    story: 'lost-members-are-removed-and-return',
+    scenario: 'lost-members-are-removed-and-return',
     seeds: 3,
   },
   {
@@ -189,7 +189,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: 'new-servers-must-find-each-other',
+    scenario: 'new-servers-must-find-each-other',
     seeds: 3,
   },
 ]

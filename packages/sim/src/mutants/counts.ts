@@ -1,9 +1,9 @@
 // Mutants of increments and of writes that keep a ttl.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-const STORY = 'numbers-are-added-to'
+const SCENARIO = 'numbers-are-added-to'
 
-export const COUNT_MUTANTS: readonly Mutant[] = [
+export const COUNT_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'repeated increment is done again',
     rule: 'PROTOCOL 9 idempotencyKey',
@@ -14,7 +14,7 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
         replace: 'done = applyIncrement(op, index, b, store, out, changes) && false;',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
   {
@@ -27,7 +27,7 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
         replace: 'op.ttlMs',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
   {
@@ -41,7 +41,7 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
         replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0;',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
 ]

@@ -1,7 +1,7 @@
 // Mutants of a group's automatic handling of full and slow disks.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const DISK_MUTANTS: readonly Mutant[] = [
+export const DISK_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'full primary keeps the lead',
     rule: 'PROTOCOL 2',
@@ -12,7 +12,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'disk-of-the-primary-runs-full',
+    scenario: 'disk-of-the-primary-runs-full',
     seeds: 3,
   },
   {
@@ -26,7 +26,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
         replace: 'if (true)',
       },
     ],
-    story: 'disks-of-all-run-full',
+    scenario: 'disks-of-all-run-full',
     seeds: 1,
   },
   {
@@ -36,11 +36,11 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/dist/core/writes/primary.js',
-        find: 'return this.#s.rules.needsNoRoom?.(buffer, start, end) === true;',
+        find: 'return (rules.needsNoRoom ?? rules.allowedWhenFull)?.call(rules, buffer, start, end) === true;',
         replace: 'return false;',
       },
     ],
-    story: 'disks-of-all-run-full',
+    scenario: 'disks-of-all-run-full',
     seeds: 1,
   },
   {
@@ -53,7 +53,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'disk-of-a-backup-runs-full',
+    scenario: 'disk-of-a-backup-runs-full',
     seeds: 1,
   },
   {
@@ -66,7 +66,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
         replace: 'if (true ||',
       },
     ],
-    story: 'disk-of-a-member-is-slow',
+    scenario: 'disk-of-a-member-is-slow',
     seeds: 1,
   },
   {
@@ -79,7 +79,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'disk-runs-full-beside-a-spare',
+    scenario: 'disk-runs-full-beside-a-spare',
     seeds: 1,
   },
 ]

@@ -1,9 +1,9 @@
 // Mutants of planned changes (PROTOCOL 2, last paragraph).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 
-export const DRAIN_MUTANTS: readonly Mutant[] = [
+export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
   {
     // The primary reports the end of its epoch, but admits more writes.
     name: 'drained primary admits',
@@ -23,7 +23,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
         delete this.#s.meta;`,
       },
     ],
-    story: 'handed-over-under-load',
+    scenario: 'handed-over-under-load',
     seeds: 3,
   },
   {
@@ -36,7 +36,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
         replace: 's.leading',
       },
     ],
-    story: 'handed-over-under-load',
+    scenario: 'handed-over-under-load',
     seeds: 3,
   },
   {
@@ -61,7 +61,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
         replace: 'return drain === undefined ? Infinity : drain.until;',
       },
     ],
-    story: 'drained-and-sealed-and-asked-again',
+    scenario: 'drained-and-sealed-and-asked-again',
     seeds: 3,
   },
   {
@@ -73,7 +73,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
       { file: `${CORE}/writes/primary.js`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
       { file: `${CORE}/report.js`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
     ],
-    story: 'drained-and-restarted-and-asked-again',
+    scenario: 'drained-and-restarted-and-asked-again',
     seeds: 3,
   },
 ]

@@ -1,7 +1,7 @@
 // Mutants of expiry by the log's time (PROTOCOL 6, expiry by log position; the sessions and idempotency keys of vKV).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const ENDING_MUTANTS: readonly Mutant[] = [
+export const ENDING_MUTANTS: readonly MutantDefinition[] = [
   {
     // Expiry is not logged. Each replica uses its own clock instead.
     name: "ends by the replica's own clock",
@@ -20,7 +20,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         else s.applier.tick(s.log.nextIndex - 1, this.#log.elapsed());`,
       },
     ],
-    story: 'keys-end-in-their-tick',
+    scenario: 'keys-end-in-their-tick',
     seeds: 2,
   },
   {
@@ -33,14 +33,14 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: 'keys-end-in-their-tick',
+    scenario: 'keys-end-in-their-tick',
     seeds: 2,
   },
   {
     name: 'operations before the tick that is due',
     rule: 'PROTOCOL 9 ttl',
     edits: [{ file: 'replica/dist/core/writes/primary.js', find: 'this.machineTime.beforeOperations();', replace: '' }],
-    story: 'primary-stands-still-past-a-ttl',
+    scenario: 'primary-stands-still-past-a-ttl',
     seeds: 2,
   },
   {
@@ -59,7 +59,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'this.lastAt = this.#s.now;',
       },
     ],
-    story: 'primary-sleeps-past-a-ttl-and-leads-on',
+    scenario: 'primary-sleeps-past-a-ttl-and-leads-on',
     seeds: 5,
   },
   {
@@ -72,7 +72,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'if (this.dueAt > now || (this.skips = !this.skips) === false)',
       },
     ],
-    story: 'primary-stands-still-past-a-ttl',
+    scenario: 'primary-stands-still-past-a-ttl',
     seeds: 2,
   },
   {
@@ -85,7 +85,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'if (ttlMs !== 0 || session !== 0) {',
       },
     ],
-    story: 'keys-end-in-their-tick',
+    scenario: 'keys-end-in-their-tick',
     seeds: 2,
   },
   {
@@ -98,7 +98,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'late = false;',
       },
     ],
-    story: 'ttl-in-a-record-begun-earlier',
+    scenario: 'ttl-in-a-record-begun-earlier',
     seeds: 2,
   },
   {
@@ -111,7 +111,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'const expiry = before;',
       },
     ],
-    story: 'session-outlives-its-ttl-and-a-primary',
+    scenario: 'session-outlives-its-ttl-and-a-primary',
     seeds: 2,
   },
   {
@@ -124,7 +124,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'state.lifetimes.remove(index, name, 1, name.length);',
       },
     ],
-    story: 'session-outlives-its-ttl-and-a-primary',
+    scenario: 'session-outlives-its-ttl-and-a-primary',
     seeds: 2,
   },
   {
@@ -138,7 +138,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'kept.session.kept(this.#clerk.clock.now());',
       },
     ],
-    story: 'answer-of-a-keep-alive-comes-late',
+    scenario: 'answer-of-a-keep-alive-comes-late',
     seeds: 2,
   },
   {
@@ -151,7 +151,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'return applyWrite(op, index, b, store, out, changes);',
       },
     ],
-    story: 'repeated-under-its-idempotency-key',
+    scenario: 'repeated-under-its-idempotency-key',
     seeds: 2,
   },
   {
@@ -164,7 +164,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'if (kind === OP_RENEW) return true',
       },
     ],
-    story: 'lock-is-taken-in-a-record-begun-earlier',
+    scenario: 'lock-is-taken-in-a-record-begun-earlier',
     seeds: 2,
   },
   {
@@ -177,7 +177,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'if (kind === OP_ACQUIRE) return true',
       },
     ],
-    story: 'lock-is-renewed-in-a-record-begun-earlier',
+    scenario: 'lock-is-renewed-in-a-record-begun-earlier',
     seeds: 2,
   },
   {
@@ -190,7 +190,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
         replace: 'OP_CACHE_KEEP',
       },
     ],
-    story: 'key-that-ends-is-cached-in-a-record-begun-earlier',
+    scenario: 'key-that-ends-is-cached-in-a-record-begun-earlier',
     seeds: 2,
   },
 ]

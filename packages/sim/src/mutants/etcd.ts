@@ -1,12 +1,12 @@
 // Mutants of the etcd operations.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-function mutant(name: string, file: string, find: string, replace: string): Mutant {
+function mutant(name: string, file: string, find: string, replace: string): MutantDefinition {
   const edits = [{ file: `vkv/dist/core/${file}.js`, find, replace }]
-  return { name, rule: 'PROTOCOL 9 etcd', edits, story: 'etcd-clients-through-failovers', seeds: 1 }
+  return { name, rule: 'PROTOCOL 9 etcd', edits, scenario: 'etcd-clients-through-failovers', seeds: 1 }
 }
 
-export const ETCD_MUTANTS: readonly Mutant[] = [
+export const ETCD_MUTANTS: readonly MutantDefinition[] = [
   mutant('a step does not see the writes before it', 'etcd/txn', 'draft?.mayHaveChanged(span) === true', 'false'),
   mutant('the count of a past range is the current one', 'etcd/views', 'current.count() + surplus', 'current.count()'),
   mutant('a deleted key keeps its version', 'etcd/state', 'this.#revisions.remove(row, index);', ';'),

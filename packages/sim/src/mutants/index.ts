@@ -49,4 +49,4 @@ export const MUTANTS: readonly Mutant[] = [
   ...REST_MUTANTS,
   ...ORDER_MUTANTS,
   ...PAXOS_MUTANTS,
-]
+].map((mutant) => ({ ...mutant, story: mutant.scenario }))

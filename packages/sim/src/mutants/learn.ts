@@ -1,7 +1,7 @@
 // Mutants of learning (PROTOCOL 2.2).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const LEARN_MUTANTS: readonly Mutant[] = [
+export const LEARN_MUTANTS: readonly MutantDefinition[] = [
   {
     // The learner keeps asking its first source, although that one is dead and LEARN names another.
     name: 'learner keeps its source',
@@ -14,7 +14,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
       },
       { file: 'replica/dist/core/epochs/learn.js', find: 'this.#fetch.alsoFrom(m.source.id);', replace: ';' },
     ],
-    story: 'source-of-a-learner-dies',
+    scenario: 'source-of-a-learner-dies',
     seeds: 2,
   },
   {
@@ -28,7 +28,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
         replace: 'recallState() { return false;',
       },
     ],
-    story: 'snapshot-ends-halfway',
+    scenario: 'snapshot-ends-halfway',
     seeds: 2,
   },
   {
@@ -42,7 +42,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
         replace: 'left',
       },
     ],
-    story: 'killed-learner-finds-another-snapshot',
+    scenario: 'killed-learner-finds-another-snapshot',
     seeds: 2,
   },
   {
@@ -56,7 +56,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
         replace: 'this.#incoming.found([...Array(chunks).keys()]);',
       },
     ],
-    story: 'killed-learner-goes-on',
+    scenario: 'killed-learner-goes-on',
     seeds: 2,
   },
   {
@@ -70,7 +70,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
         replace: 'if (next[0] !== 1) this.#loader.add(next);',
       },
     ],
-    story: 'spare-learns-a-snapshot',
+    scenario: 'spare-learns-a-snapshot',
     seeds: 2,
   },
 ]

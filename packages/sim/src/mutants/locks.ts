@@ -1,5 +1,5 @@
 // Mutants of locks (PROTOCOL 9).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
 /** A held lock whose clock ignores every sleep from now on. */
@@ -8,7 +8,7 @@ const SLEEPLESS = {
   replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
 }
 
-export const LOCK_MUTANTS: readonly Mutant[] = [
+export const LOCK_MUTANTS: readonly MutantDefinition[] = [
   {
     // The new holder writes with the previous holder's fencing token.
     name: 'grant without a new fence',
@@ -16,14 +16,14 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: TABLE, find: 'fence: this.#index, expiry, inherited', replace: 'fence: lock.fence, expiry, inherited' },
     ],
-    story: 'holder-writes-after-its-time',
+    scenario: 'holder-writes-after-its-time',
     seeds: 1,
   },
   {
     name: 'grant to a lapsed waiter',
     rule: 'PROTOCOL 9',
     edits: [{ file: TABLE, find: 'const lives = this.#lives(waiter.session);', replace: 'const lives = true;' }],
-    story: 'waiter-lapses-just-before-the-release',
+    scenario: 'waiter-lapses-just-before-the-release',
     seeds: 1,
   },
   {
@@ -37,7 +37,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
         replace: 'return;',
       },
     ],
-    story: 'waiter-dies',
+    scenario: 'waiter-dies',
     seeds: 1,
   },
   {
@@ -51,7 +51,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
         replace: 'return;',
       },
     ],
-    story: 'waiter-is-woken',
+    scenario: 'waiter-is-woken',
     seeds: 1,
   },
   {
@@ -61,7 +61,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'vkv/dist/core/endings.js', find: 'state.locks.endDue(due.name.slice(0, due.nameEnd));', replace: '' },
     ],
-    story: 'holder-dies',
+    scenario: 'holder-dies',
     seeds: 1,
   },
   {
@@ -80,14 +80,14 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
         replace: '{}',
       },
     ],
-    story: 'grant-is-held-for-long',
+    scenario: 'grant-is-held-for-long',
     seeds: 1,
   },
   {
     name: 'signal that only a timer aborts',
     rule: 'PROTOCOL 9',
     edits: [{ file: 'vkv/dist/client/calls/hold.js', find: '(() => void this.valid)', replace: '(() => undefined)' }],
-    story: 'holder-computes-for-long',
+    scenario: 'holder-computes-for-long',
     seeds: 1,
   },
   {
@@ -102,21 +102,21 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
       { file: 'vkv/dist/client/calls/hold.js', find: 'if (this.valid)', replace: 'if (this.looked)' },
       { file: 'vkv/dist/client/calls/hold.js', find: 'void this.valid', replace: 'void this.looked' },
     ],
-    story: 'holder-computes-for-long',
+    scenario: 'holder-computes-for-long',
     seeds: 1,
   },
   {
     name: 'lock counts after a sleep',
     rule: 'PROTOCOL 9',
     edits: [{ file: 'vkv/dist/client/locks/held-lock.js', ...SLEEPLESS }],
-    story: 'holder-sleeps',
+    scenario: 'holder-sleeps',
     seeds: 1,
   },
   {
     name: 'session counts after a sleep',
     rule: 'PROTOCOL 9',
     edits: [{ file: 'vkv/dist/client/sessions/session.js', ...SLEEPLESS }],
-    story: 'holder-sleeps',
+    scenario: 'holder-sleeps',
     seeds: 1,
   },
   {
@@ -129,7 +129,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
         replace: 'this.#renewIn(holding.ttlMs / 3);',
       },
     ],
-    story: 'lock-is-answered-late',
+    scenario: 'lock-is-answered-late',
     seeds: 1,
   },
 ]

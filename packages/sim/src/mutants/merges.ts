@@ -1,9 +1,9 @@
 // Mutants of merges in the store.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-const STORY = 'copies-merge'
+const SCENARIO = 'copies-merge'
 
-export const MERGE_MUTANTS: readonly Mutant[] = [
+export const MERGE_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'repeated merge is done again',
     rule: 'PROTOCOL 9 idempotencyKey',
@@ -14,7 +14,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         replace: 'done = this.#merges.apply(op.merge, index, b, out, changes) && false;',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 8,
   },
   {
@@ -27,7 +27,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         replace: 'edit.lcaVersion > 0',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
   {
@@ -41,7 +41,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         replace: 'past.length - first < 1 + ((this.seen = (this.seen ?? 0) + 1) % 16)',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
   {
@@ -54,7 +54,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         replace: 'this.merges.types]',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 2,
   },
 ]

@@ -8,7 +8,9 @@ export interface Mutant {
   /** The disabled rule, as PROTOCOL numbers it. */
   readonly rule: string
   readonly edits: readonly Edit[]
-  /** The name of a directed scenario (stories/mutant-*.ts), which passes on the unpatched code. */
+  /** The name of a directed scenario (scenarios/mutant-*.ts), which passes on the unpatched code. */
+  readonly scenario: string
+  /** @deprecated Use `scenario`. */
   readonly story: string
   /**
    * The scenario runs with seeds from 1 to this number, which differ in their delays. One failing seed catches the
@@ -25,3 +27,6 @@ export interface Edit {
   readonly find: string
   readonly replace: string
 }
+
+/** A mutant as its file defines it. */
+export type MutantDefinition = Omit<Mutant, 'story'>

@@ -1,29 +1,29 @@
 // Mutants of the rules that keep streams and writes in order (O1 to O3).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const STREAMS = 'protocol/dist/codec/streams.js'
 const BARRIER = 'replica/dist/core/writes/write-order.js'
 
-export const ORDER_MUTANTS: readonly Mutant[] = [
+export const ORDER_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'small change overtakes a large one',
     rule: 'O1',
     edits: [{ file: STREAMS, find: 'return -1 - readU53(encoded, 1);', replace: 'return NO_STREAM;' }],
-    story: 'small-messages-follow-a-large-one',
+    scenario: 'small-messages-follow-a-large-one',
     seeds: 1,
   },
   {
     name: 'small request overtakes a large one',
     rule: 'O1',
     edits: [{ file: STREAMS, find: 'case KIND_ORDERED_REQUESTS:', replace: '' }],
-    story: 'small-messages-follow-a-large-one',
+    scenario: 'small-messages-follow-a-large-one',
     seeds: 1,
   },
   {
     name: 'small reply overtakes a large one',
     rule: 'O1',
     edits: [{ file: STREAMS, find: 'case KIND_REPLIES:', replace: 'case -1:' }],
-    story: 'small-messages-follow-a-large-one',
+    scenario: 'small-messages-follow-a-large-one',
     seeds: 1,
   },
   {
@@ -36,7 +36,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
         replace: 'if (ordered && bytes <= BULK_OPERATION_BYTES)\n',
       },
     ],
-    story: 'writes-of-several-kinds-and-sizes',
+    scenario: 'writes-of-several-kinds-and-sizes',
     seeds: 1,
   },
   {
@@ -49,42 +49,42 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
         replace: 'await counted',
       },
     ],
-    story: 'writes-of-several-kinds-and-sizes',
+    scenario: 'writes-of-several-kinds-and-sizes',
     seeds: 1,
   },
   {
     name: 'no barrier at a blocked write',
     rule: 'O3',
     edits: [{ file: 'vkv/dist/core/repeats.js', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],
-    story: 'write-follows-a-blocked-one',
+    scenario: 'write-follows-a-blocked-one',
     seeds: 1,
   },
   {
     name: 'no pause while a write is repeated',
     rule: 'O3',
     edits: [{ file: 'clerk/dist/client/writes/sender.js', find: ' || this.holds > 0', replace: '' }],
-    story: 'write-follows-a-blocked-one',
+    scenario: 'write-follows-a-blocked-one',
     seeds: 1,
   },
   {
     name: 'unapplied lease request overlooked',
     rule: 'O3',
     edits: [{ file: 'vkv/dist/core/repeats.js', find: 'if (kind === OP_CACHE_LEASE)', replace: 'if (false)' }],
-    story: 'write-follows-a-lease-request',
+    scenario: 'write-follows-a-lease-request',
     seeds: 1,
   },
   {
     name: 'barrier lost in a failover',
     rule: 'O3',
     edits: [{ file: BARRIER, find: 'if (s.rules.repeats === undefined)', replace: 'if (true)' }],
-    story: 'primary-dies-after-a-blocked-write',
+    scenario: 'primary-dies-after-a-blocked-write',
     seeds: 1,
   },
   {
     name: 'unsupported write loses its place',
     rule: 'O3',
     edits: [{ file: 'clerk/dist/client/writes/write-slot.js', find: '? result.unsupported :', replace: '? false :' }],
-    story: 'write-follows-an-unsupported-one',
+    scenario: 'write-follows-an-unsupported-one',
     seeds: 1,
   },
 ]

@@ -1,21 +1,21 @@
 // Mutants of the KV store's history of earlier versions.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-const STORY = 'past-is-read'
+const SCENARIO = 'past-is-read'
 
-export const PAST_MUTANTS: readonly Mutant[] = [
+export const PAST_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'the newest record of a key tells the past, not the oldest',
     rule: 'PROTOCOL 9 history',
     edits: [{ file: 'vkv/dist/core/past/history-index.js', find: 'found = at;', replace: 'return at;' }],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 1,
   },
   {
     name: 'what was dropped is taken for never changed',
     rule: 'PROTOCOL 9 history',
     edits: [{ file: 'vkv/dist/core/past/undo-log.js', find: 'return this.#log.floor - 1', replace: 'return 0' }],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 1,
   },
   {
@@ -29,7 +29,7 @@ export const PAST_MUTANTS: readonly Mutant[] = [
         replace: 'this.keys.remove(',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 1,
   },
 ]

@@ -1,5 +1,5 @@
 // Mutants of the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 const ACCEPTOR = `${CORE}/register/acceptor.js`
@@ -8,7 +8,7 @@ const ELECTION = `${CORE}/register/election.js`
 const FORMATION = `${CORE}/register/formation.js`
 const NODE = `${CORE}/config-node.js`
 
-export const PAXOS_MUTANTS: readonly Mutant[] = [
+export const PAXOS_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'acceptor promises a lower ballot',
     rule: 'P2',
@@ -19,7 +19,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: ';\n        const writes',
       },
     ],
-    story: 'old-ballots-arrive-again',
+    scenario: 'old-ballots-arrive-again',
     seeds: 1,
   },
   {
@@ -32,21 +32,21 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: ';\n        const { group }',
       },
     ],
-    story: 'old-ballots-arrive-again',
+    scenario: 'old-ballots-arrive-again',
     seeds: 1,
   },
   {
     name: 'acceptor confirms a lower ballot',
     rule: 'P4',
     edits: [{ file: ACCEPTOR, find: 'return { ...this.#refuse(ballot), learned: [] };', replace: ';' }],
-    story: 'old-ballots-arrive-again',
+    scenario: 'old-ballots-arrive-again',
     seeds: 1,
   },
   {
     name: 'acceptor goes back to an older version',
     rule: 'P1',
     edits: [{ file: ACCEPTOR, find: 'if (held.version > version)', replace: 'if (false)' }],
-    story: 'old-proposals-arrive-again',
+    scenario: 'old-proposals-arrive-again',
     seeds: 1,
   },
   {
@@ -59,7 +59,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'this.#writes.after(this.#now, answer.writes, () => {}); this.#out.send(from.id, answer.reply);',
       },
     ],
-    story: 'next-leader-has-missed-a-value',
+    scenario: 'next-leader-has-missed-a-value',
     seeds: 1,
   },
   {
@@ -72,7 +72,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'this.#writes.after(this.#now, answer.writes, () => {}), send();',
       },
     ],
-    story: 'old-proposals-arrive-again',
+    scenario: 'old-proposals-arrive-again',
     seeds: 1,
   },
   {
@@ -86,14 +86,14 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
           "() => this.#out.send(from.id, 'accepted' in answer.reply ? { ...answer.reply, accepted: [] } : answer.reply));",
       },
     ],
-    story: 'next-leader-has-missed-a-value',
+    scenario: 'next-leader-has-missed-a-value',
     seeds: 1,
   },
   {
     name: 'value of another ballot taken for chosen',
     rule: 'P1',
     edits: [{ file: ACCEPTOR, find: ' || !sameBallot(held.ballot, ballot)', replace: '' }],
-    story: 'two-values-under-one-version',
+    scenario: 'two-values-under-one-version',
     seeds: 1,
   },
   {
@@ -106,21 +106,21 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'p === undefined || this.#holders.size === 0',
       },
     ],
-    story: 'old-proposals-arrive-again',
+    scenario: 'old-proposals-arrive-again',
     seeds: 1,
   },
   {
     name: 'acknowledgement of an older version counts',
     rule: 'P1',
     edits: [{ file: PROPOSER, find: 'if (version !== this.#newest?.version)', replace: 'if (false)' }],
-    story: 'old-proposals-arrive-again',
+    scenario: 'old-proposals-arrive-again',
     seeds: 1,
   },
   {
     name: 'elected by a minority',
     rule: 'P2',
     edits: [{ file: FORMATION, find: 'if (counted.size < majorityOf(voters))', replace: 'if (false)' }],
-    story: 'promises-arrive-one-ballot-late',
+    scenario: 'promises-arrive-one-ballot-late',
     seeds: 1,
   },
   {
@@ -133,7 +133,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: ') return; ballot = this.#role.ballot; this.#role.promises',
       },
     ],
-    story: 'promises-arrive-one-ballot-late',
+    scenario: 'promises-arrive-one-ballot-late',
     seeds: 1,
   },
   {
@@ -146,7 +146,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'this.#sayPrepare(now); this.#host.promiseOwn(ballot, (promised) => {',
       },
     ],
-    story: 'next-leader-has-missed-a-value',
+    scenario: 'next-leader-has-missed-a-value',
     seeds: 1,
   },
   {
@@ -159,7 +159,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'best.version - a.version',
       },
     ],
-    story: 'next-leader-has-missed-a-value',
+    scenario: 'next-leader-has-missed-a-value',
     seeds: 1,
   },
   {
@@ -172,7 +172,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
         replace: 'a.version - best.version',
       },
     ],
-    story: 'two-values-under-one-version',
+    scenario: 'two-values-under-one-version',
     seeds: 1,
   },
   {
@@ -182,21 +182,21 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
       { file: `${CORE}/leadership.js`, find: 'this.#host.now - this.#rounds.confirmedSince >', replace: '0 >' },
       { file: `${CORE}/leadership.js`, find: 'const steppingDownAt = ', replace: 'const steppingDownAt = Infinity + ' },
     ],
-    story: 'two-values-under-one-version',
+    scenario: 'two-values-under-one-version',
     seeds: 1,
   },
   {
     name: 'no pre-vote',
     rule: 'P5',
     edits: [{ file: ELECTION, find: 'if (majorityOf(this.#host.voters) === 1)', replace: 'if (true)' }],
-    story: 'one-follower-cannot-hear-the-leader',
+    scenario: 'one-follower-cannot-hear-the-leader',
     seeds: 1,
   },
   {
     name: 'pre-vote granted beside a live leader',
     rule: 'P5',
     edits: [{ file: ELECTION, find: 'return heard === undefined ||', replace: 'return true ||' }],
-    story: 'one-follower-cannot-hear-the-leader',
+    scenario: 'one-follower-cannot-hear-the-leader',
     seeds: 1,
   },
 ]

@@ -1,9 +1,9 @@
 // Mutants of the replica core and the clerk (PROTOCOL 2.7, 4, 5, 6).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 
-export const REPLICA_MUTANTS: readonly Mutant[] = [
+export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   {
     // The replica acknowledges a record in the turn in which it appends it.
     name: 'ack before durable',
@@ -20,7 +20,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'this.#early.delete(header.firstIndex); this.#ackDue = true;',
       },
     ],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
@@ -35,7 +35,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         s.commitUpTo(least);`,
       },
     ],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
@@ -48,7 +48,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'const leased = true;',
       },
     ],
-    story: 'reader-stays-with-a-lost-member',
+    scenario: 'reader-stays-with-a-lost-member',
     seeds: 3,
   },
   {
@@ -62,7 +62,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'this.#answer(read.connection, read.message, 0);',
       },
     ],
-    story: 'epoch-that-never-ran',
+    scenario: 'epoch-that-never-ran',
     seeds: 3,
   },
   {
@@ -73,14 +73,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       { file: `${CORE}/lease.js`, find: 'this.#doubtMs = doubtMs;', replace: '' },
       { file: `${CORE}/lease.js`, find: 'if (jumpedMs > JUMP_MS)', replace: 'if (false)' },
     ],
-    story: 'member-sleeps-and-is-left-out',
+    scenario: 'member-sleeps-and-is-left-out',
     seeds: 1,
   },
   {
     name: 'no commit wait',
     rule: 'PROTOCOL 4 (c)',
     edits: [{ file: `${CORE}/reads/reads.js`, find: 'if (s.commitIndex >= dep) {', replace: 'if (true) {' }],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
@@ -93,7 +93,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'const dep = Math.max(version, atLeast);',
       },
     ],
-    story: 'newest-value-dies-with-its-primary',
+    scenario: 'newest-value-dies-with-its-primary',
     seeds: 3,
   },
   {
@@ -120,7 +120,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
             if (s.commitIndex >= dep) {`,
       },
     ],
-    story: 'backup-does-not-hear-of-the-commit',
+    scenario: 'backup-does-not-hear-of-the-commit',
     seeds: 3,
   },
   {
@@ -155,7 +155,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'this.#role = { ...SPARE, members };',
       },
     ],
-    story: 'epoch-that-never-ran',
+    scenario: 'epoch-that-never-ran',
     seeds: 3,
   },
   {
@@ -168,7 +168,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: 'idle-after-a-failover',
+    scenario: 'idle-after-a-failover',
     seeds: 3,
   },
   {
@@ -181,7 +181,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: '[0].forEach(() => {',
       },
     ],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
@@ -192,7 +192,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       { file: `${CORE}/writes/primary.js`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
       { file: `${CORE}/report.js`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
     ],
-    story: 'primary-restarts-at-once',
+    scenario: 'primary-restarts-at-once',
     seeds: 3,
   },
   {
@@ -205,7 +205,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'const committed = true;',
       },
     ],
-    story: 'sent-again-before-commit',
+    scenario: 'sent-again-before-commit',
     seeds: 3,
   },
   {
@@ -218,7 +218,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'out.knownTo = out.staleTo;',
       },
     ],
-    story: 'sent-again-before-commit',
+    scenario: 'sent-again-before-commit',
     seeds: 3,
   },
   {
@@ -248,7 +248,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     complete(call) {`,
       },
     ],
-    story: 'given-up-and-another',
+    scenario: 'given-up-and-another',
     seeds: 3,
   },
   {
@@ -262,7 +262,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'return this.#machine;',
       },
     ],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
@@ -281,14 +281,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'first !== undefined',
       },
     ],
-    story: 'one-slow-disk-then-failover',
+    scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
   {
     name: 'ENTER repeated',
     rule: 'PROTOCOL 2.4',
     edits: [{ file: `${CORE}/epochs/install.js`, find: 'if (m.epoch === epoch) {', replace: 'if (false) {' }],
-    story: 'enter-comes-again',
+    scenario: 'enter-comes-again',
     seeds: 3,
   },
   {
@@ -308,7 +308,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'if (m.from > s.log.nextIndex)',
       },
     ],
-    story: 'old-primary-returns-with-a-tail-of-its-own',
+    scenario: 'old-primary-returns-with-a-tail-of-its-own',
     seeds: 3,
   },
   {
@@ -321,14 +321,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
         replace: 'this.#until',
       },
     ],
-    story: 'reader-leaves-between-two-epochs',
+    scenario: 'reader-leaves-between-two-epochs',
     seeds: 2,
   },
   {
     name: 'woken for parts that wait for the next core',
     rule: 'I10',
     edits: [{ file: 'replica/dist/core/replica-node.js', find: 'return always;', replace: ';' }],
-    story: 'slow-disk-cuts-the-tail-of-an-old-primary',
+    scenario: 'slow-disk-cuts-the-tail-of-an-old-primary',
     seeds: 2,
   },
 ]

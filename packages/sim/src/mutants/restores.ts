@@ -1,14 +1,14 @@
 // Mutants of restores and recoveries (PROTOCOL P7, P8).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const RESTORE_MUTANTS: readonly Mutant[] = [
+export const RESTORE_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a restore is known to the leader alone',
     rule: 'PROTOCOL P7',
     edits: [
       { file: 'configsvc/dist/core/register/restored-start.js', find: '{ ...s, start: nextIndex }', replace: 's' },
     ],
-    story: 'restored-replica-goes-down-and-the-leader-restarts',
+    scenario: 'restored-replica-goes-down-and-the-leader-restarts',
     seeds: 1,
   },
   {
@@ -21,14 +21,14 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    story: 'operator-names-empty-members-for-a-restored-group',
+    scenario: 'operator-names-empty-members-for-a-restored-group',
     seeds: 1,
   },
   {
     name: 'a survivor that cut its log claims its whole epoch',
     rule: 'PROTOCOL P8',
     edits: [{ file: 'replica/dist/core/survivor.js', find: 'meta.rewoundIn === meta.epoch', replace: 'false' }],
-    story: 'former-primary-cuts-committed-entries-to-catch-up',
+    scenario: 'former-primary-cuts-committed-entries-to-catch-up',
     seeds: 1,
   },
 ]

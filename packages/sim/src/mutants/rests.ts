@@ -1,36 +1,36 @@
 // Mutants of quiescent groups (PROTOCOL 2).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'
 const LIVENESS = 'configsvc/dist/core/liveness'
 
-export const REST_MUTANTS: readonly Mutant[] = [
+export const REST_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a process does not speak for its groups that rest',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : -Infinity' }],
-    story: 'group-rests-and-loses-its-primary',
+    scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'the leader leaves groups at rest whose process is silent',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${GROUP}/alarm-clock.js`, find: 'Math.min(until, this.#silentAt(voucher))', replace: 'Infinity' }],
-    story: 'group-rests-and-loses-its-primary',
+    scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'a process speaks for a replica that rests beside others',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${LIVENESS}/detector.js`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
-    story: 'primary-of-a-group-that-rests-ends-alone',
+    scenario: 'primary-of-a-group-that-rests-ends-alone',
     seeds: 1,
   },
   {
     name: 'a process that has ended speaks for its groups',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : heardAt', replace: '-Infinity : Infinity' }],
-    story: 'group-rests-and-loses-its-primary',
+    scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
@@ -43,21 +43,21 @@ export const REST_MUTANTS: readonly Mutant[] = [
         replace: 'params.failMs * 2',
       },
     ],
-    story: 'first-group-quiesces-and-loses-its-primary',
+    scenario: 'first-group-quiesces-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'an idle config leader sends heartbeats too rarely',
     rule: 'P5',
     edits: [{ file: `${LIVENESS}/idle-pace.js`, find: '/ HEARTBEATS_PER_TIMEOUT', replace: '* 2' }],
-    story: 'first-group-quiesces-and-loses-its-primary',
+    scenario: 'first-group-quiesces-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'a request does not wake a quiescent replica',
     rule: 'PROTOCOL 2',
     edits: [{ file: 'replica/dist/core/replica-node.js', find: 'this.#quiescence.onInput(input);', replace: '' }],
-    story: 'first-group-quiesces-and-is-read',
+    scenario: 'first-group-quiesces-and-is-read',
     seeds: 1,
   },
 ]

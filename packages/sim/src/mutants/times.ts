@@ -1,7 +1,7 @@
 // Mutants of the log's time while there is no primary (PROTOCOL 6), and of true time (PROTOCOL 3).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-export const TIME_MUTANTS: readonly Mutant[] = [
+export const TIME_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'time stands still without a primary',
     rule: 'PROTOCOL 6',
@@ -12,7 +12,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'this.#offset = end.elapsedMs - now;',
       },
     ],
-    story: 'time-goes-on-without-a-primary',
+    scenario: 'time-goes-on-without-a-primary',
     seeds: 2,
   },
   {
@@ -25,7 +25,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'if (false &&',
       },
     ],
-    story: 'what-is-over-is-not-read-without-a-primary',
+    scenario: 'what-is-over-is-not-read-without-a-primary',
     seeds: 2,
   },
   {
@@ -38,7 +38,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'kept.sort(latestFirst)[0]',
       },
     ],
-    story: 'time-goes-on-in-an-outage-of-all',
+    scenario: 'time-goes-on-in-an-outage-of-all',
     seeds: 4,
   },
   {
@@ -56,7 +56,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'who-was-away-knows-nothing-of-time',
+    scenario: 'who-was-away-knows-nothing-of-time',
     seeds: 2,
   },
   {
@@ -69,7 +69,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'time-goes-on-in-an-outage-of-all',
+    scenario: 'time-goes-on-in-an-outage-of-all',
     seeds: 2,
   },
   {
@@ -82,7 +82,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'Math.max(0, now - mark.at)',
       },
     ],
-    story: 'fast-clocks-measure-a-long-failover',
+    scenario: 'fast-clocks-measure-a-long-failover',
     seeds: 2,
   },
   {
@@ -95,7 +95,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'return range;',
       },
     ],
-    story: 'clocks-are-set-back-in-an-outage-of-all',
+    scenario: 'clocks-are-set-back-in-an-outage-of-all',
     seeds: 2,
   },
   {
@@ -108,7 +108,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'this.#offsetLow',
       },
     ],
-    story: 'clocks-are-set-back-in-an-outage-of-all',
+    scenario: 'clocks-are-set-back-in-an-outage-of-all',
     seeds: 2,
   },
   {
@@ -121,7 +121,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: '?? Infinity)',
       },
     ],
-    story: 'answer-about-the-time-is-read-late',
+    scenario: 'answer-about-the-time-is-read-late',
     seeds: 2,
   },
   {
@@ -134,7 +134,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    story: 'outage-begins-with-an-epoch',
+    scenario: 'outage-begins-with-an-epoch',
     seeds: 4,
   },
   {
@@ -147,7 +147,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'return false && agenda.someDue(',
       },
     ],
-    story: 'what-is-over-is-not-listed-without-a-primary',
+    scenario: 'what-is-over-is-not-listed-without-a-primary',
     seeds: 2,
   },
   {
@@ -160,7 +160,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
         replace: 'answer(false)',
       },
     ],
-    story: 'time-is-told-without-a-lease',
+    scenario: 'time-is-told-without-a-lease',
     seeds: 2,
   },
 ]

@@ -1,12 +1,12 @@
 // Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 const CUT_OFF = 'token-is-revoked-behind-those-cut-off'
 const UNHEARD = 'token-is-revoked-and-a-backup-hears-late'
 
 /** Each mutant disables one rule of access tokens. */
-export const TOKEN_MUTANTS: readonly Mutant[] = [
+export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'stale reads with a token rest on nothing',
     rule: 'PROTOCOL 10, reads',
@@ -17,7 +17,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'if (m.stale)',
       },
     ],
-    story: CUT_OFF,
+    scenario: CUT_OFF,
     seeds: 3,
   },
   {
@@ -35,7 +35,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'if (true || ',
       },
     ],
-    story: CUT_OFF,
+    scenario: CUT_OFF,
     seeds: 3,
   },
   {
@@ -48,7 +48,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'if (true)',
       },
     ],
-    story: CUT_OFF,
+    scenario: CUT_OFF,
     seeds: 3,
   },
   {
@@ -70,14 +70,14 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
             if (answer === undefined)`,
       },
     ],
-    story: UNHEARD,
+    scenario: UNHEARD,
     seeds: 2,
   },
   {
     name: 'watches outlive their token',
     rule: 'PROTOCOL 10, what waits',
     edits: [{ file: `${CORE}/access/token-revalidator.js`, find: 'this.#watches.recheck();', replace: '' }],
-    story: UNHEARD,
+    scenario: UNHEARD,
     seeds: 3,
   },
   {
@@ -91,7 +91,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
             this.#waiting.push({ index: Infinity, `,
       },
     ],
-    story: UNHEARD,
+    scenario: UNHEARD,
     seeds: 3,
   },
   {
@@ -104,7 +104,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'return false;',
       },
     ],
-    story: 'token-is-used-for-the-clerk-of-another',
+    scenario: 'token-is-used-for-the-clerk-of-another',
     seeds: 1,
   },
   {
@@ -117,7 +117,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
         replace: 'return id;',
       },
     ],
-    story: 'token-is-used-for-the-cache-of-another',
+    scenario: 'token-is-used-for-the-cache-of-another',
     seeds: 1,
   },
 ]

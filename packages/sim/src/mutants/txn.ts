@@ -1,16 +1,16 @@
 // Mutants of the atomicity of transactions (PROTOCOL 6, 9).
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 const FILE = 'vkv/dist/core/apply-txn.js'
 const WRITE = 'return writeKeys(txn.stepsOf(branch), index, b, store, changes);'
-const STORY = 'moves-between-keys'
+const SCENARIO = 'moves-between-keys'
 
-export const TXN_MUTANTS: readonly Mutant[] = [
+export const TXN_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'transaction compares nothing',
     rule: 'PROTOCOL 9',
     edits: [{ file: FILE, find: 'const failed = firstFailed(txn, b, store.keys);', replace: 'const failed = -1;' }],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 3,
   },
   {
@@ -25,7 +25,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
     return wrote;`,
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 3,
   },
   {
@@ -39,7 +39,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
     return writeKeys(steps, index, b, store, changes);`,
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 3,
   },
   {
@@ -52,7 +52,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
         replace: 'valueStart, valueEnd, 0, 0, changes);',
       },
     ],
-    story: 'keys-of-transactions-end',
+    scenario: 'keys-of-transactions-end',
     seeds: 2,
   },
   {
@@ -65,21 +65,21 @@ export const TXN_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'keys-of-transactions-end',
+    scenario: 'keys-of-transactions-end',
     seeds: 2,
   },
   {
     name: 'transaction counts one key of a session',
     rule: 'PROTOCOL 9 sessions',
     edits: [{ file: FILE, find: 'const more = (added.get(session) ?? 0) + 1;', replace: 'const more = 1;' }],
-    story: 'session-filled-by-transactions',
+    scenario: 'session-filled-by-transactions',
     seeds: 1,
   },
   {
     name: 'ttl of a transaction counts from an older time',
     rule: 'PROTOCOL 6',
     edits: [{ file: 'vkv/dist/core/wire/operations.js', find: 'kind === OP_TXN_TIMED || ', replace: '' }],
-    story: 'ttl-of-a-transaction-in-a-record-begun-earlier',
+    scenario: 'ttl-of-a-transaction-in-a-record-begun-earlier',
     seeds: 2,
   },
   {
@@ -92,7 +92,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
         replace: 'done = applyTxn(op.txn, index, b, store, out, changes) && false;',
       },
     ],
-    story: 'transaction-repeated-under-its-idempotency-key',
+    scenario: 'transaction-repeated-under-its-idempotency-key',
     seeds: 2,
   },
 ]

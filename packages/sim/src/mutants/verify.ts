@@ -1,10 +1,10 @@
 // A mutant of the index at which the state hash that operators compare is taken (I9). The hash's content under
 // concurrent changes is tested on the tables themselves.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-const STORY = 'verified-while-written'
+const SCENARIO = 'verified-while-written'
 
-export const VERIFY_MUTANTS: readonly Mutant[] = [
+export const VERIFY_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'hash is taken wherever a member is',
     rule: 'I9',
@@ -15,7 +15,7 @@ export const VERIFY_MUTANTS: readonly Mutant[] = [
         replace: 'this.#begin();',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 3,
   },
 ]

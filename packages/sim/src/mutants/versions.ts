@@ -1,9 +1,9 @@
 // Mutants of a change of the group's version.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
-const STORY = 'rolling-upgrade'
+const SCENARIO = 'rolling-upgrade'
 
-export const VERSION_MUTANTS: readonly Mutant[] = [
+export const VERSION_MUTANTS: readonly MutantDefinition[] = [
   {
     // Members with older programs do not respond, and the primary does not wait for them.
     name: 'version changes before all have it',
@@ -15,7 +15,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 1,
   },
   {
@@ -29,7 +29,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
         replace: 'this.versions.use(this.versions.names.at(-1)); this.applier = new Applier(',
       },
     ],
-    story: STORY,
+    scenario: SCENARIO,
     seeds: 1,
   },
 ]

@@ -1,8 +1,8 @@
 // Mutants of watches: which changes are sent, what a checkpoint carries, and how a watcher resumes.
-import type { Mutant } from './mutant.js'
+import type { MutantDefinition } from './mutant.js'
 
 /** Each mutant disables one rule of watches. */
-export const WATCH_MUTANTS: readonly Mutant[] = [
+export const WATCH_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'changes above the commit index leave',
     rule: 'I7',
@@ -13,7 +13,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'watched-while-a-disk-is-slow',
+    scenario: 'watched-while-a-disk-is-slow',
     seeds: 3,
   },
   {
@@ -26,7 +26,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'return;',
       },
     ],
-    story: 'new-member-serves-the-past',
+    scenario: 'new-member-serves-the-past',
     seeds: 2,
   },
   {
@@ -39,7 +39,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    story: 'written-in-the-turn-of-the-watch',
+    scenario: 'written-in-the-turn-of-the-watch',
     seeds: 3,
   },
   {
@@ -52,7 +52,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-    story: 'primary-is-heard-late',
+    scenario: 'primary-is-heard-late',
     seeds: 3,
   },
   {
@@ -65,7 +65,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'else if (true)',
       },
     ],
-    story: 'asked-at-a-member-that-is-cut-off',
+    scenario: 'asked-at-a-member-that-is-cut-off',
     seeds: 3,
   },
   {
@@ -78,7 +78,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'from: Math.max(0, watch.next - 1), credit',
       },
     ],
-    story: 'watchers-lose-their-connections',
+    scenario: 'watchers-lose-their-connections',
     seeds: 3,
   },
   {
@@ -91,7 +91,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'from: watch.next === 0 ? 0 : watch.next + 1, credit',
       },
     ],
-    story: 'watchers-lose-their-connections',
+    scenario: 'watchers-lose-their-connections',
     seeds: 3,
   },
   {
@@ -104,7 +104,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'watch.skip = 0;',
       },
     ],
-    story: 'entry-is-told-in-part',
+    scenario: 'entry-is-told-in-part',
     seeds: 2,
   },
   {
@@ -117,7 +117,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: '#endAll() { return;',
       },
     ],
-    story: 'members-are-replaced-under-watchers',
+    scenario: 'members-are-replaced-under-watchers',
     seeds: 2,
   },
   {
@@ -130,7 +130,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'from: watch.next || 1, credit',
       },
     ],
-    story: 'new-client-watches-what-has-a-past',
+    scenario: 'new-client-watches-what-has-a-past',
     seeds: 1,
   },
   {
@@ -144,7 +144,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         replace: 'from: watch.next || (this.seen ?? 0), credit',
       },
     ],
-    story: 'idle-client-watches-again',
+    scenario: 'idle-client-watches-again',
     seeds: 1,
   },
 ]

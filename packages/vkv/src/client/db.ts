@@ -2,7 +2,7 @@
 import type { Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike, RequestName, Resolution, TimeRange } from '@coppice/clerk/core'
 import { Bank, type BankOptions } from './bank/bank.js'
-import { belongingsOf, FAREWELL_MS } from './calls/held-resources.js'
+import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.js'
 import { Budget, type Options } from './calls/budget.js'
 import { Cache, type CacheOptions } from './cache/cache.js'
 import { elect, leaderOf, observeLeader, type ElectOptions, type Leader, type Leadership } from './locks/election.js'
@@ -148,9 +148,9 @@ export class Db {
     const budget = new Budget(this.clerk, this.ports, options)
     let cancel: () => void = () => undefined
     const late = new Promise<void>((resolve) => (cancel = this.clerk.clock.after(FAREWELL_MS, resolve)))
-    const farewell = Promise.race([belongingsOf(this.clerk).giveAllBack(), late])
+    const released = Promise.race([heldResourcesOf(this.clerk).giveAllBack(), late])
     // Resources that could not be released expire in the store.
-    await budget.within(farewell, 'close').catch(() => undefined)
+    await budget.within(released, 'close').catch(() => undefined)
     cancel()
     await this.clerk.close()
   }

@@ -34,11 +34,11 @@ import {
   type MachineMarks,
 } from './table/capture.js'
 import { endDue, endSession } from './endings.js'
-import { applyEtcd, etcdNeedsNoRoom } from './etcd/apply.js'
+import { applyEtcd, etcdAllowedWhenFull } from './etcd/apply.js'
 import { readEtcd } from './etcd/read.js'
 import { isEtcdOperation, isEtcdQuery, parseEtcdRequest } from './etcd/requests.js'
 import { KeyStore } from './key-store.js'
-import { needsNoRoom } from './needs-no-room.js'
+import { allowedWhenFull } from './allowed-when-full.js'
 import { Merges } from './merges/apply-merge.js'
 import type { MergeTable } from './merges/merge-table.js'
 import { readChanges } from './merges/read-changes.js'
@@ -191,15 +191,15 @@ export class KvMachine implements StateMachine {
     return !this.#registry.has(since) || (kind === OP_MERGE && this.#registry.needsNewer(this.#op.merge, buffer))
   }
 
-  needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
+  allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
     if (isCacheOperation(buffer[start]!)) return true
     const op = this.#op
     if (op.parse(buffer, start, end) !== undefined) return false
-    return isEtcdOperation(op.kind) ? etcdNeedsNoRoom(op.etcd) : needsNoRoom(op, buffer)
+    return isEtcdOperation(op.kind) ? etcdAllowedWhenFull(op.etcd) : allowedWhenFull(op, buffer)
   }
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */
-  refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
+  legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
     const store = this.#store
     const op = this.#op
     if (store.merges.types.count === 0 || isCacheOperation(buffer[start]!)) return undefined
@@ -407,7 +407,7 @@ export class KvMachine implements StateMachine {
   }
 
   /** Checks keys only. Lists of locks and sessions show the state as of the log. */
-  isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
+  readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return showsEnded(this.#store, buffer, start, end, elapsedMs)
   }
 
@@ -439,15 +439,40 @@ export class KvMachine implements StateMachine {
     return new TableCapture(this.#tables, marks, this.#format)
   }
 
-  getMemories(): StateCapture {
+  getHistory(): StateCapture {
     return new MemoryCapture(this.#store.undo)
   }
 
-  addMemories(piece: Uint8Array): void {
+  addHistory(piece: Uint8Array): void {
     // From vkv/7 on, the snapshot may be that of a group whose etcd watches need the history.
     if (this.#historyBytes === 0 && !this.#registry.has(SINCE_ETCD)) return
     this.#memories ??= new MemoryLoader(this.#store.undo)
     this.#memories.add(piece)
+  }
+
+  /** @deprecated Use `allowedWhenFull`. */
+  needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
+    return this.allowedWhenFull(buffer, start, end)
+  }
+
+  /** @deprecated Use `legacyRejection`. */
+  refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
+    return this.legacyRejection(buffer, start, end)
+  }
+
+  /** @deprecated Use `readsExpired`. */
+  isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
+    return this.readsExpired(buffer, start, end, elapsedMs)
+  }
+
+  /** @deprecated Use `getHistory`. */
+  getMemories(): StateCapture {
+    return this.getHistory()
+  }
+
+  /** @deprecated Use `addHistory`. */
+  addMemories(piece: Uint8Array): void {
+    this.addHistory(piece)
   }
 
   setState(): StateLoader {

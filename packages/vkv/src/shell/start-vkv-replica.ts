@@ -1,11 +1,17 @@
 // A replica that hosts the key-value store.
 import type { BytesPort } from '@coppice/protocol'
-import { startReplica, type GroupParts, type RunningReplica, type StartReplicaOptions } from '@coppice/replica/server'
+import {
+  startReplica,
+  withRoutes,
+  type GroupParts,
+  type RunningReplica,
+  type StartReplicaOptions,
+} from '@coppice/replica/server'
 import { KvMachine, type Mergeable } from '../core.js'
 import { shownTables } from './shown-tables.js'
 
 /** Options for a replica that hosts the KV store. */
-export interface StartVkvReplicaOptions extends Omit<StartReplicaOptions, 'machine' | 'shows'> {
+export interface StartVkvReplicaOptions extends Omit<StartReplicaOptions, 'machine' | 'routes' | 'shows'> {
   /**
    * Custom types and rules for mergeable values. Give all replicas of a group the same list, and only append to it. The
    * group uses each entry once every member has it.
@@ -34,9 +40,9 @@ export function startVkvReplica({
 export function vkvParts({
   mergeables,
   historyBytes,
-}: Pick<StartVkvReplicaOptions, 'mergeables' | 'historyBytes'>): Pick<GroupParts, 'machine' | 'shows'> {
+}: Pick<StartVkvReplicaOptions, 'mergeables' | 'historyBytes'>): Pick<GroupParts, 'machine' | 'routes' | 'shows'> {
   if (historyBytes !== undefined && !(Number.isSafeInteger(historyBytes) && historyBytes >= 0))
     throw new RangeError(`history: ${historyBytes} is not a valid number of bytes`)
   const machine = (bytes: BytesPort): KvMachine => new KvMachine(bytes, mergeables, historyBytes)
-  return { machine, shows: shownTables }
+  return withRoutes({ machine }, shownTables)
 }

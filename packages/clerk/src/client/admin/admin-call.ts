@@ -118,7 +118,7 @@ export class AdminCall {
     dialer: Dialer<Q, A>,
     address: string,
     question: Q & { readonly requestId: number },
-    patienceMs: number,
+    waitMs: number,
     id?: string,
   ): Promise<AnswerOf<A> | Silence> {
     return new Promise((resolve) => {
@@ -131,7 +131,7 @@ export class AdminCall {
       }
       const giveUp = (): void =>
         settle({ said: link.open ? 'connected, but no answer' : 'no answer', refused: undefined, owed: link.open })
-      const cancel = this.#after(patienceMs, giveUp)
+      const cancel = this.#after(waitMs, giveUp)
       this.#wake = giveUp
       link.onOpen = () => {
         if (asKnownBy(question, link.version) === undefined) return settle(TOO_OLD)

@@ -321,7 +321,7 @@ export class AdminClient {
   // Tries the config servers in turn, preferring the reported leader, until `read` extracts a value from an answer.
   async #askConfig<T>(
     call: AdminCall,
-    patienceMs: number,
+    waitMs: number,
     question: (requestId: number) => ConfigQuestion,
     read: (answer: ConfigReply, address: string) => Taken<T> | undefined,
   ): Promise<T> {
@@ -330,7 +330,7 @@ export class AdminClient {
     let at = 0
     for (let tries = 0; !call.over; tries++) {
       const address = this.#addresses[at % this.#addresses.length]!
-      const answer = await call.ask(configDialer, address, question(++this.#requestId), patienceMs, ANY_SERVER)
+      const answer = await call.ask(configDialer, address, question(++this.#requestId), waitMs, ANY_SERVER)
       const taken = 'kind' in answer ? read(answer, address) : undefined
       if (taken !== undefined && 'value' in taken) return taken.value
       silenceByAddress.set(address, taken === undefined ? silenceOf(answer) : { ...ANSWERED, said: taken.said })

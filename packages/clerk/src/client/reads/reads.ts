@@ -205,12 +205,12 @@ export class Reads implements CallOwner {
     const { silenceMs, routing } = this.#ports
     for (const member of routing.members.all()) {
       const heardAt = Math.max(member.heardAt, member.arrivingAt)
-      const patienceMs = silenceMs * (now - heardAt > silenceMs ? 1 : OVERDUE_SILENCES)
+      const waitMs = silenceMs * (now - heardAt > silenceMs ? 1 : OVERDUE_SILENCES)
       let silent = false
       for (const [id, call] of this.#sent.entries()) {
         if (call.id !== id || call.queue !== undefined || call.link !== member.link) continue
         const since = Math.max(call.sentAt, member.arrivingAt)
-        if (now - since < backoffMs(call.attempts - 1, patienceMs)) continue
+        if (now - since < backoffMs(call.attempts - 1, waitMs)) continue
         silent = true
         // Retry elsewhere, but still accept a late reply to this transmission.
         call.earlierIds ??= []

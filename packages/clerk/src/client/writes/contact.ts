@@ -60,8 +60,8 @@ export class Contact {
 
   /** Returns the number of consecutive timeouts including this one, or 0 if the timeout has not expired. */
   silence(now: Millis): number {
-    const patienceMs = backoffMs(Math.min(this.#silences, MAX_SILENCE_DOUBLINGS), this.#silenceMs)
-    if (now - this.#progressAt < patienceMs) return 0
+    const waitMs = backoffMs(Math.min(this.#silences, MAX_SILENCE_DOUBLINGS), this.#silenceMs)
+    if (now - this.#progressAt < waitMs) return 0
     this.#progressAt = now
     return ++this.#silences
   }

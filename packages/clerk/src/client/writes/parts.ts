@@ -14,7 +14,7 @@ export interface SessionPorts {
   readonly random: Random
   readonly routing: Routing
   readonly calls: OpenCalls
-  readonly fates: RequestOutcomes
+  readonly outcomes: RequestOutcomes
   /** Schedules a call of `flush` at the end of the turn. */
   readonly schedule: () => void
   /** The primary has rejected the client's token as a whole, with this message. */

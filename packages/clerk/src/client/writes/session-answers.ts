@@ -175,7 +175,7 @@ export class SessionAnswers {
   }
 
   #complete(call: Call, status: number, buffer: Uint8Array, start: number, end: number): void {
-    const { calls, fates } = this.#ports
+    const { calls, outcomes } = this.#ports
     const abandoned = call.settled
     // Reject a malformed status before any state is changed.
     const outcome = fateOf(status)
@@ -183,7 +183,8 @@ export class SessionAnswers {
     if (status === REPLY_OK) {
       const reply = abandoned || call.waiters !== undefined ? copyOut(buffer, start, end) : undefined
       if (!abandoned) calls.answer(call, buffer, start, end)
-      if (reply !== undefined) fates.settle(this.#registration.clerkId, call, { outcome: 'applied', reply }, abandoned)
+      if (reply !== undefined)
+        outcomes.settle(this.#registration.clerkId, call, { outcome: 'applied', reply }, abandoned)
       return
     }
     const resolution: Resolution = { outcome }
@@ -192,7 +193,7 @@ export class SessionAnswers {
       const details = { outcome, epoch: this.#epoch, clerkId: this.#registration.clerkId }
       calls.fail(call, failure(call, code, message, details))
     }
-    fates.settle(this.#registration.clerkId, call, resolution, abandoned)
+    outcomes.settle(this.#registration.clerkId, call, resolution, abandoned)
   }
 
   // A frame before this one is missing at the primary.
@@ -295,13 +296,13 @@ export class SessionAnswers {
    */
   #expire(neverFrom: RequestId, why: string, code: ErrorCode = 'SESSION_EXPIRED'): void {
     const { clerkId } = this.#registration
-    const { calls, fates } = this.#ports
+    const { calls, outcomes } = this.#ports
     for (const call of this.#sender.renew()) {
       const never = call.attempts === 0 || (call.id >= neverFrom && call.attempts === 1)
       const outcome = never ? 'not-applied' : 'unknown'
       const abandoned = call.settled
       calls.fail(call, failure(call, code, why, { outcome, epoch: this.#epoch, clerkId }))
-      fates.settle(clerkId, call, { outcome }, abandoned)
+      outcomes.settle(clerkId, call, { outcome }, abandoned)
     }
   }
 
@@ -310,7 +311,7 @@ export class SessionAnswers {
     this.#window.complete(call)
     const details = { outcome, epoch: this.#epoch, clerkId: this.#registration.clerkId }
     this.#ports.calls.fail(call, failure(call, code, why, details))
-    this.#ports.fates.settle(this.#registration.clerkId, call, { outcome }, abandoned)
+    this.#ports.outcomes.settle(this.#registration.clerkId, call, { outcome }, abandoned)
   }
 
   get #epoch(): number | undefined {

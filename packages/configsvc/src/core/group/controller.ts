@@ -29,7 +29,7 @@ import type {
   Step,
 } from '../attempt/attempt.js'
 import { reconfigure } from '../attempt/reconfigure.js'
-import { MAX_SERVERS, RETRY_MAX_MS, RETRY_MIN_MS, TELL_STRANGER_MS } from '../bounds.js'
+import { MAX_SERVERS, RETRY_MAX_MS, RETRY_MIN_MS, UNKNOWN_STORE_LOG_MS } from '../bounds.js'
 import { groupIsFull } from './cures.js'
 import { Detector } from '../liveness/detector.js'
 import { RejoinBackoff } from './rejoin-backoff.js'
@@ -95,10 +95,10 @@ export class GroupController {
   readonly #host: ControllerHost
   readonly #pauses = new Pauses()
   /** Stores whose registration was rejected, with the time at which that was last logged. */
-  readonly #strangers = new Map<string, Millis>()
+  readonly #unknownStores = new Map<string, Millis>()
   readonly #measured = new MeasuredLines()
-  readonly #distrust = new RejoinBackoff()
-  readonly #absentees = new ExpectedBack()
+  readonly #rejoinBackoff = new RejoinBackoff()
+  readonly #expectedBack = new ExpectedBack()
   readonly #operators: Operators
   readonly #affinity: PrimaryAffinity
   readonly #slowDisks = new SlowDisks()
@@ -270,7 +270,7 @@ export class GroupController {
     switch (registration.kind) {
       case 'refused':
         // An unknown store with a registered id receives the reason, and is otherwise ignored.
-        this.#noteStranger(report.server, registration.reason)
+        this.#logUnknownStore(report.server, registration.reason)
         return this.#sayAnswer(from.id, report.nonce, registration.reason)
       case 'register':
         this.#register(from, registration.entry, report)
@@ -293,11 +293,11 @@ export class GroupController {
   }
 
   /** Logs the rejection periodically for as long as the server retries, because an operator must intervene. */
-  #noteStranger({ id, storeId, address }: Report['server'], reason: string): void {
+  #logUnknownStore({ id, storeId, address }: Report['server'], reason: string): void {
     const { now, chosen, out } = this.#host
-    if (now < (this.#strangers.get(storeId) ?? -Infinity) + TELL_STRANGER_MS) return
-    if (this.#strangers.size >= MAX_SERVERS) this.#strangers.clear()
-    this.#strangers.set(storeId, now)
+    if (now < (this.#unknownStores.get(storeId) ?? -Infinity) + UNKNOWN_STORE_LOG_MS) return
+    if (this.#unknownStores.size >= MAX_SERVERS) this.#unknownStores.clear()
+    this.#unknownStores.set(storeId, now)
     out.event('strangerRefused', { group: chosen.group, id, address, reason })
   }
 
@@ -407,8 +407,8 @@ export class GroupController {
       now,
       chosen,
       detector: this.detector,
-      distrust: this.#distrust,
-      expected: this.#absentees.expected(now),
+      rejoinBackoff: this.#rejoinBackoff,
+      expected: this.#expectedBack.expected(now),
       leftOut: this.#leftOut,
       affinity: this.#affinity,
       admin: this.#operators.head,
@@ -447,7 +447,7 @@ export class GroupController {
   #begin(plan: AttemptPlan, troubled: readonly NodeId[]): void {
     const { now, chosen } = this.#host
     for (const id of troubled) {
-      this.#distrust.add(now, id)
+      this.#rejoinBackoff.add(now, id)
       this.#host.out.event('memberSuspected', { group: chosen.group, id, why: plan.detail })
     }
     if (plan.cause === 'affinity') this.#affinity.begun(now, chosen)
@@ -493,7 +493,7 @@ export class GroupController {
       this.#enoughSince = undefined
       for (const id of members) this.detector.markWhole(id)
       if (plan.cause === 'leave')
-        for (const id of running.members) if (!members.includes(id)) this.#absentees.add(now, id)
+        for (const id of running.members) if (!members.includes(id)) this.#expectedBack.add(now, id)
       const tookMs = now - running.begunAt
       this.#host.out.event('attemptActivated', { group, epoch, members, start, cause: plan.cause, tookMs })
       if (plan.adminId !== undefined) this.#operators.concludeFrom(result.state, plan.adminId)
@@ -508,7 +508,7 @@ export class GroupController {
     for (const id of result.failed) {
       if (chosen.members.includes(id)) this.#leftOut.add(id)
       // A member that was left out of a failover may rejoin as soon as it can. A server that failed to join must wait.
-      if (plan.cause !== 'failover' || !chosen.members.includes(id)) this.#distrust.add(now, id)
+      if (plan.cause !== 'failover' || !chosen.members.includes(id)) this.#rejoinBackoff.add(now, id)
     }
     if (plan.adminId !== undefined) this.#operatorFailed(plan.adminId, result)
     // The first failure is retried at once. Repeated failures back off exponentially.

@@ -34,7 +34,7 @@ export interface Situation {
   readonly now: Millis
   readonly chosen: ConfigState
   readonly detector: Detector
-  readonly distrust: RejoinBackoff
+  readonly rejoinBackoff: RejoinBackoff
   /** The members that shut down cleanly and are expected back, with their deadlines. */
   readonly expected: ReadonlyMap<NodeId, Millis>
   readonly leftOut: ReadonlySet<NodeId>
@@ -106,7 +106,7 @@ function replaceIll(at: Situation): Planned {
   if (replaced !== undefined) return cure(at, replaced)
   const without = leaveOutFull(chosen, detector, now)
   if (without !== undefined) return cure(at, without)
-  const later = spares.map((id) => at.distrust.until(id)).filter((until) => until > now)
+  const later = spares.map((id) => at.rejoinBackoff.until(id)).filter((until) => until > now)
   const words = ill.map(([id, why]) => `${id} ${why}`).join(', ')
   const note = `group ${chosen.group}: ${words}, and no spare has enough free space; free some space on that host, or start one more replica`
   return { ...NOTHING, note, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
@@ -233,7 +233,7 @@ function restore(at: Situation): Planned {
     return { ...NOTHING, note, waitUntil: Math.min(...away.map(([, until]) => until)) }
   }
   if (joining.length === 0) {
-    const later = healthy.map((id) => at.distrust.until(id)).filter((until) => until > at.now)
+    const later = healthy.map((id) => at.rejoinBackoff.until(id)).filter((until) => until > at.now)
     const note = `group ${group} has ${members.length} of ${wanted} members and no healthy server to add; start one more replica`
     return { ...NOTHING, note, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
   }
@@ -363,7 +363,7 @@ function planOf(plan: AttemptPlan): Planned {
 }
 
 function trusted(at: Situation, ids: readonly NodeId[]): NodeId[] {
-  return ids.filter((id) => at.now >= at.distrust.until(id))
+  return ids.filter((id) => at.now >= at.rejoinBackoff.until(id))
 }
 
 function mostAdvanced(ids: readonly NodeId[], detector: Detector): NodeId {

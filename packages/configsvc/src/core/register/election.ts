@@ -10,7 +10,7 @@ import type {
   SeededRandom,
   Sender,
   ServerStore,
-  Standing,
+  LatestVoters,
 } from '@coppice/protocol'
 import { MAX_TIMEOUT_FACTOR } from '../bounds.js'
 import { sameBallot } from './ballot.js'
@@ -29,9 +29,9 @@ export interface ElectionHost {
   readonly promised: Ballot
   readonly voters: Voters
   /** The newest value of `main` that this server has accepted, for servers that missed it. */
-  readonly standing: Standing
+  readonly standing: LatestVoters
   /** The voters in this server's value or the candidate's, whichever is newer. */
-  votersBy(standing: Standing): Voters
+  votersBy(standing: LatestVoters): Voters
   /** The process is shutting down, and must not become the leader. */
   readonly leaving: boolean
   /** Asks for the chosen values. A server without a vote does this instead of becoming a candidate. */
@@ -145,7 +145,7 @@ export class Election {
     if (this.#role.kind !== 'leader' && isVoter(this.#host.voters, this.#host.self)) this.#campaign(now)
   }
 
-  onPreVote(now: Millis, from: Sender, round: number, standing: Standing): void {
+  onPreVote(now: Millis, from: Sender, round: number, standing: LatestVoters): void {
     this.#host.out.send(from.id, { kind: 'preVoteReply', round, granted: this.#wouldVote(now, from, standing) })
   }
 
@@ -168,7 +168,7 @@ export class Election {
     this.#host.onElected(ballot, won)
   }
 
-  #wouldVote(now: Millis, from: Sender, standing: Standing): boolean {
+  #wouldVote(now: Millis, from: Sender, standing: LatestVoters): boolean {
     if (this.#role.kind === 'leader') return false
     // A wiped store, or a server that was removed, must not disturb the others.
     if (!isVoter(this.#host.votersBy(standing), from)) return false

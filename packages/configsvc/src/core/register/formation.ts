@@ -10,7 +10,7 @@ import type {
   NodeId,
   Params,
   ServerStore,
-  Standing,
+  LatestVoters,
   StoreId,
 } from '@coppice/protocol'
 import { compareBallots } from './ballot.js'
@@ -42,14 +42,14 @@ export function majorityOf(voters: Voters): number {
  * P6: voters by the newer of two values of `main`, so that a server that missed a change does not
  * refuse one that did not.
  */
-export function newerVoters(own: Voters, accepted: Accepted | undefined, standing: Standing): Voters {
+export function newerVoters(own: Voters, accepted: Accepted | undefined, standing: LatestVoters): Voters {
   if (standing === null) return own
   const order =
     accepted === undefined ? 1 : compareBallots(standing.ballot, accepted.ballot) || standing.version - accepted.version
   return order > 0 ? { formed: true, servers: standing.configServers } : own
 }
 
-export function standingOf(accepted: Accepted | undefined): Standing {
+export function latestVotersOf(accepted: Accepted | undefined): LatestVoters {
   if (accepted === undefined) return null
   const { ballot, version, value } = accepted
   return { ballot, version, configServers: value.configServers }

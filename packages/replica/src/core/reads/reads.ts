@@ -15,6 +15,7 @@ import {
 import type { ConnectionId, Epoch, Index, Millis, ReadsMessage, RefusalReason } from '@coppice/protocol'
 import { refusalOf } from '../access/permit.js'
 import type { Refusal } from '../access/permit.js'
+import type { StateMachine } from '../state/state-machine.js'
 import type { Lease } from '../lease.js'
 import { EarlyReads } from './early-reads.js'
 import { Ping } from './ping.js'
@@ -280,7 +281,7 @@ export class Reads {
       }
       // There is no primary to expire the data. Expired data must not be shown, and only the log can declare it
       // removed.
-      if (overdueAt !== undefined && machine.isOver?.(m.ops.buffer, start, at, overdueAt) === true) {
+      if (overdueAt !== undefined && readsExpired(machine, m.ops.buffer, start, at, overdueAt)) {
         this.#refuseSome(connection, firstReadId, [i], 'retry')
         continue
       }
@@ -384,4 +385,14 @@ export class Reads {
  */
 function taken(w: Writer): Uint8Array {
   return w.length > MAX_RECORD_BYTES ? w.giveAway(4 * 1024) : w.take()
+}
+
+function readsExpired(
+  machine: StateMachine,
+  buffer: Uint8Array,
+  start: number,
+  end: number,
+  elapsedMs: Millis,
+): boolean {
+  return (machine.isOver ?? machine.readsExpired)?.call(machine, buffer, start, end, elapsedMs) === true
 }

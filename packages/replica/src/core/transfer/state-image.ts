@@ -16,7 +16,7 @@ const PIECE_BYTES = CHUNK_BYTES / 2
 const USUAL_PIECE_BYTES = PIECE_BYTES + 4_096
 
 /**
- * The first piece. It is repeated before each piece of the state machine's auxiliary data (`getMemories`), because
+ * The first piece. It is repeated before each piece of the state machine's auxiliary data (`getHistory`), because
  * older programs read its leading numbers and skip the rest.
  */
 export const PIECE_PRELUDE = 0
@@ -43,7 +43,7 @@ export class StateImage {
   readonly #memory = new SpareBytes(USUAL_PIECE_BYTES)
   readonly #table: TableCapture
   readonly #changes: ChangeCapture
-  readonly #memories: StateCapture | undefined
+  readonly #history: StateCapture | undefined
   readonly #machine: StateCapture
   readonly #parts: Part[]
   #prelude: Uint8Array | undefined
@@ -55,7 +55,7 @@ export class StateImage {
     this.#prelude = prelude
     const remembered = new Writer(64)
     const nextMemory = (max: number): Uint8Array | undefined => {
-      const piece = this.#memories?.next(max)
+      const piece = this.#history?.next(max)
       if (piece === undefined) return undefined
       remembered.reset()
       remembered.rawRange(prelude, 1, prelude.length)
@@ -64,7 +64,7 @@ export class StateImage {
     }
     this.#table = table.capture(end)
     this.#changes = changes.capture()
-    this.#memories = machine.getMemories?.()
+    this.#history = (machine.getMemories ?? machine.getHistory)?.call(machine)
     this.#machine = machine.getState()
     const ownTokens = new TokenCapture(tokens, table, bytes)
     this.#parts = [
@@ -99,7 +99,7 @@ export class StateImage {
   release(): void {
     this.#table.release()
     this.#changes.release()
-    this.#memories?.release()
+    this.#history?.release()
     this.#machine.release()
   }
 

@@ -46,7 +46,7 @@ export class DivergenceCheck {
   /** Needs no timer of its own, because the reports to the config service wake the core often enough. */
   tick(): void {
     const s = this.#s
-    if (s.now < this.#at || !s.leading || !s.running || s.stateless || s.machineDeeds === undefined) return
+    if (s.now < this.#at || !s.leading || !s.running || s.stateless || s.entryHashes === undefined) return
     this.#at = s.now + COMPARE_EVERY_MS
     const { group, epoch } = s.meta
     if (epoch !== this.#epoch) this.#beginEpoch()
@@ -54,7 +54,7 @@ export class DivergenceCheck {
     if (s.meta.diverged !== undefined) return
     for (const [storeId, member] of s.divergedMembers) this.#notify(storeId, member)
     s.due.settle()
-    const { format, first = Infinity } = s.machineDeeds
+    const { format, first = Infinity } = s.entryHashes
     const to = s.commitIndex
     const from = Math.max(this.#next, first, to - DEED_BLOCK * MAX_DEED_BLOCKS)
     if (from >= to) return
@@ -70,7 +70,7 @@ export class DivergenceCheck {
   /** At a backup: compares the primary's checksums. A backup that lacks the hashes abstains. */
   onChecksums(from: Sender, m: Message<'deeds'>): void {
     const s = this.#s
-    if (!this.#isOfEpoch(from, m) || from.id !== s.primary || m.format !== s.machineDeeds?.format) return
+    if (!this.#isOfEpoch(from, m) || from.id !== s.primary || m.format !== s.entryHashes?.format) return
     const hashes = s.log.nextIndex < m.to ? undefined : this.#hashesOf(m.from, m.to)
     if (hashes === undefined) return
     const { group, epoch } = s.meta
@@ -94,7 +94,7 @@ export class DivergenceCheck {
       const at = own?.findIndex((hash, i) => hash !== m.hashes[i]) ?? -1
       if (at === -1) return
       const index = m.from + at
-      round.dissents.set(from.id, { sender: from, index, hash: m.hashes[at]!, command: s.machineDeeds!.nameOf(index) })
+      round.dissents.set(from.id, { sender: from, index, hash: m.hashes[at]!, command: s.entryHashes!.nameOf(index) })
     }
     if (round.agreeing.size + round.dissents.size >= s.members.length) this.#decide()
   }
@@ -162,7 +162,7 @@ export class DivergenceCheck {
 
   #hashesOf(from: Index, to: Index): Uint32Array | undefined {
     this.#s.due.settle()
-    return this.#s.machineDeeds?.hashesOf(from, to)
+    return this.#s.entryHashes?.hashesOf(from, to)
   }
 }
 

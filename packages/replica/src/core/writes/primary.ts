@@ -345,11 +345,11 @@ export class Primary {
         // An operation that exceeds the record size gets its own record.
         if (next - runStart > room && id > runFirst) break
         problem = s.rules.validateOperation(buffer, at + 4, next) // R5: what fails validation never enters the log
-        if (isOlder) problem ??= s.refusalInWords(buffer, at + 4, next)
+        if (isOlder) problem ??= s.legacyRejection(buffer, at + 4, next)
         if (problem !== undefined) break
         if (allowed !== undefined) refusal = refusalOf(s.rules, 'operation', buffer, at + 4, next, allowed)
         if (refusal !== undefined) break
-        noRoom = isFull && !this.#needsNoRoom(buffer, at + 4, next)
+        noRoom = isFull && !this.#allowedWhenFull(buffer, at + 4, next)
         if (noRoom) break
         late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true
         if (late) break
@@ -420,8 +420,9 @@ export class Primary {
       this.#pending.add(lastIndex, connection, message)
   }
 
-  #needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
-    return this.#s.rules.needsNoRoom?.(buffer, start, end) === true
+  #allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
+    const { rules } = this.#s
+    return (rules.needsNoRoom ?? rules.allowedWhenFull)?.call(rules, buffer, start, end) === true
   }
 
   /**
@@ -442,7 +443,8 @@ export class Primary {
       const start = next + 4
       next = start + readU32(buffer, next)
       // An invalid operation is rejected as such when the clerk sends it again.
-      if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#needsNoRoom(buffer, start, next)) break
+      if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#allowedWhenFull(buffer, start, next))
+        break
     }
     this.#refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
   }

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
 import type { MachineCode } from '@coppice/protocol'
-import type { Shown } from '@coppice/runtime/server'
+import type { CallerCredentials } from '@coppice/runtime/server'
 
 const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
 
@@ -21,7 +21,7 @@ export function readMachineCode(dataDir: string): MachineCode {
 /** Answers the same callers as /backup. */
 export function machineCodeRoute(
   dataDir: string | undefined,
-  refusalOf: (who: Shown) => Promise<HttpRefusal | undefined>,
+  refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,
 ): Route {
   return {
     for: 'readers',

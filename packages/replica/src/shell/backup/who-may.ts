@@ -1,11 +1,11 @@
 // Authorizes access to everything that a replica stores (PROTOCOL 10). A secured cluster grants it to its servers, to an
 // operator with a server's certificate, and to a token with the scope admin.
 import { isServer, type HttpRefusal } from '@coppice/lookout'
-import type { HostWire, Shown } from '@coppice/runtime/server'
+import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 
 /** Returns undefined if access is granted. Only the primary can check the scopes of a token. */
 export async function refusalOfAll(
-  who: Shown,
+  who: CallerCredentials,
   wire: Pick<HostWire<'replica'>, 'door' | 'ask'>,
 ): Promise<HttpRefusal | undefined> {
   if (wire.door !== 'closed' || isServer(who)) return undefined

@@ -3,7 +3,7 @@
 import { readBody } from '@coppice/runtime'
 import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
-import type { Shown } from '@coppice/runtime/server'
+import type { CallerCredentials } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
 const MAX_BYTES = 10_000
@@ -11,7 +11,7 @@ const MAX_BYTES = 10_000
 /** `process` returns undefined until the process has started. */
 export function groupRoutes(
   process: () => ReplicaProcess | undefined,
-  refusalOf: (who: Shown) => Promise<HttpRefusal | undefined>,
+  refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,
 ): ReadonlyMap<string, Route> {
   const begun = (): ReplicaProcess => {
     const found = process()

@@ -27,7 +27,7 @@ export class ReplicaProcess implements RunningServer {
   readonly #first: RunningServer
   /** The settings of each additional group, or undefined if its file is invalid. */
   readonly #specs: Map<GroupName, GroupSpec | undefined>
-  readonly #further = new Map<GroupName, HostedGroup>()
+  readonly #additional = new Map<GroupName, HostedGroup>()
   /** The locations of the data of groups that were removed while this process was running. */
   readonly #asideByGroup = new Map<GroupName, string>()
   /** Changes to the hosted groups run one at a time. */
@@ -45,7 +45,7 @@ export class ReplicaProcess implements RunningServer {
     this.stopped = first.stopped
     this.#specs = new Map(groupsIn(options.dataDir).map((group) => [group, undefined]))
     // Without the first group's port and links, no other group is reachable.
-    void first.stopped.then(() => this.#endFurther())
+    void first.stopped.then(() => this.#stopAdditional())
   }
 
   /**
@@ -56,7 +56,7 @@ export class ReplicaProcess implements RunningServer {
     removeUploads(this.#options.dataDir)
     for (const group of this.#specs.keys()) void this.#add(group).keepUp()
     const { id, adoptGroups, transport } = this.#options
-    const { lookout } = this.#host.forOthers
+    const { lookout } = this.#host.sharedHost
     if (adoptGroups !== true || lookout === undefined) return
     this.#adoption = new GroupAdoption({
       liveness: () => lookout.liveness(),
@@ -73,12 +73,12 @@ export class ReplicaProcess implements RunningServer {
 
   /** The first group, then the others by name. */
   get groups(): readonly GroupHere[] {
-    const further = [...this.#specs].map(([group, spec]) => ({
+    const additional = [...this.#specs].map(([group, spec]) => ({
       group,
       ...spec,
-      problem: this.#further.get(group)?.problem,
+      problem: this.#additional.get(group)?.problem,
     }))
-    return [{ group: this.#options.group }, ...further.sort((x, y) => (x.group < y.group ? -1 : 1))]
+    return [{ group: this.#options.group }, ...additional.sort((x, y) => (x.group < y.group ? -1 : 1))]
   }
 
   /** Rejects with GroupRefused when `add` would. */
@@ -135,7 +135,7 @@ export class ReplicaProcess implements RunningServer {
     const held = this.#specs.get(group)
     if (held !== undefined && held.machine === spec.machine) return false
     if (held === undefined && this.#specs.has(group))
-      throw new GroupRefused(`${id} already hosts group ${group}, but ${this.#further.get(group)?.problem}`)
+      throw new GroupRefused(`${id} already hosts group ${group}, but ${this.#additional.get(group)?.problem}`)
     if (held !== undefined || group === this.#options.group) {
       const what =
         held?.machine === undefined ? 'without a custom state machine' : `with the state machine ${held.machine}`
@@ -162,7 +162,7 @@ export class ReplicaProcess implements RunningServer {
       const aside = this.#asideByGroup.get(group)
       if (aside !== undefined) return aside
       if (!this.#specs.has(group)) throw new GroupRefused(`${id} does not host group ${group}`)
-      await this.#further.get(group)?.stop()
+      await this.#additional.get(group)?.stop()
       const path = putAside(dataDir, group)
       this.#asideByGroup.set(group, path)
       this.#forget(group)
@@ -182,34 +182,34 @@ export class ReplicaProcess implements RunningServer {
   }
 
   async leave(withinMs: number): Promise<void> {
-    await Promise.all([this.#first, ...this.#further.values()].map((each) => each.leave(withinMs)))
+    await Promise.all([this.#first, ...this.#additional.values()].map((each) => each.leave(withinMs)))
   }
 
   async stop(): Promise<void> {
-    await this.#endFurther()
+    await this.#stopAdditional()
     await this.#first.stop()
   }
 
-  async #endFurther(): Promise<void> {
+  async #stopAdditional(): Promise<void> {
     this.#ended = true
     this.#adoption?.stop()
     await this.#last
-    await Promise.all([...this.#further.values()].map((each) => each.stop()))
+    await Promise.all([...this.#additional.values()].map((each) => each.stop()))
   }
 
   #add(group: GroupName): HostedGroup {
     const hosted = new HostedGroup(group, (ended) => this.#start(group, ended), this.#options.logger)
-    this.#further.set(group, hosted)
+    this.#additional.set(group, hosted)
     return hosted
   }
 
   #forget(group: GroupName): void {
     this.#specs.delete(group)
-    this.#further.delete(group)
+    this.#additional.delete(group)
   }
 
   async #start(group: GroupName, ended: AbortSignal): Promise<HostedServer> {
-    const { dataDir, id, clusterId, listen, advertise, zone, transport, keeper, clockErrorMs } = this.#options
+    const { dataDir, id, clusterId, listen, advertise, zone, transport, supervisor, clockErrorMs } = this.#options
     const { configServers, snapshotEveryBytes, minLogBytesKept, storage } = this.#options
     // The file is read on every attempt, because an operator may have repaired it.
     const spec = readGroup(dataDir, group)
@@ -222,15 +222,16 @@ export class ReplicaProcess implements RunningServer {
     const host = new ReplicaHost({
       ...{ id, group, listen, configServers, transport, dataDir: directory, wanted },
       // The first group reports the state of the backup schedule, which covers all groups.
-      keeper: keeper === undefined ? undefined : { ...keeper, backupAtMs: undefined, backups: undefined },
+      supervisor: supervisor === undefined ? undefined : { ...supervisor, backupAtMs: undefined, backups: undefined },
       ...(advertise === undefined ? {} : { advertise }),
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       ...(snapshotEveryBytes === undefined ? {} : { snapshotEveryBytes }),
       ...(minLogBytesKept === undefined ? {} : { minLogBytesKept }),
       ...parts,
+      routes: parts.routes ?? parts.shows,
       store: storage?.(opened) ?? opened,
-      beside: this.#host.forOthers,
+      sharedHost: this.#host.sharedHost,
       onGroupEnded: () => this.#onGroupEnded(group),
     })
     // `begin` reports any resulting failure.

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { makeDirectory, randomSeed } from '@coppice/runtime'
-import { withPatience } from '@coppice/runtime/server'
+import { retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { damaged } from '../store-marks.js'
 import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.js'
 import { Segment } from './segment.js'
@@ -141,7 +141,7 @@ export class SegmentFiles {
 
   /** Like `prepareWithRoom`, but rejects if the disk is full. */
   prepare(number: number): Promise<Segment> {
-    return withPatience(() => this.#prepare(number))
+    return retryWhileOutOfFiles(() => this.#prepare(number))
   }
 
   /** Stops waiting for space. */

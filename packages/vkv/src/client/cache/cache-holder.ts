@@ -1,7 +1,15 @@
 // The holder of a client cache's leases (PROTOCOL 9). It is opened on first use and kept alive while it is used, and a
 // watch notifies it of the leases that a writer waits for. Its time is measured on this process's clock from the
 // sending of each operation, so it expires here before it expires in the log's time.
-import { isPermanent, latestOf, Tenure, trustedUntil, type Change, type Index, type Millis } from '@coppice/protocol'
+import {
+  isPermanent,
+  latestOf,
+  LeaseDeadline,
+  trustedUntil,
+  type Change,
+  type Index,
+  type Millis,
+} from '@coppice/protocol'
 import type { CallOptions, ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import {
   decodeCacheOpened,
@@ -17,7 +25,7 @@ import {
   type Forgotten,
 } from '../../core/wire/cache-operations.js'
 import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.js'
-import { belongingsOf, FAREWELL_MS } from '../calls/held-resources.js'
+import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 
@@ -46,7 +54,7 @@ export class CacheHolder {
   readonly #events: LeaseEvents
   readonly #giveBack = (): Promise<unknown> => this.#close({ timeoutMs: FAREWELL_MS })
   #id: Index = 0
-  readonly #tenure = new Tenure()
+  readonly #deadline = new LeaseDeadline()
   #opening: Promise<Index> | undefined
   #watch: WatchHandle | undefined
   #cancelKeep: () => void = () => undefined
@@ -69,7 +77,7 @@ export class CacheHolder {
 
   /** Whether this holder's leases are certainly in force. `latest` is an upper bound on the present time. */
   valid(latest: Millis): boolean {
-    return this.#tenure.holds(latest)
+    return this.#deadline.holds(latest)
   }
 
   /** Returns the holder's id, and opens a holder if needed. Returns 0 if the store has too many. */
@@ -77,14 +85,14 @@ export class CacheHolder {
     this.#usedAt = latestOf(this.#clerk.clock)
     if (this.#id !== 0 || this.#unwanted) return this.#id
     // All callers share this attempt, so it continues when the first caller gives up.
-    this.#opening ??= belongingsOf(this.#clerk)
+    this.#opening ??= heldResourcesOf(this.#clerk)
       .track(this.#open())
       .finally(() => (this.#opening = undefined))
     return budget.within(this.#opening, 'cached read')
   }
 
   get #unwanted(): boolean {
-    return this.#closed || belongingsOf(this.#clerk).closing
+    return this.#closed || heldResourcesOf(this.#clerk).closing
   }
 
   async #open(): Promise<Index> {
@@ -96,8 +104,8 @@ export class CacheHolder {
       return 0
     }
     this.#id = id
-    belongingsOf(this.#clerk).add(this.#giveBack)
-    this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
+    heldResourcesOf(this.#clerk).add(this.#giveBack)
+    this.#deadline.prolong(sentAt, this.#safeMs(this.ttlMs))
     // After the host has slept, the next keep-alive would come too late.
     this.#cancelJumps = this.#clerk.clock.onJump?.(() => this.#keepLater(id, 0))
     const filter = { stream: STREAM_CACHES, topic: topicOfHolder(id), exact: true, from: id + 1 }
@@ -166,7 +174,9 @@ export class CacheHolder {
     const id = this.#id
     this.#end()
     if (id !== 0)
-      await belongingsOf(this.#clerk).returning(this.#clerk.submit(encodeCacheClose(id), { ...options, ...UNORDERED }))
+      await heldResourcesOf(this.#clerk).returning(
+        this.#clerk.submit(encodeCacheClose(id), { ...options, ...UNORDERED }),
+      )
   }
 
   #onChanges(id: Index, batch: readonly Change[]): void {
@@ -201,12 +211,12 @@ export class CacheHolder {
         this.#events.allRevoked(index)
         this.#clerk.submit(encodeCacheDrop(id, index), UNORDERED).catch(() => this.lose(id))
       }
-      this.#tenure.prolong(sentAt, this.#safeMs(this.ttlMs))
+      this.#deadline.prolong(sentAt, this.#safeMs(this.ttlMs))
       this.#keepLater(id, this.ttlMs / KEEPS)
     } catch (error) {
       // The leases expire on time whatever happens here. A holder that expired long ago is given up.
       if (id !== this.#id) return
-      if (isPermanent(error) || latestOf(this.#clerk.clock) - this.#tenure.until > this.ttlMs) this.lose(id)
+      if (isPermanent(error) || latestOf(this.#clerk.clock) - this.#deadline.until > this.ttlMs) this.lose(id)
       else this.#keepLater(id, this.ttlMs / 10)
     }
   }
@@ -219,7 +229,7 @@ export class CacheHolder {
   }
 
   #closeInStore(id: Index): void {
-    belongingsOf(this.#clerk)
+    heldResourcesOf(this.#clerk)
       .track(this.#clerk.submit(encodeCacheClose(id), UNORDERED))
       .catch(() => {
         // The holder expires in the log's time anyway.
@@ -228,8 +238,8 @@ export class CacheHolder {
 
   #end(): void {
     this.#id = 0
-    belongingsOf(this.#clerk).delete(this.#giveBack)
-    this.#tenure.end()
+    heldResourcesOf(this.#clerk).delete(this.#giveBack)
+    this.#deadline.end()
     this.#cancelJumps?.()
     this.#cancelJumps = undefined
     this.#cancelKeep()

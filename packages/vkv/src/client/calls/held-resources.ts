@@ -12,19 +12,19 @@ type GiveBack = () => Promise<unknown>
 const byClerk = new WeakMap<ClerkLike, HeldResources>()
 
 /** Returns the resources of one connection. */
-export function belongingsOf(clerk: ClerkLike): HeldResources {
-  let belongings = byClerk.get(clerk)
-  if (belongings === undefined) byClerk.set(clerk, (belongings = new HeldResources()))
-  return belongings
+export function heldResourcesOf(clerk: ClerkLike): HeldResources {
+  let resources = byClerk.get(clerk)
+  if (resources === undefined) byClerk.set(clerk, (resources = new HeldResources()))
+  return resources
 }
 
 export class HeldResources {
   readonly #all = new Set<GiveBack>()
-  #farewell: Promise<void> | undefined
+  #closed: Promise<void> | undefined
 
   /** Whether the connection is being closed. No resource may be acquired then. */
   get closing(): boolean {
-    return this.#farewell !== undefined
+    return this.#closed !== undefined
   }
 
   add(giveBack: GiveBack): void {
@@ -62,13 +62,13 @@ export class HeldResources {
    * could be.
    */
   giveAllBack(): Promise<void> {
-    if (this.#farewell !== undefined) return this.#farewell
+    if (this.#closed !== undefined) return this.#closed
     // A second close, perhaps from the listener of a signal that was just aborted, waits for the same graceful close
     // and does not cut it short.
-    let follow!: (farewell: Promise<void>) => void
-    this.#farewell = new Promise((resolve) => (follow = resolve))
+    let follow!: (released: Promise<void>) => void
+    this.#closed = new Promise((resolve) => (follow = resolve))
     follow(this.#giveAllBack())
-    return this.#farewell
+    return this.#closed
   }
 
   async #giveAllBack(): Promise<void> {

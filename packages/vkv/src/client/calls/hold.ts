@@ -1,6 +1,13 @@
 // A lock or a session, which the store keeps while this process renews it. Reading its signal checks the clock, and a
 // timer notifies its listeners, also after the host has slept.
-import { latestOf, Tenure, type AbortSignalLike, type Clock, type CoppiceError, type Millis } from '@coppice/protocol'
+import {
+  latestOf,
+  LeaseDeadline,
+  type AbortSignalLike,
+  type Clock,
+  type CoppiceError,
+  type Millis,
+} from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { plainAbort } from './abort.js'
@@ -20,7 +27,7 @@ export class Hold {
   readonly #clock: Clock
   readonly #owner: HoldOwner
   readonly #abort: AbortHandle
-  readonly #tenure = new Tenure()
+  readonly #deadline = new LeaseDeadline()
   #over = false
   #cancelTimer: () => void = () => undefined
   readonly #cancelJumps: () => void
@@ -32,7 +39,7 @@ export class Hold {
     this.#clock = clock
     this.#owner = owner
     this.#abort = (ports.newAbort ?? plainAbort)(() => void this.valid)
-    this.#tenure.prolong(sentAt, forMs)
+    this.#deadline.prolong(sentAt, forMs)
     this.#cancelJumps = clock.onJump?.(() => this.#onJump()) ?? (() => undefined)
     this.#cancelFailure = clerk.onPermanentError?.((error) => owner.failed(error))
     this.#arm()
@@ -44,23 +51,23 @@ export class Hold {
 
   /** Whether the resource is certainly held now. Reading this ends a hold that has expired. */
   get valid(): boolean {
-    if (!this.#over && !this.#tenure.holds(latestOf(this.#clock))) this.#owner.late()
+    if (!this.#over && !this.#deadline.holds(latestOf(this.#clock))) this.#owner.late()
     return !this.#over
   }
 
   /** The time for which the resource is certainly held without a renewal, or 0 if it is not held. */
   get leftMs(): Millis {
-    return this.valid ? Math.max(0, this.#tenure.until - latestOf(this.#clock)) : 0
+    return this.valid ? Math.max(0, this.#deadline.until - latestOf(this.#clock)) : 0
   }
 
   /** The known end of the hold, on the clock of `latestOf`. */
   get until(): Millis {
-    return this.#tenure.until
+    return this.#deadline.until
   }
 
   /** Records a renewal that was sent at `sentAt`. */
   prolong(sentAt: Millis, forMs: Millis): void {
-    this.#tenure.prolong(sentAt, forMs)
+    this.#deadline.prolong(sentAt, forMs)
   }
 
   /** Ends the hold and aborts its signal. */
@@ -75,7 +82,7 @@ export class Hold {
 
   /** Sets one timer for the known end. If the hold was renewed meanwhile, the timer is set again when it fires. */
   #arm(): void {
-    const leftMs = Math.max(0, this.#tenure.until - latestOf(this.#clock))
+    const leftMs = Math.max(0, this.#deadline.until - latestOf(this.#clock))
     this.#cancelTimer = this.#clock.after(leftMs, () => {
       if (this.valid) this.#arm()
     })

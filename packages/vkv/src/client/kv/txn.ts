@@ -31,7 +31,7 @@ import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
 import type { View } from '../values/view.js'
-import { judge, type Means } from './weighing.js'
+import { judge, type Equivalence } from './semantic-comparison.js'
 import { refusal, underKey } from './write-options.js'
 
 /** A condition on a key. All of its fields must hold. A missing key has version 0, and its value equals no value. */
@@ -93,7 +93,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   /** The ranges that must be unchanged. Their keys are counted at the commit. */
   readonly #ranges: UnchangedRange[] = []
   /** For each comparison, the codec's semantic comparison of values, if it has one. */
-  readonly #means: (Means | undefined)[] = []
+  readonly #means: (Equivalence | undefined)[] = []
   readonly #success: StepList
   readonly #failure: StepList
 
@@ -142,7 +142,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       if (given === undefined) continue
       const comparison = this.#comparison(bytes, name, given)
       this.#comparisons.push(comparison)
-      this.#means.push(meansOf(this.#view, comparison, given))
+      this.#means.push(equivalenceOf(this.#view, comparison, given))
     }
     if (this.#comparisons.length === before)
       throw invalid('txn: a condition must compare a version, a value or existence')
@@ -331,7 +331,7 @@ function placeOf({ version }: { readonly version: Index }): { readonly version: 
 }
 
 /** Returns undefined if the store's byte comparison is sufficient. */
-function meansOf<K, V>(view: View<K, V>, comparison: Comparison, given: unknown): Means | undefined {
+function equivalenceOf<K, V>(view: View<K, V>, comparison: Comparison, given: unknown): Equivalence | undefined {
   if (!('value' in comparison) || !view.isWeighed || given instanceof Uint8Array) return undefined
   return (stored) => view.means(stored, comparison.value)
 }

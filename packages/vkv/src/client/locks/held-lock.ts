@@ -13,7 +13,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease, encodeRenew } from '../../core/wire/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies.js'
-import { belongingsOf, FAREWELL_MS } from '../calls/held-resources.js'
+import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold } from '../calls/hold.js'
 import { lockTtlMs } from './lock-ttl.js'
@@ -82,7 +82,7 @@ export class HeldLock {
       hurry: () => this.#renewIn(0),
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
-    belongingsOf(clerk).add(this.#giveBack)
+    heldResourcesOf(clerk).add(this.#giveBack)
     // The ttl runs from the request, however late the reply arrived.
     const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
     this.#renewIn(firstMs)
@@ -189,7 +189,7 @@ export class HeldLock {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, 'it was released'))
-    await belongingsOf(this.#clerk).returning(
+    await heldResourcesOf(this.#clerk).returning(
       this.#clerk.submit(encodeRelease(lock, owner, this.token), budget.next(what)),
     )
   }
@@ -207,7 +207,7 @@ export class HeldLock {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     this.#end(lost(what, why))
-    await belongingsOf(this.#clerk).returning(
+    await heldResourcesOf(this.#clerk).returning(
       this.#clerk.submit(encodeRenew(lock, owner, this.token, 0), budget.next(what)),
     )
   }
@@ -257,7 +257,7 @@ export class HeldLock {
 
   #end(reason: CoppiceError): void {
     this.#cancelRenewal()
-    belongingsOf(this.#clerk).delete(this.#giveBack)
+    heldResourcesOf(this.#clerk).delete(this.#giveBack)
     this.#hold.end(reason)
   }
 }

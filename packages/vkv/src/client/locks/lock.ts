@@ -6,7 +6,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
 import { MAX_LOCK_VALUE_BYTES } from '../../core/wire/operations.js'
 import { decodeAcquireReply, decodeDone } from '../../core/wire/replies.js'
-import { belongingsOf, closedError, type HeldResources } from '../calls/held-resources.js'
+import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkFunction, invalid, nameBytes, shown, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
@@ -64,13 +64,13 @@ export async function acquireLock(
   const ttlMs = lockTtlMs(options.ttl)
   const what = `lock ${shown(lock, ports.text)}`
   if (options.token !== undefined)
-    return belongingsOf(clerk).track(takeOver(clerk, ports, { lock, ttlMs, what }, options.token, options, value))
+    return heldResourcesOf(clerk).track(takeOver(clerk, ports, { lock, ttlMs, what }, options.token, options, value))
   const waitMs = options.wait === undefined ? Infinity : durationMs(options.wait, 'wait')
   const owner = new Uint8Array(OWNER_BYTES)
   for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
   const holding = { lock, owner, ttlMs, what }
   const attempt = new Attempt(clerk, ports, holding, options, waitMs, value)
-  return belongingsOf(clerk).track(attempt.run())
+  return heldResourcesOf(clerk).track(attempt.run())
 }
 
 /** One acquisition, from its first request to the held lock. */
@@ -83,7 +83,7 @@ class Attempt {
   readonly #waitUntil: Millis
   readonly #value: Uint8Array | undefined
   readonly #waiting: WaitingSession
-  readonly #belongings: HeldResources
+  readonly #held: HeldResources
   /** The session of the place that this attempt can have in the queue, or 0. */
   #session: Index = 0
   /** Whether something of this attempt may be in the store. */
@@ -105,7 +105,7 @@ class Attempt {
     this.#waitUntil = clerk.clock.now() + waitMs
     this.#value = value
     this.#waiting = waitingOf(clerk, ports)
-    this.#belongings = belongingsOf(clerk)
+    this.#held = heldResourcesOf(clerk)
   }
 
   async run(): Promise<HeldLock> {
@@ -118,10 +118,10 @@ class Attempt {
       this.#waiting.enter()
       entered = true
       for (;;) {
-        if (this.#belongings.closing) throw closedError(this.#holding.what)
+        if (this.#held.closing) throw closedError(this.#holding.what)
         const held = await this.#try(() => this.#waiting.id(this.#budget, this.#holding.what))
         if (held !== undefined) return held
-        if (this.#belongings.closing) continue
+        if (this.#held.closing) continue
         await this.#budget.pause(Math.min(AGAIN_MS, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
       }
@@ -199,7 +199,7 @@ class Attempt {
 
   #hold(fence: Index, taken: Taken, sentAt: Millis): HeldLock | undefined {
     // All holders have already been notified of the close, and no work may begin after that.
-    if (this.#belongings.closing) throw closedError(this.#holding.what)
+    if (this.#held.closing) throw closedError(this.#holding.what)
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
     // A reply that took longer than the ttl is useless. Ask again; the fencing token stays the same until another
     // client takes the lock.

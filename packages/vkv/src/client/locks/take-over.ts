@@ -5,7 +5,7 @@ import { CoppiceError, latestOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRenew } from '../../core/wire/lock-operations.js'
 import { decodeDone } from '../../core/wire/replies.js'
-import { belongingsOf, closedError } from '../calls/held-resources.js'
+import { heldResourcesOf, closedError } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { invalid, nameBytes, shown } from '../values/codecs.js'
@@ -30,7 +30,7 @@ export async function takeOver(
   const renewal = encodeRenew(lock, found.owner, token, ttlMs, value)
   if (isHeld && decodeDone(await clerk.submit(renewal, budget.next(what)))) {
     const held = new HeldLock(clerk, ports, { lock, owner: found.owner, ttlMs, what }, token, 'own', sentAt)
-    if (belongingsOf(clerk).closing) {
+    if (heldResourcesOf(clerk).closing) {
       await held.abandon()
       throw closedError(what)
     }

@@ -4,7 +4,7 @@ import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@co
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
-import { belongingsOf } from '../calls/held-resources.js'
+import { heldResourcesOf } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import type { Holding } from './held-lock.js'
 import type { KvPorts } from '../ports.js'
@@ -102,7 +102,7 @@ export class WaitingSession {
   leave(holding: Holding, session: Index): void {
     const release = encodeRelease(holding.lock, holding.owner, 0, session)
     // If this fails, the place lapses with the session, or the holding with its ttl.
-    belongingsOf(this.#clerk)
+    heldResourcesOf(this.#clerk)
       .track(this.#clerk.submit(release))
       .catch(() => undefined)
   }

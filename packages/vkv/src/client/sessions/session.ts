@@ -5,7 +5,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { END_CLOSED } from '../../core/wire/changes.js'
 import { decodeDone } from '../../core/wire/replies.js'
 import { encodeEndSession } from '../../core/wire/session-operations.js'
-import { belongingsOf } from '../calls/held-resources.js'
+import { heldResourcesOf } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold } from '../calls/hold.js'
 import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
@@ -86,7 +86,7 @@ export class Session {
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (this.#failed) return
     this.lose('it was closed')
-    await belongingsOf(this.#clerk).returning(endSession(this.#clerk, this.id, END_CLOSED, budget))
+    await heldResourcesOf(this.#clerk).returning(endSession(this.#clerk, this.id, END_CLOSED, budget))
   }
 
   #safeMs(): Millis {

@@ -17,7 +17,7 @@ import { encodeRange, TABLE_SESSIONS } from '../../core/wire/queries.js'
 import { decodeKeepAliveReply, decodeOpenReply, decodeRangeReply, FULL_SESSIONS } from '../../core/wire/replies.js'
 import { encodeKeepAlive, encodeOpenSession } from '../../core/wire/session-operations.js'
 import { decodeSession } from '../../core/lifetimes/session-table.js'
-import { belongingsOf, closedError, FAREWELL_MS } from '../calls/held-resources.js'
+import { heldResourcesOf, closedError, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { invalid, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
@@ -85,7 +85,7 @@ export class Sessions {
   constructor(clerk: ClerkLike, ports: KvPorts) {
     this.#clerk = clerk
     this.#ports = ports
-    belongingsOf(clerk).add(() => this.#close())
+    heldResourcesOf(clerk).add(() => this.#close())
   }
 
   /** Opens a session. Fails with LIMIT_REACHED if the store has the maximum number. */
@@ -98,7 +98,7 @@ export class Sessions {
     if (name.length > MAX_SESSION_NAME_BYTES) {
       throw invalid(`name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
     }
-    return belongingsOf(this.#clerk).track(this.#open(ttlMs, name, new Budget(this.#clerk, this.#ports, options)))
+    return heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, new Budget(this.#clerk, this.#ports, options)))
   }
 
   async #open(ttlMs: Millis, name: Uint8Array, budget: Budget): Promise<Session> {
@@ -110,7 +110,7 @@ export class Sessions {
       const session = new Session(this.#clerk, this.#ports, this, id, ttlMs, sentAt)
       // A reply that took longer than the ttl is useless.
       if (!session.valid) continue
-      if (belongingsOf(this.#clerk).closing) {
+      if (heldResourcesOf(this.#clerk).closing) {
         await session.close()
         throw closedError('session')
       }

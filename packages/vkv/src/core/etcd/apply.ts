@@ -58,7 +58,7 @@ export function applyEtcd(request: EtcdRequest, index: Index, store: KeyStore, o
 }
 
 /** Whether the operation is accepted while the servers are nearly out of disk space or memory. */
-export function etcdNeedsNoRoom(request: EtcdRequest): boolean {
+export function etcdAllowedWhenFull(request: EtcdRequest): boolean {
   if (request.kind === OP_ETCD_TXN) return !someStep(request.txn, (step) => step.requestPut !== undefined)
   return request.kind !== OP_ETCD_GRANT
 }

@@ -33,7 +33,7 @@ export class TableCapture implements StateCapture {
   readonly #walk: TableWalk
   #header: Uint8Array | undefined
   /** Copies of records from before they changed. */
-  #asides = new CopyOnWriteBuffer()
+  #preserved = new CopyOnWriteBuffer()
   /** The piece that was returned last. */
   readonly #out = new Writer(0)
   #released = false
@@ -51,7 +51,7 @@ export class TableCapture implements StateCapture {
     }
     this.#header = w.take()
     this.#walk = new TableWalk(tables, marks.lastIndex, (number, table, handle) =>
-      writeEntry(this.#asides.out, number, table, handle),
+      writeEntry(this.#preserved.out, number, table, handle),
     )
   }
 
@@ -63,7 +63,7 @@ export class TableCapture implements StateCapture {
       out.raw(this.#header)
       this.#header = undefined
     }
-    this.#asides.giveTo(out, maxBytes)
+    this.#preserved.giveTo(out, maxBytes)
     if (out.length < maxBytes) {
       this.#walk.go(
         () => out.length >= maxBytes,
@@ -80,7 +80,7 @@ export class TableCapture implements StateCapture {
     if (this.#released) return
     this.#released = true
     this.#walk.release()
-    this.#asides = new CopyOnWriteBuffer()
+    this.#preserved = new CopyOnWriteBuffer()
   }
 }
 

@@ -1,0 +1,90 @@
+// The summary that a server sends to the server of a dashboard. It contains everything, so a poll costs one
+// request per server.
+import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
+import type { CallerCredentials } from '@coppice/runtime/server'
+import type { EventRing } from '../event-ring.js'
+import { wordsOfEvent } from '../event-words.js'
+import type { EpochTimes } from '../history/epoch-times.js'
+import type { Sampler } from '../history/sampler.js'
+import { sendJson, type Route } from '../route.js'
+import type { ToldEvent } from '../routes/events.js'
+import type { ObservedServer } from '../observed-server.js'
+
+/** The number of events in the first summary of a server. */
+const NEWEST_EVENTS = 100
+
+/** The response of `/summary`. */
+export interface Summary {
+  readonly status: ProcessStatus
+  /** The config leader and the group's register; present only on config servers. */
+  readonly leader?: NodeId | ''
+  readonly state?: ConfigState | null
+  /** The config leader's view of all groups; present only on the leader. */
+  readonly liveness?: Liveness | undefined
+  /** The newest row of the server's history. */
+  readonly row?: readonly number[] | undefined
+  /** Present on replicas. */
+  readonly standing?: ReplicaSummary | undefined
+  /** Identifies the process that these events belong to. */
+  readonly run: string
+  readonly events: readonly ToldEvent[]
+  /** The start times of epochs, by this server's clock. */
+  readonly begun: readonly (readonly [epoch: number, atMs: number])[]
+}
+
+/** The part of a replica's statistics that the dashboard shows outside the charts. */
+export type ReplicaSummary = Pick<ReplicaFigures, 'lag' | 'watchers' | 'slowWatchers' | 'holds'>
+
+/** The newest event that the poller has received. */
+export interface Heard {
+  readonly run: string
+  readonly number: number
+}
+
+/** The events and history that a server keeps in memory. */
+export interface Memory {
+  readonly events: EventRing
+  readonly epochs: EpochTimes
+  readonly sampler: Sampler
+}
+
+export async function summaryOf(
+  server: ObservedServer,
+  { events, epochs, sampler }: Memory,
+  who: CallerCredentials,
+  heard: Heard | undefined,
+): Promise<Summary> {
+  const [answer, known] = await Promise.all([
+    server.ask(who, { kind: 'status', requestId: 1 }),
+    server.askGroup?.(who, who.group),
+  ])
+  if (answer.kind !== 'statusAnswer') throw new Error('the server did not return its status')
+  const { replica, config } = server.figures()
+  const news = heard === undefined ? events.after(0).slice(-NEWEST_EVENTS) : events.after(heard.number, heard.run)
+  return {
+    status: answer.status,
+    ...(known?.kind === 'groupAnswer' ? { leader: known.leader, state: known.state } : {}),
+    liveness: config?.liveness,
+    row: sampler.history.last,
+    standing: replica === undefined ? undefined : replicaSummaryOf(replica),
+    run: events.run,
+    events: news.map((event) => ({ ...event, words: wordsOfEvent(event) })),
+    begun: epochs.of(who.group),
+  }
+}
+
+function replicaSummaryOf({ lag, watchers, slowWatchers, holds }: ReplicaFigures): ReplicaSummary {
+  return { lag, watchers, slowWatchers, holds }
+}
+
+/** /summary, for other servers. `?run=RUN&after=NUMBER` returns only later events of that process. */
+export function summaryRoute(server: ObservedServer, memory: Memory): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response, who, url }) => {
+      const run = url.searchParams.get('run')
+      const heard = run === null ? undefined : { run, number: Number(url.searchParams.get('after')) }
+      sendJson(response, await summaryOf(server, memory, who, heard))
+    },
+  }
+}

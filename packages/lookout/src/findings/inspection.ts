@@ -1,0 +1,87 @@
+// The result of inspecting a cluster. Anything unknown is left out and produces no finding.
+import type { ConfigState, GroupHere, Liveness, NodeId, ProcessStatus } from '@coppice/protocol'
+import type { PeerLink } from '@coppice/runtime/server'
+import type { LoggedEvent } from '../event-words.js'
+import type { BackupStatus } from '../figures.js'
+
+/** A problem that occurred within this time is assumed to persist. */
+export const LATELY_MS = 60_000
+
+/** The response of `/process`. */
+export interface Vitals {
+  /** '' until the server knows its cluster. */
+  readonly clusterId: string
+  /** The JavaScript heap, which has a limit of its own. */
+  readonly heap: { readonly usedBytes: number; readonly limitBytes: number }
+  /** The number of open connections, their limit, and the open-file limit from which that is derived. */
+  readonly connections: { readonly count: number; readonly most: number; readonly files: number }
+  readonly links: readonly PeerLink[]
+  /** Present on replicas. */
+  readonly replica?: ReplicaVitals
+  /** Present when backups are scheduled. `nowMs` is the server's time, to which the other times relate. */
+  readonly backups?: BackupStatus & { readonly nowMs: number }
+}
+
+/** The part of `/process` that only replicas report. */
+export interface ReplicaVitals {
+  /** The latency of a small durable write in ms; absent until it has been measured. */
+  readonly diskMs?: number
+  /** The number of watches, and the largest number on a single connection. */
+  readonly watches: { readonly count: number; readonly mostOfOne: number }
+  /** Writes by the zone of their client, since this replica became the primary. */
+  readonly writes: readonly { readonly zone: string; readonly operations: number }[]
+}
+
+/** The reason why a server does not respond, and the remedy. */
+export interface Diagnosis {
+  readonly name: string
+  readonly words: string
+  /** The remedy; undefined when the server only needs to be started again. */
+  readonly next?: string
+  /** The command in `next`, if it can be run as printed. */
+  readonly command?: string
+  /** The command that starts the server, if it is known. */
+  readonly startWith?: string
+}
+
+/** The result of inspecting one server. */
+export interface InspectedServer {
+  readonly id: NodeId
+  readonly kind: 'config' | 'replica'
+  readonly address: string
+  readonly zone: string | null
+  /** Undefined when the server does not respond. */
+  readonly status?: ProcessStatus | undefined
+  /** The response time of the status request. */
+  readonly tookMs?: number | undefined
+  readonly diagnosis?: Diagnosis | undefined
+  readonly vitals?: Vitals | undefined
+  /** The groups that a replica hosts, beginning with the one that it was started for. */
+  readonly groups?: readonly GroupHere[] | undefined
+  /** How far the server's clock is ahead of the observer's, in ms. */
+  readonly clockAheadMs?: number | undefined
+  /** The server's recent events. */
+  readonly events?: readonly (LoggedEvent & { readonly agoMs: number })[] | undefined
+}
+
+/** The result of inspecting a cluster. */
+export interface InspectedCluster {
+  /** Undefined when no config server returned the group's register. */
+  readonly state: ConfigState | undefined
+  /** The reason why the cluster refused the observer. */
+  readonly refusal?: string | undefined
+  readonly servers: readonly InspectedServer[]
+  /** The other groups that the observer may inspect, each with its replicas. */
+  readonly otherGroups?:
+    readonly { readonly state: ConfigState; readonly servers: readonly InspectedServer[] }[] | undefined
+  /** The config leader's view; undefined when there is no leader or it could not be asked. */
+  readonly liveness?: Liveness | undefined
+  /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
+  readonly options?: string | undefined
+}
+
+/** @deprecated Use `InspectedServer`. */
+export type Looked = InspectedServer
+
+/** @deprecated Use `InspectedCluster`. */
+export type LookedAt = InspectedCluster

@@ -1,0 +1,113 @@
+// The interface through which the HTTP routes reach their server.
+import type {
+  ClientToConfig,
+  ClientToReplica,
+  ClusterId,
+  ConfigToClient,
+  GroupName,
+  Millis,
+  NodeId,
+  ReplicaToClient,
+} from '@coppice/protocol'
+import type { Connect } from '@coppice/runtime'
+import type { PeerLink, ServerRole, CallerCredentials } from '@coppice/runtime/server'
+import type { BackupStatus, Certificate, OwnFigures } from './figures.js'
+import type { ReplicaVitals } from './findings/inspection.js'
+import type { StartedBy } from './findings/server-summary.js'
+import type { Route } from './route.js'
+import type { HttpRefusal } from './who-asks.js'
+
+/** The client requests that both config servers and replicas accept. */
+export type Question = Extract<ClientToConfig, ClientToReplica>
+/** The response to a `Question`. */
+export type Answer = ConfigToClient | ReplicaToClient
+
+/** A fault or handover that the dashboard of a development cluster can request. */
+export interface DashboardAction {
+  readonly what: 'kill' | 'pause' | 'resume' | 'handover'
+  readonly id: NodeId
+}
+
+/** The supervisor that started this server. */
+export interface ServerSupervisor {
+  readonly by: StartedBy
+  /**
+   * Performs an action of the dashboard, and resolves with a description of it or rejects with the reason for
+   * failure. Present only in development clusters.
+   */
+  readonly carryOut?: ((action: DashboardAction) => Promise<string>) | undefined
+  /** The time of the newest scheduled backup of this server, in ms since 1970. */
+  readonly backupAtMs?: (() => Millis | undefined) | undefined
+  /** The state of the server's scheduled backups; undefined when none are scheduled. */
+  readonly backups?: (() => BackupStatus | undefined) | undefined
+}
+
+/** The interface through which the HTTP routes reach their server. */
+export interface ObservedServer {
+  readonly role: ServerRole
+  readonly id: NodeId
+  readonly group: GroupName
+  readonly supervisor?: ServerSupervisor | undefined
+  /** @deprecated Use `supervisor`. */
+  readonly keeper?: ServerSupervisor | undefined
+  /** The directory for the audit log; without it, audit entries go only to the logger. */
+  readonly dataDir?: string | undefined
+  /** The tokens of a replica's group. */
+  readonly tokens?: {
+    /** Each token's name and the hashes of its secrets, in the order of creation. */
+    all(): Iterable<{ readonly id: string; readonly hashes: readonly string[] }>
+    /** Why this caller may not list them; undefined when it may. */
+    refusalOf(who: CallerCredentials): Promise<HttpRefusal | undefined>
+  }
+  /** The id of the cluster; '' until the server knows it. */
+  clusterId(): ClusterId
+  /** The authentication mode: disabled (`open`), permissive (`both`) or strict (`closed`). */
+  door(): 'open' | 'both' | 'closed'
+  /**
+   * The reason why the server cannot serve reads now, or undefined. Without this method, the server is ready as soon as
+   * it responds.
+   */
+  whyNotReady?(): Promise<string | undefined>
+  /** The current statistics. */
+  figures(): OwnFigures
+  /** The server's certificate; undefined without TLS. */
+  certificate(): Certificate | undefined
+  /** The state of the server's links to other servers. */
+  links(): readonly PeerLink[]
+  /** Present on replicas. */
+  replica?(): ReplicaVitals
+  /** Sends a client request with these credentials. Rejects when the server does not respond. */
+  ask(who: CallerCredentials, question: Question): Promise<Answer>
+  /** Reads a group's register; present on config servers. */
+  askGroup?(who: CallerCredentials, group: GroupName): Promise<ConfigToClient>
+  /** The addresses of the config servers that this server knows. */
+  configServers(): readonly string[]
+  /** Connects to other servers for HTTP requests; undefined when the transport cannot. */
+  readonly connect?: Connect | undefined
+  /**
+   * Streams a backup file to an authorised caller. Absent on servers that hold no state of a
+   * group.
+   */
+  backup?(who: CallerCredentials): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  /** Additional routes of the server's state machine. */
+  readonly routes?: ReadonlyMap<string, Route> | undefined
+}
+
+/** The credentials with which a server sends requests to itself. */
+export function itself({ role, id, group }: ObservedServer): CallerCredentials {
+  return { peer: { cluster: '', role, id }, secure: true, token: '', group }
+}
+
+/** The server's supervisor, under either name of the option. */
+export function supervisorOf(server: ObservedServer): ServerSupervisor | undefined {
+  return server.supervisor ?? server.keeper
+}
+
+/** @deprecated Use `LookoutOptions`. */
+export type ServerToLookAt = ObservedServer
+
+/** @deprecated Use `ServerSupervisor`. */
+export type Keeper = ServerSupervisor
+
+/** @deprecated Use `DashboardAction`. */
+export type Deed = DashboardAction

@@ -1,7 +1,0 @@
-// /stats: the server's statistics, as JSON.
-import type { Figures } from '../figures.js'
-import { sendJson, type Route } from '../route.js'
-
-export function figuresRoute(figures: () => Figures): Route {
-  return { for: 'readers', answer: ({ response }) => sendJson(response, figures()) }
-}

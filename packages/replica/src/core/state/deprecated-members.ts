@@ -1,0 +1,24 @@
+// The names that some members of a state machine had in 0.2.0. Replicas look for such a name before the current one,
+// so that a subclass that overrides only the former name still takes effect. None of them is used by a regular put or
+// get.
+import type { Millis } from '@coppice/protocol'
+import type { EntryHashes, StateCapture } from './machine-types.js'
+
+/**
+ * The former names of members of `StateMachine`.
+ * @internal
+ */
+export interface DeprecatedMembers {
+  /** @deprecated Use `entryHashes`. */
+  readonly deeds?: EntryHashes | undefined
+  /** @deprecated Use `getHistory`. */
+  getMemories?(): StateCapture
+  /** @deprecated Use `addHistory`. */
+  addMemories?(piece: Uint8Array): void
+  /** @deprecated Use `legacyRejection`. */
+  refusalInWords?(buffer: Uint8Array, start: number, end: number): string | undefined
+  /** @deprecated Use `allowedWhenFull`. */
+  needsNoRoom?(buffer: Uint8Array, start: number, end: number): boolean
+  /** @deprecated Use `readsExpired`. */
+  isOver?(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean
+}

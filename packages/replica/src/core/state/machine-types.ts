@@ -1,0 +1,133 @@
+// The values that a state machine exchanges with its replica.
+import type { Index, Millis, Scope } from '@coppice/protocol'
+
+/** A consistent image of the state at the moment of `getState`, which is read in pieces while `apply` continues. */
+export interface StateCapture {
+  /**
+   * Returns the next piece, or undefined at the end. A piece has about `maxBytes`, unless one value makes it longer.
+   * The call must not take more than 5 ms. The bytes are valid until the next call.
+   */
+  next(maxBytes: number): Uint8Array | undefined
+  /** Ends the capture, whether or not it is complete. Idempotent. */
+  release(): void
+}
+
+/** The hash of the state at the moment of `hashing`, which is computed in slices while `apply` continues. */
+export interface StateHashing {
+  /** Hashes the next slice, in a few milliseconds at most. Returns false when the hash is complete. */
+  next(): boolean
+  /** The hash, once it is complete. */
+  readonly value: string
+  /** Ends the hashing, whether or not it is complete. Idempotent. */
+  release(): void
+}
+
+/** Receives the pieces of a capture in order. The state machine is not used until `finish`. */
+export interface StateLoader {
+  /** The caller may reuse the bytes after the call. Throws a DecodeError for malformed input. */
+  add(piece: Uint8Array): void
+  finish(): void
+}
+
+/**
+ * Receives the changes that an entry makes, for watchers. A watcher selects changes by stream and topic, and receives
+ * every committed change once, in log order. The sink copies the bytes.
+ */
+export interface ChangeSink {
+  /**
+   * Reports one change. `stream` (0–255) is a family of topics, and `kind` (0–255) is the type of change; the state
+   * machine defines both. `topic` and `payload` are byte ranges, and a watcher receives both.
+   */
+  change(
+    stream: number,
+    kind: number,
+    topic: Uint8Array,
+    topicStart: number,
+    topicEnd: number,
+    payload: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+  ): void
+}
+
+/** The permissions of an access token, against which a state machine checks an operation. */
+export interface Allowed {
+  readonly read: boolean
+  readonly write: boolean
+  /** Locks, elections and sessions. */
+  readonly lock: boolean
+  /** Keys and names must start with one of these prefixes. An empty list allows all of them. */
+  readonly prefixes: readonly Uint8Array[]
+}
+
+/** The access token with which an operation was submitted. */
+export interface Asker {
+  /** Identifies the token permanently, even when its secrets change. */
+  readonly serial: Index
+  readonly scopes: readonly Scope[]
+}
+
+/** The reason why a token does not allow something, with a message that names the scope or the key. */
+export interface NotAllowed {
+  readonly why: 'scope' | 'prefix'
+  readonly message: string
+}
+
+/** The position of the log at the replica that answers a query. */
+export interface LogPosition {
+  /** All entries below this index have been applied. */
+  readonly nextIndex: Index
+  /** A lower bound on the log's current time. */
+  readonly elapsedMs: Millis
+}
+
+/** The names of operations or queries, by their first byte. */
+export type OperationNames = Readonly<Record<number, string>>
+
+/** Hashes of the effects of the newest entries, which members compare to detect divergence. */
+export interface EntryHashes {
+  /** Identifies the hash algorithm. Only hashes of the same format can be compared. */
+  readonly format: number
+  /** The first entry whose hash is known, or undefined if none is. */
+  readonly first: Index | undefined
+  /**
+   * Returns a hash for each entry in [from, to), which is 0 if the state machine did nothing there. Returns undefined
+   * if any of them is unknown.
+   */
+  hashesOf(from: Index, to: Index): Uint32Array | undefined
+  /** Returns the name of the entry's command, without any keys or values. */
+  nameOf(index: Index): string
+}
+
+/** A command that a timer has run. */
+export interface TimerRun {
+  readonly command: string
+  /** The error message, or undefined if the command succeeded. */
+  readonly failure: string | undefined
+}
+
+/** The size of a state. */
+export interface MachineSize {
+  /** The approximate size of a snapshot of the state. */
+  readonly bytes: number
+  /** Memory that the state machine has allocated but does not use, and that it will reuse before allocating more. */
+  readonly spareBytes: number
+}
+
+/**
+ * Identifies operations that their reply does not finish (PROTOCOL 6, rule O3). Only the primary calls these methods,
+ * and the results are not part of the replicated state.
+ * @internal
+ */
+export interface RepeatRules {
+  /**
+   * Called for each valid operation, in log order, when it is given `index`. Earlier entries may not be
+   * applied yet. Must be true if `isNeeded` can be; a false alarm costs a little throughput.
+   */
+  isPossible(index: Index, buffer: Uint8Array, start: number, end: number): boolean
+  /** Whether this reply makes the client repeat or continue the operation that begins at `start`. */
+  isNeeded(buffer: Uint8Array, start: number, reply: Uint8Array): boolean
+}
+
+/** @deprecated Use `EntryHashes`. */
+export type EntryDeeds = EntryHashes

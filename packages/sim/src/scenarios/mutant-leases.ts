@@ -1,0 +1,101 @@
+// Directed scenarios about which members may hold a lease while leaders and epochs change (PROTOCOL 1 P4, 2.6, 3 L2,
+// L4).
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+export const LEASE_SCENARIOS: readonly Scenario[] = [
+  // A member that holds a lease is partitioned, and an operator immediately requests an epoch without it. The change
+  // must wait for the lease.
+  scripted('member-is-cut-off-and-left-out', async (s) => {
+    const [primary, backup, holder] = s.members
+    await s.sleep(800)
+    await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
+    s.cut(holder!.id, s.c.names)
+    s.c.requestReconfiguration([primary!, backup!])
+    await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
+  }),
+  // A member that holds a lease is paused, and a proxy refuses connections in its place. The change to the next epoch
+  // starts at once, but must still wait for that lease.
+  scripted(
+    'holder-seems-to-have-ended',
+    async (s) => {
+      const [, , holder] = s.members
+      await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
+      holder!.pause(200, true)
+      await s.until(() => s.c.oracle.registers.epoch > 1)
+      check(!holder!.paused, 'L4', () => 'the epoch began before the lease was over')
+      await s.sleep(200)
+    },
+    { endsHeard: true },
+  ),
+  // A primary is killed and its port refuses connections, so the failover does not wait for T_fail.
+  scripted(
+    'primary-is-killed-and-its-port-refuses',
+    async (s) => {
+      const [primary] = s.members
+      const { leaseMs } = s.c.plan.params
+      primary!.crash()
+      check(await s.until(() => s.running(2), leaseMs + 50), 'I10', () => 'more was waited for than its lease')
+    },
+    { endsHeard: true },
+  ),
+  // A leader is quickly deposed without knowing it. One member reaches no other config server, and keeps asking it for
+  // leases.
+  scripted('deposed-leader-is-asked-for-leases', async (s) => {
+    const old = s.leader
+    const lonely = s.members[2]!
+    await s.coup(() => {
+      s.cut(
+        lonely.id,
+        s.c.names.filter((id) => id !== old.id),
+      )
+      s.cut(
+        old.id,
+        s.c.names.filter((id) => id !== lonely.id),
+      )
+    })
+    await s.until(() => s.c.oracle.registers.epoch > 1)
+    await s.sleep(200)
+  }),
+  // The host of a member that holds a lease sleeps, and an epoch starts without it. Its monotonic clock has not
+  // advanced when it wakes.
+  scripted('member-sleeps-and-is-left-out', async (s) => {
+    const [primary, backup, holder] = s.members
+    await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
+    holder!.sleeps(3_000, true)
+    s.c.requestReconfiguration([primary!, backup!])
+    await s.until(() => s.c.oracle.registers.epoch > 1, 2_900)
+    await s.until(() => !holder!.paused, 3_000)
+    await s.sleep(50)
+  }),
+  // A new leader is quickly elected, and immediately asked for an epoch without a member that just got a lease from the
+  // old leader.
+  scripted('new-leader-is-asked-at-once', async (s) => {
+    const old = s.leader
+    const [primary, backup, holder] = s.members
+    await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
+    const rival = await s.coup((newLeader) => {
+      s.join(old.id, [newLeader.id])
+      s.cut(holder!.id, s.c.names)
+    })
+    await s.until(() => rival.view?.chosen('main') !== undefined)
+    s.c.requestReconfiguration([primary!, backup!])
+    await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
+  }),
+  // The activation is proposed and its messages are lost for a while. A member that was partitioned until then requests
+  // a lease for the old epoch.
+  scripted('activation-on-its-way', async (s) => {
+    const [, , away] = s.members
+    const found = s.lose((_from, _to, message) => message.kind === 'propose' && message.value.epoch > 1)
+    let proposed = false
+    s.c.onEvent = (_node, name, fields) => (proposed ||= name === 'attemptStep' && fields['step'] === 'activate')
+    s.cut(away!.id, s.c.names)
+    await s.until(() => proposed)
+    await s.sleep(250)
+    s.join(away!.id, s.c.names)
+    await s.until(() => away!.view!.leaseValid(away!.clock.now()), 1_200)
+    found()
+    await s.until(() => s.c.oracle.registers.epoch > 1)
+  }),
+]

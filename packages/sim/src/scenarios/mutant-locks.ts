@@ -1,0 +1,190 @@
+// Directed scenarios about locks (PROTOCOL 9): which waiter gets a released or abandoned lock, and what the waiters
+// learn.
+import { Db, type HeldLock } from '@coppice/vkv/core'
+import {
+  decodeAcquireReply,
+  decodeOpenReply,
+  encodeAcquire,
+  encodeEndSession,
+  encodeOpenSession,
+  encodeRelease,
+  END_REVOKED,
+} from '@coppice/vkv/internal'
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
+import type { Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+const LOCK = 'told'
+/** A woken waiter holds the lock within this many ms, which is a few round trips. */
+const WOKEN_MS = 200
+
+interface Waiter {
+  lock: HeldLock | undefined
+}
+
+function open(s: Script, name: string): Db {
+  return new Db(s.client(name).clerk, { text: s.c.text })
+}
+
+/** Waits for the lock in a process of its own. */
+function wait(s: Script, name: string, ttlMs: number): Waiter {
+  const waiter: Waiter = { lock: undefined }
+  void open(s, name)
+    .lock(LOCK, { ttl: ttlMs, timeout: 60_000 })
+    .then((lock) => (waiter.lock = lock))
+  return waiter
+}
+
+async function queued(s: Script, db: Db, count: number): Promise<void> {
+  for (;;) {
+    for await (const lock of db.locks({ prefix: LOCK })) if (lock.waiters === count) return
+    await s.sleep(5)
+  }
+}
+
+async function holdsWithin(s: Script, waiter: Waiter, ms: number, when: string): Promise<HeldLock> {
+  const holds = await s.until(() => waiter.lock !== undefined, ms)
+  check(holds, 'lock', () => `a waiter does not hold the lock ${ms} ms after ${when}`)
+  return waiter.lock!
+}
+
+/** Creates a holder with a ttl of one second, which no message of the store reaches afterwards. */
+async function cutOffHolder(s: Script) {
+  const { host, clerk } = s.client('away')
+  const db = new Db(clerk, { text: s.c.text })
+  const ttl = 1_000
+  const [lock, other, session] = await Promise.all([
+    db.lock(LOCK, { ttl }),
+    db.lock('other', { ttl }),
+    db.session({ ttl }),
+  ])
+  s.cut(host.id, s.c.names)
+  return { host, lock, other, session }
+}
+
+export const LOCK_SCENARIOS: readonly Scenario[] = [
+  // A holder is paused for longer than its lock's ttl. When it continues, another client has the lock.
+  scripted('holder-writes-after-its-time', async (s) => {
+    const { host, clerk } = s.client('stopped')
+    const stopped = await new Db(clerk, { text: s.c.text }).lock(LOCK, { ttl: 400 })
+    const waiter = wait(s, 'waiter', 2_000)
+    await queued(s, open(s, 'looker'), 1)
+    host.pause(1_500)
+    const next = await holdsWithin(s, waiter, 1_000, 'the end of the holding')
+    check(next.token > stopped.token, 'lock', () => `token ${next.token} was given out after ${stopped.token}`)
+    await s.sleep(1_000)
+    const late = await stopped.kv.put('guarded', 'late').catch((error: unknown) => error)
+    check(!(typeof late === 'object' && late !== null && 'version' in late), 'lock', () => {
+      return 'a holder whose lock another has has written'
+    })
+  }),
+  // The lock is released, and a message later its first waiter has it.
+  scripted('waiter-is-woken', async (s) => {
+    const holder = await open(s, 'holder').lock(LOCK, { ttl: 5_000 })
+    const first = wait(s, 'first', 5_000)
+    await queued(s, open(s, 'looker'), 1)
+    await holder.release()
+    await holdsWithin(s, first, WOKEN_MS, 'its release')
+  }),
+  // The holder dies, so the lock is never released.
+  scripted('holder-dies', async (s) => {
+    const { host, clerk } = s.client('dying')
+    await new Db(clerk, { text: s.c.text }).lock(LOCK, { ttl: 600 })
+    const waiter = wait(s, 'waiter', 5_000)
+    await queued(s, open(s, 'looker'), 1)
+    host.crash()
+    const lock = await holdsWithin(s, waiter, 600 + WOKEN_MS, 'its holder was heard last')
+    check(lock.taken === 'expired', 'lock', () => 'a holder died, and the next one is not told so')
+  }),
+  // A waiter's session expires in the entry before the one that releases the lock, with no sweep in between.
+  scripted('waiter-lapses-just-before-the-release', async (s) => {
+    const { clerk } = s.client('all')
+    const { text } = s.c
+    const [lock, a, b, c] = [LOCK, 'a', 'b', 'c'].map((word) => text.encode(word)) as [
+      Uint8Array,
+      Uint8Array,
+      Uint8Array,
+      Uint8Array,
+    ]
+    const session = async (): Promise<number> => decodeOpenReply(await clerk.submit(encodeOpenSession(60_000, a)))!
+    const [ending, living] = [await session(), await session()]
+    const acquire = async (owner: Uint8Array, of: number) =>
+      decodeAcquireReply(await clerk.submit(encodeAcquire(lock, owner, 5_000, of)))
+    const { fence } = await acquire(a, 0)
+    await acquire(b, ending)
+    await acquire(c, living)
+    await Promise.all([
+      clerk.submit(encodeEndSession(ending, END_REVOKED)),
+      clerk.submit(encodeRelease(lock, a, fence)),
+    ])
+    const { kind } = await acquire(c, living)
+    check(kind === 'acquired', 'lock', () => 'the lock was given to a waiter whose session had ended')
+  }),
+  // A process dies while it waits. Its place in the queue expires long before the lock is released.
+  scripted(
+    'waiter-dies',
+    async (s) => {
+      const holder = await open(s, 'holder').lock(LOCK, { ttl: 5_000 })
+      const { host, clerk } = s.client('dying')
+      void new Db(clerk, { text: s.c.text }).lock(LOCK, { timeout: 60_000 })
+      const looker = open(s, 'looker')
+      await queued(s, looker, 1)
+      const next = wait(s, 'next', 5_000)
+      await queued(s, looker, 2)
+      host.crash()
+      await s.sleep(11_000)
+      await holder.release()
+      await holdsWithin(s, next, WOKEN_MS, 'its release')
+    },
+    { healMs: 16_000 },
+  ),
+  // A waiter does not own a granted lock until it confirms the grant. Until then the lock can soon pass to the next
+  // waiter.
+  scripted(
+    'grant-is-held-for-long',
+    async (s) => {
+      const holder = await open(s, 'holder').lock(LOCK, { ttl: 5_000 })
+      const looker = open(s, 'looker')
+      const first = wait(s, 'first', 60_000)
+      await queued(s, looker, 1)
+      const second = wait(s, 'second', 5_000)
+      await queued(s, looker, 2)
+      await holder.release()
+      const lock = await holdsWithin(s, first, WOKEN_MS, 'its release')
+      await s.until(() => second.lock !== undefined, 5_000)
+      check(second.lock === undefined || !lock.valid, 'lock', () => 'two believe in one lock')
+    },
+    { healMs: 9_000 },
+  ),
+  // No timer of a process runs while it computes. The process holds two locks, because the first check ends one of
+  // them.
+  scripted('holder-computes-for-long', async (s) => {
+    const { host, lock, other, session } = await cutOffHolder(s)
+    host.pause(3_000)
+    await holdsWithin(s, wait(s, 'waiter', 5_000), 2_000, 'its holder was heard last')
+    check(lock.signal.aborted, 'lock', () => 'the signal of a lock that another has is quiet')
+    check(!other.valid && !session.valid, 'lock', () => 'something is valid after its time')
+  }),
+  // When the holder's host wakes, no time has passed on its monotonic clock.
+  scripted('holder-sleeps', async (s) => {
+    const { host, lock, session } = await cutOffHolder(s)
+    const wakesAt = s.c.kernel.now + 2_500
+    host.sleeps(2_500, true)
+    await holdsWithin(s, wait(s, 'waiter', 5_000), 2_000, 'its holder fell asleep')
+    await s.until(() => s.c.kernel.now > wakesAt)
+    check(!lock.valid, 'lock', () => 'a lock that another has is valid after a sleep')
+    check(!session.valid, 'lock', () => 'a session that has ended is valid after a sleep')
+  }),
+  // When the client reads the reply, less than a third of the lock's ttl is left.
+  scripted('lock-is-answered-late', async (s) => {
+    const { host, clerk } = s.client('late')
+    const db = new Db(clerk, { text: s.c.text })
+    await db.kv.put('known', 'v')
+    const asked = db.lock(LOCK, { ttl: 3_000 })
+    host.pause(1_400)
+    const lock = await asked
+    await s.sleep(1_500)
+    check(lock.valid, 'lock', () => 'a lock is lost in a healthy cluster')
+  }),
+]

@@ -1,0 +1,120 @@
+// Directed scenarios about the order of streams and of writes (rules O1 to O3).
+import { BULK_OPERATION_BYTES } from '@coppice/protocol'
+import { Db } from '@coppice/vkv/core'
+import { check } from '../kernel/violation.js'
+import { checkOrder, type Begun } from '../workload/order-clients.js'
+import { QUIET, scripted, type Script, type Scripted } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+const FRAMED = { fragmentBytes: 200 }
+/** Several windows of fragments. */
+const LARGE = 'x'.repeat(100 * FRAMED.fragmentBytes)
+
+export const ORDER_SCENARIOS: readonly Scenario[] = [
+  // Small messages follow a large one in a watch, in a session's requests, and in its replies.
+  scripted(
+    'small-messages-follow-a-large-one',
+    async (s) => {
+      s.w.watches.watch('o', false)
+      const client = s.client('writer')
+      const { kv } = dbOf(s, client)
+      await kv.put('o', 'first')
+      await s.sleep(100)
+      for (const begin of [() => kv.put('o', LARGE), () => kv.put('o', 'absent', { ifAbsent: true })]) {
+        const writes: Promise<unknown>[] = [begin()]
+        for (let i = 0; i < 60; i++) {
+          await client.host.sleep(0.5)
+          writes.push(kv.put('other', 'small'))
+        }
+        await Promise.all(writes)
+      }
+    },
+    FRAMED,
+  ),
+  scripted(
+    'writes-of-several-kinds-and-sizes',
+    async (s) => {
+      const { kv } = dbOf(s, s.client('writer'))
+      await kv.put('o', 'first')
+      await allInOrder([
+        ['a large put', kv.put('o', 'x'.repeat(BULK_OPERATION_BYTES))],
+        ['a put', kv.put('o', 'small')],
+        ['deleteMany', kv.deleteMany(['o'])],
+        ['a put', kv.put('o', 'last')],
+      ])
+    },
+    { fragmentBytes: 8_192 },
+  ),
+  scripted('write-follows-a-blocked-one', async (s) => {
+    const { kv } = await writerOfCachedKey(s)
+    await allInOrder([
+      ['a blocked put', kv.put('o', 'new')],
+      ['a put of another key', kv.put('other', 'new')],
+    ])
+  }),
+  // The lease request is in the log, but not applied yet, when the write arrives.
+  scripted('write-follows-a-lease-request', async (s) => {
+    const db = dbOf(s, s.client('writer'))
+    const cache = db.cached()
+    await cache.get('opens the holder')
+    await s.sleep(20)
+    const read = cache.get('o')
+    // The cache submits its request a few microtasks later, still within this turn.
+    for (let i = 0; i < 10; i++) await Promise.resolve()
+    await allInOrder([
+      ['a blocked put', db.kv.put('o', 'new')],
+      ['a put of another key', db.kv.put('other', 'new')],
+    ])
+    await read
+  }),
+  // The reply that says "blocked" is committed but lost, so the next primary does not know of the barrier.
+  scripted(
+    'primary-dies-after-a-blocked-write',
+    async (s) => {
+      const { kv, id } = await writerOfCachedKey(s)
+      const primary = s.members[0]!
+      s.c.network.block(primary.id, id)
+      const ordered = allInOrder([
+        ['a blocked put', kv.put('o', 'new')],
+        ['a put of another key', kv.put('other', 'new')],
+      ])
+      await s.sleep(50)
+      s.crash(primary)
+      await ordered
+    },
+    { healMs: 10_000 },
+  ),
+  // The writes are begun before the first epoch, so they arrive while the group still runs its first version.
+  {
+    name: 'write-follows-an-unsupported-one',
+    plan: { ...QUIET, orderedWrites: true },
+    play: (cluster, _nemesis, { tasks }) => {
+      const { host, clerk } = tasks.connect('writer')
+      const { kv } = new Db(clerk, { text: cluster.text })
+      tasks.run(host, () =>
+        allInOrder([
+          ['a put', kv.put('o', '1')],
+          ['an increment', kv.increment('o')],
+          ['a put', kv.put('o', '5')],
+        ]),
+      )
+    },
+  },
+]
+
+function dbOf(s: Script, { clerk }: Scripted): Db {
+  return new Db(clerk, { text: s.c.text })
+}
+
+async function allInOrder(writes: readonly Begun[]): Promise<void> {
+  check((await checkOrder(writes)) === writes.length, 'I10', () => 'a write of the scenario has failed')
+}
+
+/** A registered client, while another one has the key `o` in its cache. */
+async function writerOfCachedKey(s: Script): Promise<{ readonly kv: Db['kv']; readonly id: string }> {
+  const writer = s.client('writer')
+  const { kv } = dbOf(s, writer)
+  await kv.put('o', 'old')
+  await dbOf(s, s.client('reader')).cached({ lease: 1_000 }).get('o')
+  return { kv, id: writer.host.id }
+}

@@ -1,0 +1,58 @@
+// Directed scenarios about restores and about the claims that `coppice recover` makes (PROTOCOL P7, P8).
+import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
+import type { Cluster } from '../cluster.js'
+import { restoreInto, stateIn } from '../hosts/rebuild.js'
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+import { scenario, when } from './scenario.js'
+
+const RESTORED_AT = INDEXES_OF_A_LIFE + 77
+
+/** The restored replica registers and goes down, all config servers restart, and only then the empty replicas appear. */
+function restoredReplicaGoesDown(name: string, then: (c: Cluster) => void): Scenario {
+  const play = (c: Cluster): void => {
+    const [restored, ...empty] = [c.replicas.at(-1)!, ...c.replicas.slice(0, -1)]
+    restoreInto(c, restored, stateIn(restored.store, c.bytes), RESTORED_AT)
+    for (const { id } of empty) for (const config of c.configs) c.network.block(id, config.id)
+    const isRegistered = (): boolean => c.oracle.registers.newest?.servers.length === 1
+    when(c, isRegistered, () => {
+      restored.crash()
+      for (const config of c.configs) config.crash()
+      for (const config of c.configs) config.start()
+      c.network.healAll()
+      then(c)
+    })
+    c.onEvent = (_node, event, { start }) => {
+      if (event === 'attemptActivated')
+        check(Number(start) >= RESTORED_AT, 'P7', () => 'the group started empty although a backup was restored')
+    }
+  }
+  return scenario(name, play, { clients: 0, verifier: false, wanted: 3, spares: 1 })
+}
+
+export const RESTORE_SCENARIOS: readonly Scenario[] = [
+  restoredReplicaGoesDown('restored-replica-goes-down-and-the-leader-restarts', () => undefined),
+  restoredReplicaGoesDown('operator-names-empty-members-for-a-restored-group', (c) =>
+    when(
+      c,
+      () => c.oracle.registers.newest?.servers.length === c.replicas.length,
+      () => c.requestReconfiguration(c.replicas.slice(0, -1)),
+    ),
+  ),
+  // The old primary has an entry that nobody else got. After a restart it no longer knows the commit index, so it cuts
+  // its whole last epoch before it learns the log again.
+  scripted('former-primary-cuts-committed-entries-to-catch-up', async (s) => {
+    const old = s.members[0]!
+    const client = s.client('writer')
+    await client.puts('k', 3)
+    s.cut(old.id, s.c.names)
+    void client.put('k')
+    await s.until(() => s.running(2) && !s.members.includes(old))
+    await s.client('later').puts('k', 1)
+    old.crash()
+    old.start()
+    s.join(old.id, s.c.names)
+    await s.until(() => s.members.includes(old))
+  }),
+]

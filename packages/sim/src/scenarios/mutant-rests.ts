@@ -1,0 +1,76 @@
+// Directed scenarios about an idle group that becomes quiescent, while another group proves the liveness of its servers
+// (PROTOCOL 2).
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
+import type { Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+/** A cluster that renews its leases sends more than 300 messages in two seconds. */
+const MAX_IDLE_MESSAGES = 90
+
+/** Waits until all members have reported that they are quiescent. */
+async function untilAllRest(s: Script): Promise<void> {
+  await s.until(() => s.members.every(({ view }) => view?.resting === true))
+  await s.sleep(50)
+}
+
+export const REST_SCENARIOS: readonly Scenario[] = [
+  // The group's silence is not mistaken for a failure. Then its primary dies, and that is detected.
+  scripted(
+    'group-rests-and-loses-its-primary',
+    async (s) => {
+      await untilAllRest(s)
+      await s.sleep(2 * s.c.plan.params.failMs)
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a group was given up because it rests')
+      s.members[0]!.crash()
+      check(await s.until(() => s.running(2), 2_500), 'I10', () => 'nobody misses the primary of a group that rests')
+    },
+    { rests: true },
+  ),
+  // The group stops on one server whose process keeps running and reports that. A writer must not have to wait for
+  // long.
+  scripted(
+    'primary-of-a-group-that-rests-ends-alone',
+    async (s) => {
+      await untilAllRest(s)
+      s.members[0]!.endAlone()
+      const done = s.client('late').put('k')
+      check(await s.until(() => s.running(2), 3_500), 'I10', () => 'nobody misses a primary whose process lives')
+      await done
+    },
+    { rests: true },
+  ),
+  // The slow heartbeats of a quiescent cluster cause neither a failover nor an election, and a silent primary is
+  // replaced as soon as in a busy one.
+  scripted(
+    'first-group-quiesces-and-loses-its-primary',
+    async (s) => {
+      const { failMs } = s.c.plan.params
+      await untilAllRest(s)
+      await s.sleep(failMs)
+      const kinds: string[] = []
+      const stop = s.hear((_from, _to, { kind }) => kinds.push(kind))
+      await s.sleep(2 * failMs)
+      stop()
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a quiescent member was taken for dead')
+      check(!kinds.includes('preVote'), 'I10', () => 'an idle config leader was taken for dead')
+      check(kinds.length <= MAX_IDLE_MESSAGES, 'I10', () => `an idle cluster sent ${kinds.length} messages in 2 s`)
+      s.cut(s.members[0]!.id, s.c.names)
+      check(await s.until(() => s.running(2), failMs + 200), 'I10', () => 'a quiescent primary is not replaced in time')
+    },
+    { idles: true },
+  ),
+  // A request wakes a member, which then gets a lease again.
+  scripted(
+    'first-group-quiesces-and-is-read',
+    async (s) => {
+      const backup = s.members[1]!
+      const hasLease = (): boolean => backup.view!.leaseValid(backup.clock.now())
+      await untilAllRest(s)
+      await s.until(() => !hasLease())
+      await s.reader(backup).read('k', 100)
+      check(await s.until(hasLease, 50), 'I10', () => 'a member that serves reads gets no lease')
+    },
+    { idles: true },
+  ),
+]

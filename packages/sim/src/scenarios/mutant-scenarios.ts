@@ -1,0 +1,61 @@
+// The directed scenarios that catch mutants. Each keeps every invariant on the real code, and violates one when its
+// rule is disabled.
+import { CACHE_SCENARIOS } from './mutant-caches.js'
+import { COUNT_SCENARIOS } from './mutant-counts.js'
+import { DISK_SCENARIOS } from './mutant-disks.js'
+import { CLIENT_SCENARIOS } from './mutant-clients.js'
+import { DRAIN_SCENARIOS } from './mutant-drains.js'
+import { CONFIG_SERVER_SCENARIOS } from './mutant-config-servers.js'
+import { ENDING_SCENARIOS } from './mutant-endings.js'
+import { EPOCH_SCENARIOS } from './mutant-epochs.js'
+import { LEARN_SCENARIOS } from './mutant-learners.js'
+import { LEASE_SCENARIOS } from './mutant-leases.js'
+import { LOCK_SCENARIOS } from './mutant-locks.js'
+import { LOST_HOST_SCENARIOS } from './mutant-lost-hosts.js'
+import { READ_SCENARIOS } from './mutant-reads.js'
+import { REPLICATION_SCENARIOS } from './mutant-replication.js'
+import { RESTORE_SCENARIOS } from './mutant-restores.js'
+import { REST_SCENARIOS } from './mutant-rests.js'
+import { TIME_SCENARIOS } from './mutant-times.js'
+import { MERGE_SCENARIOS } from './mutant-merges.js'
+import { ORDER_SCENARIOS } from './mutant-order.js'
+import { PAXOS_SCENARIOS } from './mutant-paxos.js'
+import { ETCD_SCENARIOS } from './mutant-etcd.js'
+import { PAST_SCENARIOS } from './mutant-past.js'
+import { TOKEN_SCENARIOS } from './mutant-tokens.js'
+import { TXN_SCENARIOS } from './mutant-txns.js'
+import { VERIFY_SCENARIOS } from './mutant-verify.js'
+import { VERSION_SCENARIOS } from './mutant-versions.js'
+import { WATCH_SCENARIOS } from './mutant-watches.js'
+import type { Scenario } from './scenarios.js'
+
+/** The scenarios that are needed to catch the mutants. */
+export const MUTANT_SCENARIOS: readonly Scenario[] = [
+  ...REPLICATION_SCENARIOS,
+  ...READ_SCENARIOS,
+  ...LEASE_SCENARIOS,
+  ...EPOCH_SCENARIOS,
+  ...DRAIN_SCENARIOS,
+  ...CONFIG_SERVER_SCENARIOS,
+  ...LOST_HOST_SCENARIOS,
+  ...LEARN_SCENARIOS,
+  ...TXN_SCENARIOS,
+  ...MERGE_SCENARIOS,
+  ...PAST_SCENARIOS,
+  ...ETCD_SCENARIOS,
+  ...COUNT_SCENARIOS,
+  ...VERIFY_SCENARIOS,
+  ...CACHE_SCENARIOS,
+  ...WATCH_SCENARIOS,
+  ...LOCK_SCENARIOS,
+  ...CLIENT_SCENARIOS,
+  ...ENDING_SCENARIOS,
+  ...TIME_SCENARIOS,
+  ...DISK_SCENARIOS,
+  ...VERSION_SCENARIOS,
+  ...TOKEN_SCENARIOS,
+  ...RESTORE_SCENARIOS,
+  ...REST_SCENARIOS,
+  ...ORDER_SCENARIOS,
+  ...PAXOS_SCENARIOS,
+]

@@ -1,0 +1,41 @@
+// A directed scenario about a rolling upgrade of a group's programs.
+import { check } from '../kernel/violation.js'
+import { scripted } from './mutant-kit.js'
+import type { Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+export const VERSION_SCENARIOS: readonly Scenario[] = [
+  // Every server is restarted with a newer program while a client writes. The version switches once, after the last
+  // restart. Then one member replays the log from before the switch.
+  scripted(
+    'rolling-upgrade',
+    async (s) => {
+      const client = s.client('writer')
+      const { ledger } = s.c.oracle
+      await client.puts('x', 3)
+      for (const host of s.c.configs) await restart(s, host)
+      const members = [...s.members]
+      for (const host of members) {
+        // Longer than the interval at which the primary polls its members.
+        await s.sleep(1_500)
+        await client.puts('x', 3)
+        check(ledger.switches === 0, 'D1', () => 'the version changed before all members had it')
+        await restart(s, host)
+      }
+      check(await s.until(() => ledger.switches > 0, 5_000), 'I10', () => 'the version never changes')
+      await client.puts('x', 3)
+      await restart(s, s.members[1]!)
+      await client.puts('x', 3)
+      check(ledger.switches === 1, 'D1', () => 'the version changed more than once')
+    },
+    { programs: 'oldAtFirst', healMs: 40_000 },
+  ),
+]
+
+async function restart(s: Script, host: { crash(): void; start(): void }): Promise<void> {
+  host.crash()
+  await s.sleep(50)
+  host.start()
+  const back = await s.until(() => s.members.length === 3 && s.running(1) && s.c.leader !== undefined, 8_000)
+  check(back, 'I10', () => 'a restarted server never comes back')
+}

@@ -1,0 +1,57 @@
+// Scenarios about processes that cannot know how far the log's time has advanced, because they were partitioned or
+// suspended (PROTOCOL 6, 9).
+import { Db } from '@coppice/vkv/core'
+import { check } from '../kernel/violation.js'
+import { refusalOf, scripted } from './mutant-kit.js'
+import type { Scenario } from './scenario.js'
+
+export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [
+  // A partitioned primary receives no renewals, and expires a session in a log that will never be committed.
+  scripted(
+    'deposed-primary-ends-a-session-that-lives-on',
+    async (s) => {
+      const { host, clerk } = s.client('owner')
+      const session = await new Db(clerk, { text: s.c.text }).session({ ttl: 5_000 })
+      s.w.endings.watch()
+      s.w.endings.own(session, host)
+      s.cut(s.members[0]!.id, [...s.c.names, host.id])
+      await s.sleep(6_000)
+      check(session.valid, 'endings', () => 'a session does not outlive a failover')
+    },
+    { healMs: 10_000 },
+  ),
+  // No clock reveals how long the reply waited for a sleeping host. Only the fencing token stops this holder.
+  scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
+    const { host, clerk } = s.client('sleeper')
+    const db = new Db(clerk, { text: s.c.text })
+    await db.kv.put('guarded', 'before')
+    const primary = s.members[0]!.view!
+    const { nextIndex } = primary
+    const asked = db.lock('l', { ttl: 800 })
+    await s.until(() => primary.nextIndex > nextIndex)
+    host.sleeps(2_000, false)
+    const next = await new Db(s.client('next').clerk, { text: s.c.text }).lock('l')
+    const late = await asked
+    const isFenced = (await refusalOf(late.kv.put('guarded', 'late'))) === 'FENCED'
+    check(late.token < next.token && isFenced, 'lock', () => 'a holder writes under a lock that another has')
+  }),
+  // Older programs do not pass on the log's time, and the next primary has received nothing from the last one, so the
+  // log's time stops.
+  scripted(
+    'older-programs-hand-over-to-a-member-that-heard-nothing',
+    async (s) => {
+      const [, second, deaf] = s.members
+      const writer = s.client('writer')
+      await writer.puts('x', 1)
+      s.lose((from, to, { kind }) => from === second!.id && to === deaf!.id && (kind === 'append' || kind === 'commit'))
+      s.c.requestHandover(second!)
+      await s.until(() => s.running(2))
+      await s.sleep(20)
+      const written = writer.puts('x', 1)
+      await s.sleep(50)
+      s.c.requestHandover(deaf!)
+      await written
+    },
+    { programs: 'oldAtFirst' },
+  ),
+]

@@ -1,0 +1,80 @@
+// Evaluates conditions that the store cannot: it compares bytes, while {"a":1} and {"a": 1} are equal to a codec. The
+// client reads the keys and evaluates the conditions, and the transaction then requires that all keys still have the
+// versions that were read.
+import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
+import { sameBytes } from '../../core/table/compare-bytes.js'
+import type { Found } from '../../core/wire/replies.js'
+import {
+  EXISTS,
+  MISSING,
+  RANGE_UNCHANGED,
+  VALUE_EQUAL,
+  VALUE_NOT_EQUAL,
+  VERSION_ABOVE,
+  VERSION_BELOW,
+  VERSION_EQUAL,
+  VERSION_NOT_EQUAL,
+  type Comparison,
+} from '../../core/wire/txn-operations.js'
+import type { Budget } from '../calls/budget.js'
+import { byteName } from '../values/byte-name.js'
+import { readMany } from './read-many.js'
+
+/** Returns whether stored bytes that differ from the compared ones are an equal value. */
+export type Equivalence = (stored: Uint8Array) => boolean
+
+export interface Judgement {
+  /** The position of the first comparison that fails, or -1 if all hold. */
+  readonly failed: number
+  /** The version comparisons under which this result stays valid. */
+  readonly asJudged: readonly Comparison[]
+}
+
+/** `means` has the semantic comparison for each comparison, or undefined where bytes are compared. */
+export async function judge(
+  clerk: ClerkLike,
+  comparisons: readonly Comparison[],
+  means: readonly (Equivalence | undefined)[],
+  budget: Budget,
+): Promise<Judgement> {
+  const keys = new Map(comparisons.map(({ key }) => [byteName(key), key]))
+  const found = new Map<string, Found | undefined>()
+  const next = (): CallOptions => budget.next('txn')
+  await readMany(clerk, [...keys.values()], next, (key, entry) => found.set(byteName(key), entry))
+  const versionOf = (name: string): number => found.get(name)?.version ?? 0
+  return {
+    failed: comparisons.findIndex((comparison, i) => !holds(comparison, found.get(byteName(comparison.key)), means[i])),
+    asJudged: [...keys].map(([name, key]) => ({ key, relation: VERSION_EQUAL, version: versionOf(name) })),
+  }
+}
+
+/** Evaluates a comparison as the store does, except that equivalent encodings are equal. */
+function holds(comparison: Comparison, found: Found | undefined, means: Equivalence | undefined): boolean {
+  const version = found?.version ?? 0
+  switch (comparison.relation) {
+    case EXISTS:
+      return found !== undefined
+    case MISSING:
+      return found === undefined
+    case VERSION_EQUAL:
+      return version === comparison.version
+    case VERSION_NOT_EQUAL:
+      return version !== comparison.version
+    case VERSION_BELOW:
+      return version < comparison.version
+    case VERSION_ABOVE:
+      return version > comparison.version
+    case VALUE_EQUAL:
+      return isValue(found, comparison.value, means)
+    case VALUE_NOT_EQUAL:
+      return !isValue(found, comparison.value, means)
+    case RANGE_UNCHANGED:
+      // This comparison has no single key, and the store evaluates it.
+      return true
+  }
+}
+
+function isValue(found: Found | undefined, value: Uint8Array, means: Equivalence | undefined): boolean {
+  if (found === undefined) return false
+  return sameBytes(found.value, value) || means?.(found.value) === true
+}
