@@ -2,7 +2,7 @@
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import { describe, expect, test } from 'vitest'
-import { CliError, EXIT } from '../../../packages/server/src/base/exit.js'
+import { ExitError, EXIT } from '../../../packages/server/src/base/exit.js'
 import { membersAfter, toleratedFailures } from '../../../packages/cli/src/change/member-list.js'
 import type { Change } from '../../../packages/cli/src/change/member-list.js'
 import { previewOf, previewText } from '../../../packages/cli/src/change/preview.js'
@@ -31,13 +31,13 @@ function state(members: readonly string[] = ['r1', 'r2', 'r3'], minReplicas: num
   }
 }
 
-function refusal(run: () => unknown): CliError {
+function refusal(run: () => unknown): ExitError {
   try {
     run()
   } catch (error) {
-    if (error instanceof CliError) return error
+    if (error instanceof ExitError) return error
   }
-  throw new Error('no CliError')
+  throw new Error('no ExitError')
 }
 
 function says(id: string, nextIndex: number, more: Partial<ProcessStatus> = {}): [string, Answer] {

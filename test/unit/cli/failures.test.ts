@@ -1,7 +1,7 @@
 // How failures of the SDK reach whoever reads the command's stderr and exit code.
 import { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { CliError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.js'
+import { ExitError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.js'
 
 test('failureJson_ofTheSdk_saysCodeOutcomeAndRequest', () => {
   const error = new CoppiceError('no answer within 1 s', {
@@ -25,7 +25,7 @@ test('failureJson_ofTheSdk_saysCodeOutcomeAndRequest', () => {
 })
 
 test('failureJson_ofTheCommand_saysMessageAndExitCode', () => {
-  const error = new CliError(EXIT.notFound, 'no such key')
+  const error = new ExitError(EXIT.notFound, 'no such key')
   expect(exitCodeOf(error)).toBe(EXIT.notFound)
   expect(JSON.parse(failureJson(error))).toEqual({ error: { message: 'no such key', exitCode: EXIT.notFound } })
 })
@@ -33,5 +33,5 @@ test('failureJson_ofTheCommand_saysMessageAndExitCode', () => {
 test('failureJson_repeatsNoSecret', () => {
   const secret = `cop_${'x'.repeat(43)}`
   for (const message of [`unknown command '${secret}'`, `coppice://me:pass/word@host:1 is wrong`])
-    expect(failureJson(new CliError(EXIT.usage, message))).not.toMatch(/x{9}|word/)
+    expect(failureJson(new ExitError(EXIT.usage, message))).not.toMatch(/x{9}|word/)
 })

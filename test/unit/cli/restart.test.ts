@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError, STATE_DIFFERS } from '@coppice/protocol'
 import type { ConfigState, GroupFigures, ProcessStatus } from '@coppice/protocol'
-import { CliError } from '../../../packages/server/src/base/exit.js'
+import { ExitError } from '../../../packages/server/src/base/exit.js'
 import { KnowsOneGroup } from '../../../packages/cli/src/groups/ask-groups.js'
 import { lookAt } from '../../../packages/cli/src/restart/health.js'
 import { successorOf, targetsOf } from '../../../packages/cli/src/restart/order.js'
@@ -146,7 +146,7 @@ describe('lookAt_otherGroups', () => {
     const failing = async (error: Error): Promise<readonly string[]> =>
       (await lookAt({ admin, groups: () => Promise.reject(error) })).problems
     expect(await failing(new KnowsOneGroup(1, 'c1 runs a version that can host only one group'))).toEqual([])
-    expect(await failing(new CliError(5, 'c1 does not answer'))).toEqual(['c1 does not answer'])
+    expect(await failing(new ExitError(5, 'c1 does not answer'))).toEqual(['c1 does not answer'])
   })
 })
 

@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { CliError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.js'
+import { ExitError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { CoppiceError, type ErrorCode, type Outcome } from '@coppice/protocol'
 
@@ -14,13 +14,13 @@ function dirWith(config: string): string {
 }
 const empty = mkdtempSync(join(tmpdir(), 'coppice-settings-'))
 
-function problemOf(run: () => unknown): CliError {
+function problemOf(run: () => unknown): ExitError {
   try {
     run()
   } catch (error) {
-    if (error instanceof CliError) return error
+    if (error instanceof ExitError) return error
   }
-  throw new Error('no CliError')
+  throw new Error('no ExitError')
 }
 
 describe('settingsOf', () => {

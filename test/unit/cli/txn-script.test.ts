@@ -1,6 +1,6 @@
 // Transactions as files: what is accepted, and that a mistake names its place.
 import { expect, test } from 'vitest'
-import { CliError, EXIT } from '../../../packages/server/src/base/exit.js'
+import { ExitError, EXIT } from '../../../packages/server/src/base/exit.js'
 import { bytesOfValue, parseTxnScript } from '../../../packages/cli/src/txn/script.js'
 
 test('parseTxnScript_whole_isTaken', () => {
@@ -62,7 +62,7 @@ test.each([
   } catch (error) {
     thrown = error
   }
-  expect(thrown).toBeInstanceOf(CliError)
+  expect(thrown).toBeInstanceOf(ExitError)
   expect(thrown).toMatchObject({ exitCode: EXIT.usage })
   expect((thrown as Error).message).toMatch(message)
 })

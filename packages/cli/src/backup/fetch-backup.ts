@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import type { BackupHead, GroupName } from '@coppice/protocol'
 import { BackupError, encodeBackupFile, packBackup } from '@coppice/replica/server'
 import { encrypterFor, type BackupTarget } from '@coppice/server/internal/backup'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -23,7 +23,7 @@ export interface Fetched {
 }
 
 /** A replica failed after a part of its group had been written, so the file must be started again. */
-class Interrupted extends CliError {}
+class Interrupted extends ExitError {}
 
 export async function fetchBackup(
   settings: Settings,
@@ -76,7 +76,7 @@ async function* readGroup(
   const onHead = (head: BackupHead): object => {
     // A release that hosts one group sends that group, whichever is requested.
     if (head.group !== group)
-      throw new CliError(EXIT.error, `it returned group ${head.group}, not ${group}; select the group with --group`)
+      throw new ExitError(EXIT.error, `it returned group ${head.group}, not ${group}; select the group with --group`)
     heads.push(head)
     return {}
   }
@@ -94,7 +94,7 @@ async function openFirst(settings: Settings, addresses: string[], signal: AbortS
   for (; addresses.length > 0; addresses.shift()) {
     try {
       const response = await openHttp(addresses[0]!, '/backup', way, signal)
-      const silence = new CliError(EXIT.error, `it has sent nothing for ${SILENCE_MS / 1_000} s`)
+      const silence = new ExitError(EXIT.error, `it has sent nothing for ${SILENCE_MS / 1_000} s`)
       // Unread data means that the target is slow, not the replica.
       response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
       if (response.statusCode === 200) return response
@@ -105,7 +105,7 @@ async function openFirst(settings: Settings, addresses: string[], signal: AbortS
       problems.push(`${addresses[0]}: ${reasonOf(error)}`)
     }
   }
-  throw new CliError(exitCode, `group ${settings.group}: ${problems.join('; ')}`)
+  throw new ExitError(exitCode, `group ${settings.group}: ${problems.join('; ')}`)
 }
 
 function reasonOf(error: unknown): string {

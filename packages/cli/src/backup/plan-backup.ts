@@ -4,7 +4,7 @@ import type { GroupView } from '@coppice/clerk'
 import { CoppiceError, machineCodeSchema } from '@coppice/protocol'
 import type { BackupManifest, ConfigState, GroupHere, GroupName, GroupSettings, MachineCode } from '@coppice/protocol'
 import { retiredConfigServers } from '@coppice/server/internal/backup'
-import { CliError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
 import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { devCluster, withAdmin } from '../base/context.js'
@@ -52,7 +52,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     const addresses = from === undefined ? await rankReplicas(ofGroup, candidates, prefer) : [from]
     if (addresses.length === 0) {
       const asked = candidates.length === 0 ? 'no config server has listed a replica' : candidates.join(', ')
-      throw new CliError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
+      throw new ExitError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
     }
     const code = await fetchCode(ofGroup, addresses)
     const spec = (await hostedAt(addresses[0]!)).find((each) => each.group === group)
@@ -86,7 +86,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
       try {
         sources.set(group, await sourceOf(group, view && (await viewOf({ ...settings, group }))?.state))
       } catch (error) {
-        if (!(error instanceof CliError || error instanceof CoppiceError)) throw error
+        if (!(error instanceof ExitError || error instanceof CoppiceError)) throw error
         const isDenied = exitCodeOf(error) === EXIT.auth
         omitted.push({
           group,
@@ -138,5 +138,5 @@ async function fetchCode(settings: Settings, addresses: string[]): Promise<Machi
     if (status === 401 || status === 403) exitCode = EXIT.auth
     problems.push(`${addresses[0]}: ${body.trim()}`)
   }
-  throw new CliError(exitCode, problems.join('; '))
+  throw new ExitError(exitCode, problems.join('; '))
 }

@@ -3,7 +3,7 @@
 import { clusterNameOf, type BackupHead, type BackupManifest } from '@coppice/protocol'
 import { BackupError, openBackupFile, type GroupSection } from '@coppice/replica/server'
 import { backupAt, decrypted, isDirectory, newestBackupsBelow, PIPE } from '@coppice/server/internal/backup'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { readText } from '../base/text-file.js'
@@ -35,7 +35,7 @@ export async function withBackups<T>(
     return await work([...files])
   } catch (error) {
     if (!(error instanceof BackupError)) throw error
-    throw new CliError(EXIT.conditionNotMet, `${nameOf(reading)} ${error.message}`)
+    throw new ExitError(EXIT.conditionNotMet, `${nameOf(reading)} ${error.message}`)
   } finally {
     for (const file of files) await file.close()
   }
@@ -72,14 +72,14 @@ async function open({ identity }: Settings, path: string, onRead: () => void): P
 async function newestIn(settings: Settings, dir: string): Promise<string> {
   const paths = await newestBackupsBelow(dir, settings.group)
   if (paths.length === 0)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${dir} is a directory that holds no scheduled backups; give the path of a backup file`,
     )
   const found = await withBackups(settings, paths, (files) => Promise.resolve(files))
   const clusters = new Set(found.map(({ head }) => clusterNameOf(head.cluster)))
   if (clusters.size > 1)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${dir} holds backups of several clusters (${[...clusters].join(', ')}); give the path of one backup file`,
     )

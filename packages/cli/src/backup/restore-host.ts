@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { writeAuthority } from '@coppice/authority'
 import { DEFAULT_GROUP, successorId, type BackupManifest } from '@coppice/protocol'
 import { answering } from '@coppice/server/internal/backup'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine } from '@coppice/server/internal/host'
 import { foundedGroups, foundRegister } from '@coppice/server/internal/rebuild'
 import { note } from '../base/output.js'
@@ -60,7 +60,7 @@ async function refuseLiveCluster({ addresses }: BackupManifest, own: readonly { 
   if (!own.some(({ address }) => configServers.includes(address) || replicas.includes(address))) return
   const up = await answering(configServers)
   if (2 * up.length > configServers.length)
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `most config servers of the backed-up cluster still answer (${up.join(', ')}), and a restore at this address would fence them off. ` +
         'To replace one host, use "coppice join". To replace the cluster, stop its servers first or add --force',

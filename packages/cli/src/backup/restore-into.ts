@@ -1,6 +1,6 @@
 // Restores backup files into the directory of a new cluster's first replica, for `restore`, `dev` and `init`.
 import type { ClusterId } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { loadMergeables } from '@coppice/server/internal/machines'
 import { restoreDirectory, type GroupSource, type RestoredGroup } from '@coppice/server/internal/rebuild'
 import { note } from '../base/output.js'
@@ -30,7 +30,7 @@ export async function restoreFiles(
 ): Promise<RestoredGroup[]> {
   const { path, head } = files[0]!
   if (group !== undefined && head.group !== group)
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `${path} holds group ${head.group}, not ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
     )

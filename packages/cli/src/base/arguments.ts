@@ -1,7 +1,7 @@
 // Rejects arguments that are not valid UTF-8. Node decodes their invalid bytes as U+FFFD, so two different keys could
 // become one. The check reads the original bytes where the operating system provides them.
 import { readFileSync } from 'node:fs'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 
 const COMMAND_LINE = '/proc/self/cmdline'
 
@@ -24,5 +24,5 @@ export function checkArguments(argv: readonly string[], file = COMMAND_LINE): vo
   })
   if (wrong === undefined) return
   const shown = wrong.replace(/[^ -~]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
-  throw new CliError(EXIT.usage, `argument "${shown}" is not UTF-8`)
+  throw new ExitError(EXIT.usage, `argument "${shown}" is not UTF-8`)
 }

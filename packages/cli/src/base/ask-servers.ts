@@ -1,6 +1,6 @@
 // Sends one HTTP request to all servers of a cluster, and collects their JSON responses.
 import type { ConfigState } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, type HttpWay } from './ask-http.js'
 
 const TIMEOUT_MS = 5_000
@@ -13,7 +13,7 @@ export interface Server {
 
 export interface Responses<T> {
   readonly answers: readonly (Server & { readonly value: T })[]
-  readonly failures: readonly (Server & { readonly error: CliError; readonly isTooOld: boolean })[]
+  readonly failures: readonly (Server & { readonly error: ExitError; readonly isTooOld: boolean })[]
 }
 
 /** The config servers and replicas of these groups, each once. */
@@ -26,7 +26,7 @@ export async function askServers<T>(servers: readonly Server[], path: string, wa
   const results = await Promise.all(
     servers.map(async (server) => {
       const failed = (code: number, why: string, isTooOld = false): Responses<T>['failures'][number] => {
-        return { ...server, error: new CliError(code, `${server.id} ${why}`), isTooOld }
+        return { ...server, error: new ExitError(code, `${server.id} ${why}`), isTooOld }
       }
       try {
         const { status, body } = await askHttp(server.address, path, way, { withinMs: TIMEOUT_MS })

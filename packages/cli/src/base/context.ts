@@ -2,7 +2,7 @@
 // afterwards.
 import type { AdminClient, ConnectOptions } from '@coppice/clerk'
 import type { Dial } from '@coppice/runtime'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
@@ -26,7 +26,7 @@ export function configAddresses(settings: Settings): readonly string[] {
   if (settings.config !== undefined) return settings.config.map((entry) => entry.slice(entry.indexOf('=') + 1))
   const cluster = devCluster(settings) ?? readMachine(settings.data)
   if (cluster !== undefined) return cluster.configServers.map(({ address }) => address)
-  throw new CliError(
+  throw new ExitError(
     EXIT.usage,
     `no cluster found in ${settings.data}, and --config is not set. Start one with "coppice dev", or give --config HOST:PORT,…`,
   )

@@ -3,7 +3,7 @@
 import { createServer } from 'node:net'
 import type { AddressInfo, Server } from 'node:net'
 import { parseHostPort } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 
 /**
  * Throws if one of the ports is in use. Call it before anything is written. `advice` explains how to choose other
@@ -14,7 +14,7 @@ export async function refuseTaken(addresses: readonly string[], advice: string):
     const { host, port } = parseHostPort(address)!
     const server = await listen(host, port).catch((error: NodeJS.ErrnoException) => {
       const why = error.code === 'EADDRINUSE' ? 'is taken by another process' : `cannot be used: ${error.message}`
-      throw new CliError(EXIT.error, `port ${port} of ${host} ${why}; ${advice}`)
+      throw new ExitError(EXIT.error, `port ${port} of ${host} ${why}; ${advice}`)
     })
     await closed(server)
   }

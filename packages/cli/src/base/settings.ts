@@ -2,7 +2,7 @@
 // the invalid setting and its source.
 import { existsSync } from 'node:fs'
 import { isName, MAX_ZONE_CHARS, parseClusterUrl, positiveDuration } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
@@ -219,7 +219,7 @@ function check(value: unknown, source: string, nameOf: (field: string) => string
     const field = issue.path.length === 0 ? '' : `${nameOf(issue.path.join('.'))}: `
     return [`${field}${issue.message}`]
   })
-  throw new CliError(EXIT.usage, `${source}: ${problems.join('; ')}`)
+  throw new ExitError(EXIT.usage, `${source}: ${problems.join('; ')}`)
 }
 
 // The known field that a misspelt one probably meant.

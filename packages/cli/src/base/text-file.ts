@@ -1,7 +1,7 @@
 // Reads text files in the encodings that editors, Windows and spreadsheets use. An error gives the position of the
 // problem. Values of keys are bytes and never pass through this module.
 import { readFileSync } from 'node:fs'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 
 /** The name of a file in messages; "-" is stdin. */
 export function fileName(file: string): string {
@@ -13,7 +13,7 @@ export function readBytes(file: string): Buffer {
   try {
     return readFileSync(file === '-' ? 0 : file)
   } catch (error) {
-    throw new CliError(EXIT.usage, `${fileName(file)} cannot be read: ${(error as Error).message}`)
+    throw new ExitError(EXIT.usage, `${fileName(file)} cannot be read: ${(error as Error).message}`)
   }
 }
 
@@ -27,14 +27,14 @@ export function readText(file: string): string {
 
 /** Decodes the content of a file. `name` identifies the file in errors. */
 export function textOfFile(bytes: Uint8Array, name: string): string {
-  if (isUtf32(bytes)) throw new CliError(EXIT.usage, `${name} is UTF-32, or not a text file; save it as UTF-8`)
+  if (isUtf32(bytes)) throw new ExitError(EXIT.usage, `${name} is UTF-32, or not a text file; save it as UTF-8`)
   const encoding = encodingOf(bytes)
   try {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
     return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text
   } catch {
     const what = encoding === 'utf-8' ? `not UTF-8: ${strangeByte(bytes)}` : `truncated or damaged (${encoding})`
-    throw new CliError(EXIT.usage, `${name} is ${what}; save it as UTF-8`)
+    throw new ExitError(EXIT.usage, `${name} is ${what}; save it as UTF-8`)
   }
 }
 
@@ -43,7 +43,7 @@ export function parseJsonText(text: string, name: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${name} is not JSON: ${jsonProblem(text) ?? messageWithPlace(error as Error, text)}`,
     )

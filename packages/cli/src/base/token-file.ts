@@ -1,6 +1,6 @@
 // Reads a token from a file or stdin. This keeps it out of the argument list, which all users of a host can see.
 import { readSync } from 'node:fs'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { fileName, readText } from './text-file.js'
 
 /** The maximum length of a token that servers accept. */
@@ -16,7 +16,7 @@ export function readToken(file: string): string {
   const token = line.trim()
   if (token !== '' && token.length <= MAX_TOKEN_CHARS) return token
   const problem = token === '' ? 'is empty' : `has more than ${MAX_TOKEN_CHARS} characters`
-  throw new CliError(EXIT.usage, `--token-file: the first line of ${fileName(file)} ${problem}`)
+  throw new ExitError(EXIT.usage, `--token-file: the first line of ${fileName(file)} ${problem}`)
 }
 
 function firstLine(): string {
@@ -25,7 +25,7 @@ function firstLine(): string {
   try {
     while (bytes.length <= MAX_TOKEN_CHARS && readSync(0, byte) === 1 && byte[0] !== LINE_FEED) bytes.push(byte[0]!)
   } catch (error) {
-    throw new CliError(EXIT.usage, `--token-file: stdin cannot be read: ${(error as Error).message}`)
+    throw new ExitError(EXIT.usage, `--token-file: stdin cannot be read: ${(error as Error).message}`)
   }
   return Buffer.from(bytes).toString()
 }

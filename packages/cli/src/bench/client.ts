@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { RecordedData } from './recorder.js'
 import type { ClientSpec, FromClient, ToClient } from './spec.js'
 
@@ -18,13 +18,13 @@ export class Client {
   readonly #process: ChildProcess
   readonly #told = new Map<FromClient['kind'], FromClient>()
   #waiting: (() => void)[] = []
-  #failure: CliError | undefined
+  #failure: ExitError | undefined
 
   constructor(spec: ClientSpec) {
     // Results arrive as IPC messages. Only the child's stderr is shown to the user.
     this.#process = fork(SCRIPT, [], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
     this.#process.on('message', (message: FromClient) => {
-      if (message.kind === 'failed') this.#failure ??= new CliError(message.exitCode, message.message)
+      if (message.kind === 'failed') this.#failure ??= new ExitError(message.exitCode, message.message)
       else if (message.kind === 'progress') this.operations = message.operations
       this.#told.set(message.kind, message)
       this.#wake()
@@ -81,6 +81,6 @@ export class Client {
   }
 }
 
-function failure(message: string): CliError {
-  return new CliError(EXIT.error, message)
+function failure(message: string): ExitError {
+  return new ExitError(EXIT.error, message)
 }

@@ -1,6 +1,6 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -25,12 +25,12 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
       if (settings.output === 'json') printJson({ dryRun: true, ...preview })
       else print(previewText(preview))
       if (preview.problem !== null)
-        throw new CliError(EXIT.conditionNotMet, `the change would be refused: ${preview.problem}`)
+        throw new ExitError(EXIT.conditionNotMet, `the change would be refused: ${preview.problem}`)
       return
     }
-    if (preview.problem !== null) throw new CliError(EXIT.conditionNotMet, preview.problem)
+    if (preview.problem !== null) throw new ExitError(EXIT.conditionNotMet, preview.problem)
     const result = await admin.reconfigure(after, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
-    if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)
+    if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
     const { epoch, message } = result
     const undo = preview.undo
     if (settings.output === 'json') return printJson({ epoch, members: after, message, before: state.members, undo })

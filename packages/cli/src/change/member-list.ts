@@ -1,7 +1,7 @@
 // Computes the members after an operator's change, primary first, or the reason why the change is impossible.
 import { minReplicasOf } from '@coppice/lookout/words'
 import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 
 export type Change =
   | { readonly kind: 'to'; readonly ids: readonly NodeId[] }
@@ -13,12 +13,12 @@ type Known = Partial<Pick<ConfigState, 'group'>> & Pick<ConfigState, 'members' |
 
 /**
  * Returns the members after the change. The primary stays first; if it is removed, the next member becomes the primary.
- * Throws a CliError with advice.
+ * Throws a ExitError with advice.
  */
 export function membersAfter(state: Known, change: Change): NodeId[] {
   const { members } = state
   if (change.kind === 'to') return checkedList(state, change.ids)
-  if (members.length === 0) throw new CliError(EXIT.conditionNotMet, 'the group has no members yet')
+  if (members.length === 0) throw new ExitError(EXIT.conditionNotMet, 'the group has no members yet')
   if (change.kind === 'add') {
     for (const id of checkedList(state, change.ids)) refuseMember(state, id)
     return [...members, ...change.ids]
@@ -43,14 +43,14 @@ export function toleratedFailures(state: Known, wanted: number): number {
 }
 
 function checkedList({ servers }: Known, ids: readonly NodeId[]): NodeId[] {
-  if (ids.includes('')) throw new CliError(EXIT.usage, 'an id is empty')
+  if (ids.includes('')) throw new ExitError(EXIT.usage, 'an id is empty')
   const twice = ids.find((id, i) => ids.indexOf(id) !== i)
-  if (twice !== undefined) throw new CliError(EXIT.usage, `${twice} is named twice`)
+  if (twice !== undefined) throw new ExitError(EXIT.usage, `${twice} is named twice`)
   const known = servers.map(({ id }) => id)
   const unknown = ids.find((id) => !known.includes(id))
   if (unknown === undefined) return [...ids]
   const names = known.length === 0 ? 'no replica has registered yet' : `known: ${[...known].sort().join(', ')}`
-  throw new CliError(EXIT.notFound, `no replica named ${unknown} has registered; ${names}`)
+  throw new ExitError(EXIT.notFound, `no replica named ${unknown} has registered; ${names}`)
 }
 
 function refuseMember({ members, servers }: Known, id: NodeId): void {
@@ -58,19 +58,19 @@ function refuseMember({ members, servers }: Known, id: NodeId): void {
   const spares = servers.map((s) => s.id).filter((other) => !members.includes(other))
   const others =
     spares.length === 0 ? 'there is no spare; start one more replica' : `spares: ${spares.sort().join(', ')}`
-  throw new CliError(EXIT.conditionNotMet, `${id} is already a member; ${others}`)
+  throw new ExitError(EXIT.conditionNotMet, `${id} is already a member; ${others}`)
 }
 
 function requireMember({ members }: Known, id: NodeId): void {
   if (members.includes(id)) return
-  throw new CliError(EXIT.conditionNotMet, `${id} is not a member; members: ${members.join(', ')}`)
+  throw new ExitError(EXIT.conditionNotMet, `${id} is not a member; members: ${members.join(', ')}`)
 }
 
 function refuseTooFew(state: Known, left: readonly NodeId[]): void {
-  if (left.length === 0) throw new CliError(EXIT.conditionNotMet, 'a group must keep at least one member')
+  if (left.length === 0) throw new ExitError(EXIT.conditionNotMet, 'a group must keep at least one member')
   const { minReplicas } = state.params
   if (minReplicas === null || left.length >= minReplicas) return
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `${left.length} ${left.length === 1 ? 'member' : 'members'} would be left, but minReplicas is ${minReplicas}. ` +
       `To make the change anyway: coppice reconfigure --to ${left.join(',')}${groupOptionOf(state.group)}`,

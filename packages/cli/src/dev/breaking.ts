@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { DashboardAction } from '@coppice/lookout'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
 import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'
 
@@ -37,12 +37,12 @@ async function handOver({ configServers, group }: ClusterFile, id: string): Prom
   }
 }
 
-/** For an unknown id, throws a CliError that lists the existing ones. */
+/** For an unknown id, throws a ExitError that lists the existing ones. */
 export function processNamed({ configServers, replicas }: ClusterFile, id: string): ClusterProcess {
   const all = [...configServers, ...replicas]
   const found = all.find((each) => each.id === id)
   if (found !== undefined) return found
-  throw new CliError(
+  throw new ExitError(
     EXIT.notFound,
     `no process named ${id}; the processes are ${all.map((each) => each.id).join(', ')}`,
   )
@@ -72,6 +72,6 @@ export function letGoOn(dataDir: string, target: ClusterProcess): boolean {
 
 function signal(target: ClusterProcess, name: NodeJS.Signals): void {
   // The pid may have been reused. Only the process that `coppice dev` started is ever signalled.
-  if (!isRunning(target)) throw new CliError(EXIT.notFound, `${target.id} is not running`)
+  if (!isRunning(target)) throw new ExitError(EXIT.notFound, `${target.id} is not running`)
   process.kill(target.pid, name)
 }

@@ -1,6 +1,6 @@
 // The processes of a dev cluster and their ports: config servers from port + 1, and replicas from port + 11. A later
 // start reuses the ports, because they are part of the cluster's configuration.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { freePorts, refuseTaken } from '../base/free-ports.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 
@@ -22,11 +22,11 @@ const REPLICA_OFFSET = 11
 export async function newLayout(options: LayoutOptions): Promise<ClusterFile> {
   const { configServers, replicas, spares, port, group, zones = [] } = options
   if (![1, 3, 5].includes(configServers))
-    throw new CliError(EXIT.usage, `--config-servers: a cluster has 1, 3 or 5 config servers, not ${configServers}`)
+    throw new ExitError(EXIT.usage, `--config-servers: a cluster has 1, 3 or 5 config servers, not ${configServers}`)
   const count = configServers + replicas + spares
   const last = port + Math.max(CONFIG_OFFSET + configServers, REPLICA_OFFSET + replicas + spares) - 1
   if (last > 65_535)
-    throw new CliError(EXIT.usage, `--port: ${port} is too high, because the cluster would need ports up to ${last}`)
+    throw new ExitError(EXIT.usage, `--port: ${port} is too high, because the cluster would need ports up to ${last}`)
   const free = port === 0 ? await freePorts(HOST, count) : undefined
   const place = (id: string, at: number, offset: number): ClusterProcess => ({
     id,

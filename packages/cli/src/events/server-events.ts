@@ -1,5 +1,5 @@
 // Reads one server's events over HTTP, and converts their times to this process's clock.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
 import type { KnownServer } from '../doctor/known-servers.js'
@@ -57,10 +57,10 @@ export class ServerEvents {
     const askedAt = Date.now()
     const { status, body } = await askHttp(this.#server.address, path, this.#way, { withinMs: wait ? WAIT_MS : ASK_MS })
     const answeredAt = Date.now()
-    if (status === 401 || status === 403) throw new CliError(EXIT.auth, body.trim())
-    if (status === NO_PAGE) throw new CliError(EXIT.error, 'runs an older version, which does not report events')
-    if (status === NO_GROUP) throw new CliError(EXIT.error, body.trim())
-    if (status !== 200) throw new CliError(EXIT.error, `responded with HTTP status ${status}`)
+    if (status === 401 || status === 403) throw new ExitError(EXIT.auth, body.trim())
+    if (status === NO_PAGE) throw new ExitError(EXIT.error, 'runs an older version, which does not report events')
+    if (status === NO_GROUP) throw new ExitError(EXIT.error, body.trim())
+    if (status !== 200) throw new ExitError(EXIT.error, `responded with HTTP status ${status}`)
     const { id, run: ofRun, nowMs, events } = answerSchema.parse(JSON.parse(body))
     if (!wait) this.#travelMs = Math.min(this.#travelMs, (answeredAt - askedAt) / 2)
     this.aheadMs = nowMs + (Number.isFinite(this.#travelMs) ? this.#travelMs : 0) - answeredAt

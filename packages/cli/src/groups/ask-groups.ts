@@ -1,7 +1,7 @@
 // HTTP requests about groups. The config leader knows which groups exist, and each server knows which ones it hosts.
 import type { GroupView } from '@coppice/clerk'
 import type { ConfigFigures, GroupFigures, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -13,7 +13,7 @@ const HOST_MS = 60_000
 const RESTORE_TIMEOUT_MS = 3_600_000
 
 /** The error for a server whose version cannot host several groups in one process. */
-export class KnowsOneGroup extends CliError {}
+export class KnowsOneGroup extends ExitError {}
 
 /** A server that may host groups. */
 export interface Place {
@@ -45,7 +45,7 @@ export function groupsNow(settings: Settings, withinMs: number): Promise<Groups[
 export async function groupsEver(settings: Settings, { leader, state }: GroupView): Promise<Groups> {
   const place = state.configServers.find(({ id }) => id === leader)
   if (place === undefined)
-    throw new CliError(EXIT.noQuorum, 'cannot list the groups, because the config service has no leader')
+    throw new ExitError(EXIT.noQuorum, 'cannot list the groups, because the config service has no leader')
   const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigFigures> }
   const groups = Object.entries(config?.groups ?? {})
   const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
@@ -96,7 +96,7 @@ async function asked(
   // Only the group that a process was started for knows which groups the process hosts.
   const way = { ...(await httpWayTo(settings)), group: undefined }
   const answer = await askHttp(address, path, way, what).catch((error: unknown) => {
-    throw new CliError(EXIT.noQuorum, `${id} at ${address} does not answer: ${messageOf(error)}`)
+    throw new ExitError(EXIT.noQuorum, `${id} at ${address} does not answer: ${messageOf(error)}`)
   })
   if (answer.status === 200) return JSON.parse(answer.body)
   // The server does not have this path.
@@ -105,7 +105,7 @@ async function asked(
       EXIT.error,
       `${id} runs a version that ${path === '/groups' ? 'can host only one group' : 'does not support this request'}: upgrade it first`,
     )
-  throw new CliError(exitCodeOf(answer), wordsOf(answer, id))
+  throw new ExitError(exitCodeOf(answer), wordsOf(answer, id))
 }
 
 function exitCodeOf({ status }: HttpAnswer): number {

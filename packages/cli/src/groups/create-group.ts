@@ -1,7 +1,7 @@
 // Creates a group on the servers that the cluster has, and waits until it runs.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import { MAX_MEMBERS, type ConfigState, type GroupHere, type GroupToHost } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -37,10 +37,10 @@ export function createGroup(
     const view = await admin.getGroup()
     const { state } = view
     const problem = nameProblem(group, await groupsEver(settings, view))
-    if (problem !== undefined) throw new CliError(EXIT.conditionNotMet, problem)
+    if (problem !== undefined) throw new ExitError(EXIT.conditionNotMet, problem)
     const wanted = members ?? state.wanted
     if (wanted > MAX_MEMBERS)
-      throw new CliError(EXIT.usage, `--members: a group has at most ${MAX_MEMBERS} members, not ${wanted}`)
+      throw new ExitError(EXIT.usage, `--members: a group has at most ${MAX_MEMBERS} members, not ${wanted}`)
     await untilSecondGroups(settings, admin)
     const places = await answering(settings, state.servers, wanted)
     const spec = { group, wanted, ...(machine === undefined ? {} : { machine }) }
@@ -60,11 +60,11 @@ export function extendGroup(settings: Settings, group: string): Promise<readonly
     const view = await admin.getGroup()
     const hosted = await answering(settings, view.state.servers, 1)
     const known = hosted.flatMap(({ groups }) => groups.filter((each) => each.group === group))
-    if (known.length === 0) throw new CliError(EXIT.notFound, await unknownWords(settings, view, group))
+    if (known.length === 0) throw new ExitError(EXIT.notFound, await unknownWords(settings, view, group))
     // A server that cannot start the group may not know its state machine.
     const spec = known.find(({ problem }) => problem === undefined)
     if (spec === undefined)
-      throw new CliError(EXIT.conditionNotMet, `no server runs group ${group} now: ${known[0]!.problem}`)
+      throw new ExitError(EXIT.conditionNotMet, `no server runs group ${group} now: ${known[0]!.problem}`)
     const { problem: _, ...toHost } = spec
     const lacking = hosted.filter(({ groups }) => groups.every((each) => each.group !== group))
     if (lacking.length > 0) await untilSecondGroups(settings, admin)
@@ -88,7 +88,7 @@ async function untilSecondGroups(settings: Settings, admin: Pick<AdminClient, 'g
   for (;;) {
     const { noSecondGroup } = await groupsEver(settings, await admin.getGroup())
     if (noSecondGroup === undefined) return
-    if (performance.now() > deadline) throw new CliError(EXIT.conditionNotMet, noSecondGroup)
+    if (performance.now() > deadline) throw new ExitError(EXIT.conditionNotMet, noSecondGroup)
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
   }
 }
@@ -102,7 +102,7 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
         return [{ ...place, groups: await groupsAt(settings, place) }]
       } catch (error) {
         // An authorization error concerns this command, not the server.
-        if (error instanceof CliError && error.exitCode === EXIT.auth) throw error
+        if (error instanceof ExitError && error.exitCode === EXIT.auth) throw error
         silent.push(messageOf(error))
         return []
       }
@@ -112,7 +112,7 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
   if (found.length < least) {
     const why =
       silent.length === 0 ? '; start more replicas, or ask for fewer with --members' : `: ${silent.join('; ')}`
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `${least} members need ${least} servers, but the cluster has only ${found.length}${why}`,
     )
@@ -145,8 +145,8 @@ async function each(places: readonly Place[], ask: (place: Place) => Promise<voi
   const answers = await Promise.allSettled(places.map(ask))
   const refused = answers.flatMap((answer) => (answer.status === 'rejected' ? [answer.reason as unknown] : []))
   if (refused.length === 0) return
-  const exitCode = refused[0] instanceof CliError ? refused[0].exitCode : EXIT.error
-  throw new CliError(exitCode, refused.map(messageOf).join('; '))
+  const exitCode = refused[0] instanceof ExitError ? refused[0].exitCode : EXIT.error
+  throw new ExitError(exitCode, refused.map(messageOf).join('; '))
 }
 
 function until(settings: Settings, group: string, isReady: (state: ConfigState) => boolean): Promise<ConfigState> {
@@ -156,7 +156,7 @@ function until(settings: Settings, group: string, isReady: (state: ConfigState) 
       const { state } = await admin.getGroup()
       if (isReady(state)) return state
       if (performance.now() > deadline)
-        throw new CliError(
+        throw new ExitError(
           EXIT.outcomeUnknown,
           `group ${group} was created, but has no members yet: "coppice status" shows what it is waiting for`,
         )

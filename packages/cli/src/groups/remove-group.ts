@@ -1,7 +1,7 @@
 // Removes a group: the config servers forget its members, and each server that hosts it moves its data aside.
 import { randomBytes } from 'node:crypto'
 import type { GroupView } from '@coppice/clerk'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -30,12 +30,12 @@ export function removeGroup(settings: Settings, group: string): Promise<readonly
     await Promise.all(
       (await places(settings, view, isKnown ? group : undefined)).map((place) =>
         look(place).catch((error: unknown) => {
-          if (error instanceof CliError && error.exitCode !== EXIT.noQuorum) throw error
+          if (error instanceof ExitError && error.exitCode !== EXIT.noQuorum) throw error
           silent.push(messageOf(error))
         }),
       ),
     )
-    if (!isKnown && hosts.length === 0) throw new CliError(EXIT.notFound, await unknownWords(settings, view, group))
+    if (!isKnown && hosts.length === 0) throw new ExitError(EXIT.notFound, await unknownWords(settings, view, group))
     if (isKnown) await end(settings, group)
     for (const words of silent)
       note(`${words}. When that server runs again, it moves its data of group ${group} to removed-groups`)
@@ -55,6 +55,6 @@ function end(settings: Settings, group: string): Promise<void> {
   return withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, async (admin) => {
     const again = advising('Run the command again: it continues where it stopped')
     const { ok, message } = await admin.endGroup(randomBytes(16).toString('hex')).catch(again)
-    if (!ok) throw new CliError(EXIT.conditionNotMet, message)
+    if (!ok) throw new ExitError(EXIT.conditionNotMet, message)
   })
 }

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
-import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
+import { askServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'
 import { withAdmin } from '../base/context.js'
@@ -50,14 +50,14 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
       // A replica that was started for another group is not in the register of the first.
       else if (groups.some(({ ids }) => ids.includes(name))) lost.add(name)
       else if (!state.formerConfigServers.includes(name))
-        throw new CliError(
+        throw new ExitError(
           EXIT.notFound,
           `the cluster has no server or host ${name}; its servers are ${roles.map(({ id }) => id).join(', ')}`,
         )
     }
     const orphan = groups.find(({ members }) => members.length > 0 && members.every((id) => lost.has(id)))
     if (orphan !== undefined)
-      throw new CliError(
+      throw new ExitError(
         EXIT.conditionNotMet,
         `no other member has the data of group ${orphan.group}: bring back one of ${orphan.members.join(', ')}, or restore a backup file`,
       )
@@ -78,7 +78,7 @@ export async function removeHosts(
   await withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
     for (const id of removal.configServers) {
       const { ok, message } = await admin.changeConfigServers({ add: null, remove: id }, requestName()).catch(REPEAT)
-      if (!ok) throw new CliError(EXIT.conditionNotMet, message)
+      if (!ok) throw new ExitError(EXIT.conditionNotMet, message)
       onStep(`removed the config server ${id}`)
     }
   })
@@ -99,7 +99,7 @@ async function lostAmong(admin: AdminClient, named: readonly Role[], roles: read
       // A new server may have taken over the address of a lost one.
       if ('silence' in answer || answer.id !== role.id) return [role.id]
       if (named.includes(role))
-        throw new CliError(EXIT.conditionNotMet, `${role.id} is still running at ${role.address}: stop it first`)
+        throw new ExitError(EXIT.conditionNotMet, `${role.id} is still running at ${role.address}: stop it first`)
       return []
     }),
   )
@@ -119,7 +119,7 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
     const { answers, failures } = await askServers<Liveness>(configServers, '/liveness', way)
     const old = failures.find(({ isTooOld }) => isTooOld)
     if (old !== undefined)
-      throw new CliError(EXIT.conditionNotMet, `${old.error.message}: upgrade the config servers first`)
+      throw new ExitError(EXIT.conditionNotMet, `${old.error.message}: upgrade the config servers first`)
     const liveness = answers[0]?.value
     // A leader that was just elected has not decided about every server yet.
     const isSettled =
@@ -127,7 +127,7 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
       liveness.configServers.up.length + liveness.configServers.down.length >= configServers.length
     if (liveness !== undefined && (isSettled || performance.now() > deadline)) return liveness
     if (performance.now() > deadline)
-      throw new CliError(
+      throw new ExitError(
         EXIT.noQuorum,
         'the config service has no quorum, so no host can be removed; "coppice doctor" says how to recover',
       )
@@ -138,7 +138,7 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
 async function unregister(admin: AdminClient, replicas: readonly string[]): Promise<void> {
   for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
     const { ok, message } = await admin.unregister(replicas, requestName()).catch(REPEAT)
-    if (!ok && performance.now() > deadline) throw new CliError(EXIT.conditionNotMet, message)
+    if (!ok && performance.now() > deadline) throw new ExitError(EXIT.conditionNotMet, message)
     if (ok && (await admin.getGroup()).state.servers.every(({ id }) => !replicas.includes(id))) return
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
 import { compactBackup, type GroupSection } from '@coppice/replica/server'
 import { inParts } from '@coppice/server/internal/backup'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { bundlesIn, codeInUse, loadMachine, writeArchive } from '@coppice/server/internal/machines'
 import { withBackups, type OpenedBackup } from '../backup/read-backups.js'
 import type { Settings } from '../base/settings.js'
@@ -47,7 +47,7 @@ async function sectionOf(file: OpenedBackup, name: GroupName, source: GroupName 
   const groups = file.manifest?.groups ?? [file.head.group]
   const wanted = source ?? (groups.length === 1 ? groups[0]! : name)
   if (!groups.includes(wanted))
-    throw new CliError(
+    throw new ExitError(
       EXIT.notFound,
       `${file.path} has no group ${wanted}. Choose one of ${groups.join(', ')} with --source`,
     )

@@ -1,6 +1,6 @@
 // Builds the description of a new host from its settings and server ids, and updates it when addresses change.
 import { dialProblem } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine, MachineServer } from '@coppice/server/internal/host'
 import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
@@ -39,7 +39,7 @@ export function withPeers(peers: readonly MachineServer[], machine: Machine): Ma
     const problem = ids.includes(id)
       ? dialProblem(address)
       : `${id} is not a config server; the config servers are ${ids.join(', ')}`
-    if (problem !== undefined) throw new CliError(EXIT.usage, `--peers: ${problem}`)
+    if (problem !== undefined) throw new ExitError(EXIT.usage, `--peers: ${problem}`)
   }
   // The host's own config server keeps the address that the host has recorded.
   const known = [machine.configServer, ...peers]

@@ -2,7 +2,7 @@
 // outside the directory.
 import { closeSync, constants, mkdirSync, openSync, realpathSync, writeSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { Progress, bytesText } from '../base/output.js'
 import { Transfer } from './transfer.js'
@@ -26,7 +26,7 @@ export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): 
   try {
     makeDirectory(dir)
   } catch (error) {
-    throw new CliError(EXIT.error, `${dir} cannot be created: ${(error as Error).message}`)
+    throw new ExitError(EXIT.error, `${dir} cannot be created: ${(error as Error).message}`)
   }
   const folders = new Folders(dir, realpathSync(dir))
   const transfer = new Transfer()

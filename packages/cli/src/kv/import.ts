@@ -2,7 +2,7 @@
 import { constants } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { Progress, bytesText } from '../base/output.js'
 import { Pool } from './pool.js'
@@ -24,7 +24,7 @@ const MAX_BYTES_AT_ONCE = 32 * 1024 * 1024
 export async function importTree(db: Db, options: ImportOptions): Promise<number> {
   const { dir, concurrency, json } = options
   const found = await stat(dir).catch(() => undefined)
-  if (found?.isDirectory() !== true) throw new CliError(EXIT.notFound, `${dir} is not a directory`)
+  if (found?.isDirectory() !== true) throw new ExitError(EXIT.notFound, `${dir} is not a directory`)
   const transfer = new Transfer()
   const digest = new TreeDigest()
   const paths: Buffer[] = []

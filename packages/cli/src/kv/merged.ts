@@ -8,7 +8,7 @@ import {
   type StoredValue,
 } from '@coppice/mergeable'
 import { CoppiceError } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { readText } from '../base/text-file.js'
 
@@ -44,7 +44,7 @@ export function typeNamed(name: string): MergeType {
   try {
     return parseType(name)
   } catch (error) {
-    throw new CliError(EXIT.usage, `--type: ${(error as Error).message}`)
+    throw new ExitError(EXIT.usage, `--type: ${(error as Error).message}`)
   }
 }
 
@@ -54,7 +54,7 @@ export function valueIn(file: string, type: MergeType): string {
   try {
     return storedText(type, type.fromJson(type.name === 'text' ? content : JSON.parse(content)))
   } catch (error) {
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${file} does not contain a valid value of type ${type.name}: ${(error as Error).message}`,
     )

@@ -1,7 +1,7 @@
 // Uses a lock in the store to allow only one rolling restart of a group at a time. Two restarts that each see a healthy
 // cluster would stop two members at once.
 import { CoppiceError } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { note } from '../base/output.js'
 
@@ -20,7 +20,7 @@ export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>
     // The lock's name is valid, so this error means that the group does not support locks.
     if (error.code === 'INVALID_ARGUMENT') return undefined
     if (error.code !== 'LOCK_BUSY') throw error
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `nothing was restarted: another "coppice restart" of this group is in progress, or was interrupted less than ${TTL_MS / 1_000} s ago`,
     )

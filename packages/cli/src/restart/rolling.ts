@@ -2,7 +2,7 @@
 // restart keeps no state, so an interruption leaves the cluster as after the restart of any single process.
 import { randomBytes } from 'node:crypto'
 import type { NodeId } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { lookAt } from './health.js'
 import type { Asked, Health } from './health.js'
 import { successorOf, targetsOf } from './order.js'
@@ -40,7 +40,7 @@ export interface DoneStep {
 export async function wholeToBegin(asked: Asked): Promise<Health> {
   const health = await untilWhole(asked, SETTLE_MS, () => undefined)
   if (health.problems.length === 0) return health
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `nothing was restarted, because the cluster is not healthy: ${health.problems.join('; ')}. See "coppice status"`,
   )
@@ -56,9 +56,9 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
   let health = await wholeToBegin(options)
   while (remaining.size > 0) {
     if (options.signal?.aborted === true)
-      throw stopped(new CliError(EXIT.error, 'the lock that prevents concurrent restarts was lost'), ids, remaining)
+      throw stopped(new ExitError(EXIT.error, 'the lock that prevents concurrent restarts was lost'), ids, remaining)
     const target = targetsOf(health).find(({ id }) => remaining.has(id))
-    if (target === undefined) throw new CliError(EXIT.error, `${[...remaining].join(', ')} does not answer any more`)
+    if (target === undefined) throw new ExitError(EXIT.error, `${[...remaining].join(', ')} does not answer any more`)
     const successor = target.part === 'primary' ? successorOf(health.state.members, remaining) : undefined
     const count = `[${ids.length - remaining.size + 1}/${ids.length}]`
     onProgress(
@@ -106,14 +106,14 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
 async function handOver(to: NodeId, options: RollingOptions): Promise<Health> {
   const { admin, withinMs } = options
   const { ok, message } = await admin.handover(to, randomBytes(16).toString('hex'))
-  if (!ok) throw new CliError(EXIT.conditionNotMet, `handover to ${to}: ${message}`)
+  if (!ok) throw new ExitError(EXIT.conditionNotMet, `handover to ${to}: ${message}`)
   const health = await untilWhole(options, withinMs, () => undefined)
   return wholeOr(health, `${to} took over, but the cluster was not healthy within ${withinMs / 1_000} s`)
 }
 
 function wholeOr(health: Health, words: string): Health {
   if (health.problems.length === 0) return health
-  throw new CliError(EXIT.error, `${words}: ${health.problems.join('; ')}`)
+  throw new ExitError(EXIT.error, `${words}: ${health.problems.join('; ')}`)
 }
 
 /**
@@ -154,11 +154,11 @@ function pause(ms: number): Promise<void> {
 }
 
 /** Builds an error with the cause, the servers already restarted, and the command that continues the restart. */
-function stopped(error: unknown, ids: readonly NodeId[], remaining: ReadonlySet<NodeId>): CliError {
-  const exitCode = error instanceof CliError ? error.exitCode : EXIT.error
+function stopped(error: unknown, ids: readonly NodeId[], remaining: ReadonlySet<NodeId>): ExitError {
+  const exitCode = error instanceof ExitError ? error.exitCode : EXIT.error
   const done = ids.filter((id) => !remaining.has(id))
   const words = done.length === 0 ? 'no server was restarted' : `already restarted: ${done.join(', ')}`
-  return new CliError(
+  return new ExitError(
     exitCode,
     `the restart stopped: ${messageOf(error)} (${words}). Check the server's log and "coppice status"; once the cluster is healthy, continue with: coppice restart ${[...remaining].join(' ')}`,
   )

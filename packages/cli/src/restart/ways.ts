@@ -1,7 +1,7 @@
 // The ways to restart one server: `coppice dev` restarts its own children, and elsewhere the operator's command does
 // it.
 import { spawn } from 'node:child_process'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
 import { devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -22,18 +22,18 @@ export function restartByDev(settings: Settings): Restart {
       cluster === undefined
         ? `there is no "coppice dev" cluster in ${settings.data}`
         : `the cluster at ${settings.config!.join(',')} is not the "coppice dev" cluster in ${settings.data}`
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${why}: give the command that restarts a server, for example --exec 'ssh {host} systemctl restart coppice-{id}', or give the directory of a dev cluster with --data`,
     )
   }
   if (!isRunning(cluster.dev))
-    throw new CliError(EXIT.conditionNotMet, '"coppice dev" is not running, so nothing would start the servers again')
+    throw new ExitError(EXIT.conditionNotMet, '"coppice dev" is not running, so nothing would start the servers again')
   return ({ id }) => {
     const now = devCluster(settings)
     const target = [...(now?.configServers ?? []), ...(now?.replicas ?? [])].find((each) => each.id === id)
     if (target === undefined || !isRunning(target))
-      return Promise.reject(new CliError(EXIT.notFound, `${id} is not a running process of "coppice dev"`))
+      return Promise.reject(new ExitError(EXIT.notFound, `${id} is not a running process of "coppice dev"`))
     process.kill(target.pid, 'SIGTERM')
     return Promise.resolve()
   }
@@ -54,7 +54,7 @@ const PLAIN = /^[\w.:-]+$/
 /** Restarts each server by running the operator's command in a shell. */
 export function restartByCommand(template: string): Restart {
   if (!NAMES_A_SERVER.test(template))
-    throw new CliError(EXIT.usage, '--exec: the command must identify the server with {id}, {host} or {address}')
+    throw new ExitError(EXIT.usage, '--exec: the command must identify the server with {id}, {host} or {address}')
   return (target, withinMs) => run(commandFor(template, target), withinMs)
 }
 
@@ -66,7 +66,7 @@ export function commandFor(template: string, { id, kind, address }: Target): str
   return template.replace(PLACEHOLDERS, (_, name: string) => {
     const value = values[name]!
     if (!PLAIN.test(value))
-      throw new CliError(EXIT.error, `the ${name} of ${id} is not safe in a shell command: ${value}`)
+      throw new ExitError(EXIT.error, `the ${name} of ${id} is not safe in a shell command: ${value}`)
     return value
   })
 }
@@ -80,7 +80,7 @@ function run(command: string, withinMs: number): Promise<void> {
     child.once('exit', (code, signal) => {
       clearTimeout(timer)
       if (code === 0) resolve()
-      else reject(new CliError(EXIT.error, `"${command}" exited with ${signal ?? `exit code ${code}`}`))
+      else reject(new ExitError(EXIT.error, `"${command}" exited with ${signal ?? `exit code ${code}`}`))
     })
   })
 }

@@ -1,7 +1,7 @@
 // Queries the authentication mode of servers, and delivers certificates to unsecured ones. These requests use HTTP,
 // because they precede any protocol connection.
 import type { Trust } from '@coppice/runtime'
-import { ASK_MS, CliError, EXIT } from '@coppice/server/internal/base'
+import { ASK_MS, ExitError, EXIT } from '@coppice/server/internal/base'
 import { doorSchema, type DoorAnswer } from '@coppice/server/internal/security'
 import type { z } from 'zod'
 import { askHttp, type HttpAnswer } from '../base/ask-http.js'
@@ -38,7 +38,7 @@ export async function doorAt(address: string, trust?: Trust, reach?: Reach): Pro
   return state === 'released' ? 'open' : state.door
 }
 
-/** Sends a request to an unsecured server. On failure, throws a CliError with the server's message. */
+/** Sends a request to an unsecured server. On failure, throws a ExitError with the server's message. */
 export async function askOpen<T extends z.ZodType>(
   address: string,
   path: '/request' | '/certificate',
@@ -46,9 +46,9 @@ export async function askOpen<T extends z.ZodType>(
   answer: T,
 ): Promise<z.infer<T>> {
   const { status, body } = await askHttp(address, path, {}, { question, withinMs: CHANGE_MS }).catch((error: Error) => {
-    throw new CliError(EXIT.error, `${address} does not answer: ${error.message}`)
+    throw new ExitError(EXIT.error, `${address} does not answer: ${error.message}`)
   })
   const said = JSON.parse(body) as { error?: string }
-  if (status !== 200) throw new CliError(EXIT.error, `${address}: ${said.error ?? status}`)
+  if (status !== 200) throw new ExitError(EXIT.error, `${address}: ${said.error ?? status}`)
   return answer.parse(said)
 }

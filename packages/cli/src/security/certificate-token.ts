@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { requestClientCertificate } from '@coppice/authority'
 import type { NewToken } from '@coppice/clerk/core'
 import { isName } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { configAddresses, withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -21,7 +21,7 @@ export async function createCertificateToken(
   const credentials = credentialsIn(settings.data)
   if (credentials === undefined) {
     const advice = 'run it on a host of a secured cluster, with --data naming the data directory there'
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `--certificate needs the certificate of a server, and ${settings.data} has none: ${advice}`,
     )
@@ -32,7 +32,7 @@ export async function createCertificateToken(
     string,
   ]
   const taken = [caFile, certFile, keyFile].find((file) => existsSync(file))
-  if (taken !== undefined) throw new CliError(EXIT.usage, `${taken} already exists: choose another directory`)
+  if (taken !== undefined) throw new ExitError(EXIT.usage, `${taken} already exists: choose another directory`)
   const id = wanted.id !== undefined && isName(wanted.id) ? wanted.id : 'client'
   const lifetimeMs = wanted.expiresIn ?? null
   const { key, chain, roots, token } = await requestClientCertificate(configAddresses(settings), credentials, {

@@ -6,7 +6,7 @@ import { parseClusterUrl } from '@coppice/clerk'
 import type { AdminClient } from '@coppice/clerk'
 import type { Credentials } from '@coppice/runtime'
 import { DEFAULT_GROUP } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { joinSecret, type JoinUses } from '@coppice/server/internal/security'
 import { note } from '../base/output.js'
 import { readText } from '../base/text-file.js'
@@ -38,14 +38,14 @@ export async function joinLineFrom(file: string | undefined): Promise<JoinLine> 
 
 function parsed(text: string, source: string): JoinLine {
   if (text.trim() === '')
-    throw new CliError(EXIT.usage, `${source} is empty: expected the line that "coppice init" or "invite" printed`)
+    throw new ExitError(EXIT.usage, `${source} is empty: expected the line that "coppice init" or "invite" printed`)
   const wanted = 'the line that "coppice init" or "invite" printed begins with coppice:// and ends with #join-…'
   if (!text.trim().startsWith('coppice://'))
-    throw new CliError(EXIT.usage, `${source} does not contain a join line: ${wanted}`)
+    throw new ExitError(EXIT.usage, `${source} does not contain a join line: ${wanted}`)
   const { configServers, ca, join } = parseClusterUrl(text.trim())
   if (ca !== undefined && join !== undefined) return { configServers, ca, secret: join }
   const missing = ca === undefined ? 'no ?ca=sha256:…' : 'no #join-…'
-  throw new CliError(EXIT.usage, `the line from ${source} has ${missing}: ${wanted}`)
+  throw new ExitError(EXIT.usage, `the line from ${source} has ${missing}: ${wanted}`)
 }
 
 async function firstLine(): Promise<string> {

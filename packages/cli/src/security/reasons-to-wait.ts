@@ -1,6 +1,6 @@
 // The reasons not to secure a cluster yet: servers that are not ready, and clients that would be rejected.
 import type { AdminClient } from '@coppice/clerk'
-import { askServer, CliError, EXIT } from '@coppice/server/internal/base'
+import { askServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import type { DoorOf } from './secure-cluster.js'
 import { isOpen } from './secure-cluster.js'
 
@@ -8,7 +8,7 @@ import { isOpen } from './secure-cluster.js'
 export function refuseReleased(doors: readonly DoorOf[]): void {
   const released = doors.filter(({ door }) => door === 'released').map(({ id }) => id)
   if (released.length === 0) return
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `the Coppice version on ${released.join(', ')} does not support certificates: install this version there, then run "coppice restart"`,
   )
@@ -25,7 +25,7 @@ export async function refuseLosses(admin: AdminClient, doors: readonly DoorOf[])
     ...(lacking === 0 ? [] : [`${lacking} client connections without TLS or a token`]),
   ]
   if (reasons.length === 0) return
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `servers or clients would be locked out: ${reasons.join('; ')}. Add --force to enforce TLS and tokens anyway`,
   )

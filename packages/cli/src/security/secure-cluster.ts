@@ -5,7 +5,7 @@ import type { Authority } from '@coppice/authority'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, type Credentials } from '@coppice/runtime'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { doorSchema, requestIn, requestSchema } from '@coppice/server/internal/security'
 import { askDoor, askOpen } from './ask-door.js'
 import type { DoorState } from './ask-door.js'
@@ -47,7 +47,7 @@ export async function certifyAll(
   const own = certificatesIn(authority.roots).map(fingerprintOf)
   for (const { id, address, role, door } of doors) {
     if (typeof door !== 'string' && door.ca.length > 0 && !door.ca.some((each) => own.includes(each)))
-      throw new CliError(
+      throw new ExitError(
         EXIT.conditionNotMet,
         `${id} trusts another CA (${door.ca.join()}): stop it, delete "tls" in its data directory, and start it again`,
       )
@@ -69,7 +69,7 @@ export async function closeAll(
   for (const { id, address, door } of doors) {
     if (typeof door === 'string' || door.door !== 'both') continue
     await askServer(address, { credentials }, '/close', {}, doorSchema).catch((error: Error) => {
-      throw new CliError(EXIT.error, error.message)
+      throw new ExitError(EXIT.error, error.message)
     })
     onDone(id)
   }
@@ -87,7 +87,7 @@ async function switched(id: string, address: string): Promise<void> {
   const deadline = performance.now() + SWITCH_MS
   while (isOpen(await askDoor(address))) {
     if (performance.now() > deadline)
-      throw new CliError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
+      throw new ExitError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
 }

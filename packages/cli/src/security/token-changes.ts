@@ -2,7 +2,7 @@
 // other, so each function states what a failure in the middle leaves behind.
 import type { AdminClient } from '@coppice/clerk'
 import type { TokenInfo } from '@coppice/protocol'
-import { CliError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsNow } from '../groups/ask-groups.js'
@@ -32,7 +32,7 @@ export async function groupsToCover(
   const existing = [...(await groupsNow(settings, TIMEOUT_MS)).keys()]
   const unknown = named?.find((group) => !existing.includes(group))
   if (unknown !== undefined)
-    throw new CliError(EXIT.notFound, `there is no group ${unknown}; the groups are ${existing.join(', ')}`)
+    throw new ExitError(EXIT.notFound, `there is no group ${unknown}; the groups are ${existing.join(', ')}`)
   // The printed URL is for the first one.
   return [...new Set(named ?? [settings.group, ...existing])]
 }
@@ -57,7 +57,7 @@ export async function createToken(
       const left = done.filter((_, i) => undone[i]!.status === 'rejected')
       const state =
         left.length === 0 ? 'No token was created' : `Revoke the unusable token ${token.id} in ${left.join(', ')}`
-      throw new CliError(exitCodeOf(error), `group ${group}: ${messageOf(error)}. ${state}`)
+      throw new ExitError(exitCodeOf(error), `group ${group}: ${messageOf(error)}. ${state}`)
     }
   }
   return { secret, token, groups }

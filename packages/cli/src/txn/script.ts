@@ -1,6 +1,6 @@
 // The file format of `coppice txn`: JSON that zod validates. An error gives the location of the mistake.
 import { problemOfText } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { durationSchema } from '../base/settings.js'
 import { parseJsonText } from '../base/text-file.js'
@@ -58,7 +58,7 @@ export type TxnStep = z.output<typeof step>
 /** Throws a usage error that describes the problem. `name` identifies the file in that error. */
 export function parseTxnScript(source: string, name: string): TxnScript {
   const parsed = script.safeParse(parseJsonText(source, name))
-  if (!parsed.success) throw new CliError(EXIT.usage, `${name}: ${z.prettifyError(parsed.error)}`)
+  if (!parsed.success) throw new ExitError(EXIT.usage, `${name}: ${z.prettifyError(parsed.error)}`)
   return parsed.data
 }
 

@@ -3,7 +3,7 @@
 import { createReadStream, statSync } from 'node:fs'
 import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import type { S3Location } from './s3.js'
 
 /** Receives the bytes of a backup file. The file is complete when `write` has resolved. */
@@ -37,7 +37,7 @@ export function targetAt(path: string): BackupTarget {
   if (path === PIPE) return STDOUT
   if (!isS3(path)) return { canRepeat: true, write: (parts) => writeFile(path, parts) }
   if (isDirectory(path))
-    throw new CliError(EXIT.usage, `${path} is an S3 prefix: give the key of an object, or add --every`)
+    throw new ExitError(EXIT.usage, `${path} is an S3 prefix: give the key of an object, or add --every`)
   return { canRepeat: true, write: async (parts, signal) => (await s3At(path)).put(parts, signal) }
 }
 
@@ -55,7 +55,7 @@ export async function* backupAt(path: string): AsyncIterable<Uint8Array> {
     yield* createReadStream(path, { highWaterMark: 1024 * 1024 }) as AsyncIterable<Uint8Array>
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code === 'ENOENT' ? EXIT.notFound : EXIT.error
-    throw new CliError(code, `${path} cannot be read: ${(error as Error).message}`)
+    throw new ExitError(code, `${path} cannot be read: ${(error as Error).message}`)
   }
 }
 
@@ -91,8 +91,8 @@ export async function removeUnfinished(dir: string, isStale: (name: string) => b
     if (name.endsWith(UNFINISHED) && isStale(name.slice(0, -UNFINISHED.length))) await removeFile(join(dir, name))
 }
 
-const notWritten = (where: string, cause: unknown): CliError =>
-  new CliError(EXIT.error, `${where} cannot be written: ${(cause as Error).message}`)
+const notWritten = (where: string, cause: unknown): ExitError =>
+  new ExitError(EXIT.error, `${where} cannot be written: ${(cause as Error).message}`)
 
 const STDOUT: BackupTarget = {
   canRepeat: false,

@@ -1,7 +1,7 @@
 // Encrypts backup files in the age format (age-encryption.org), so that the `age` program can decrypt them too. Servers
 // hold only public keys. The library is loaded on first use.
 import { Readable } from 'node:stream'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 
 const MAGIC = Buffer.from('age-encryption.org/')
 
@@ -24,7 +24,10 @@ export async function encrypterFor(recipients: readonly string[]): Promise<(sour
       encrypter.addRecipient(recipient)
     } catch {
       // The value is not shown, because it may be a private key that was given by mistake.
-      throw new CliError(EXIT.usage, `recipient ${i + 1} is not an age public key (age1…); see "coppice backup keygen"`)
+      throw new ExitError(
+        EXIT.usage,
+        `recipient ${i + 1} is not an age public key (age1…); see "coppice backup keygen"`,
+      )
     }
   }
   return async function* (source) {
@@ -60,7 +63,7 @@ export async function* decrypted(source: Bytes, name: string, identities: string
       yield* await decrypter.decrypt(webStreamOf(all()))
     } catch (error) {
       const reason = `the identity does not match, or the file is damaged or incomplete (${(error as Error).message})`
-      throw sourceError ?? new CliError(EXIT.conditionNotMet, `${name} cannot be decrypted: ${reason}`)
+      throw sourceError ?? new ExitError(EXIT.conditionNotMet, `${name} cannot be decrypted: ${reason}`)
     }
   } finally {
     await iterator.return?.()
@@ -69,7 +72,7 @@ export async function* decrypted(source: Bytes, name: string, identities: string
 
 async function decrypterFor(name: string, identities: string | undefined) {
   if (identities === undefined)
-    throw new CliError(EXIT.usage, `${name} is encrypted: give its private key with --identity FILE`)
+    throw new ExitError(EXIT.usage, `${name} is encrypted: give its private key with --identity FILE`)
   const { Decrypter } = await import('age-encryption')
   const decrypter = new Decrypter()
   const keys = identities.match(/^\s*AGE-SECRET-KEY-1\S+/gm) ?? []
@@ -78,7 +81,7 @@ async function decrypterFor(name: string, identities: string | undefined) {
     for (const key of keys) decrypter.addIdentity(key.trim())
   } catch {
     // The library's message may quote the key.
-    throw new CliError(EXIT.usage, '--identity: the file does not hold a valid age private key (AGE-SECRET-KEY-1…)')
+    throw new ExitError(EXIT.usage, '--identity: the file does not hold a valid age private key (AGE-SECRET-KEY-1…)')
   }
   return decrypter
 }

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import type { BackupStatus } from '@coppice/lookout'
 import { DEFAULT_GROUP, type NodeId } from '@coppice/protocol'
-import { CliError, EXIT, exitCodeOf, messageOf } from '../base/exit.js'
+import { ExitError, EXIT, exitCodeOf, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { checkLocation, pathBelow } from './backup-file.js'
 import { encrypterFor } from './encryption.js'
@@ -105,7 +105,7 @@ export class OwnBackups {
       execFile(process.execPath, args, { signal, env }, (error, _stdout, stderr) => {
         if (error === null) return resolve()
         if (typeof error.code !== 'number' || stderr === '') return reject(error)
-        reject(new CliError(error.code, stderr.trim().replace(/^error: /m, '')))
+        reject(new ExitError(error.code, stderr.trim().replace(/^error: /m, '')))
       })
     })
   }

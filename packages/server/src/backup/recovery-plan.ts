@@ -7,7 +7,7 @@ import { claimOf, type SurvivorClaim } from '@coppice/replica'
 import { groupDirectory, groupsIn, readGroup, readMachineCode, readStoppedStore } from '@coppice/replica/server'
 import type { StoppedStore } from '@coppice/replica/server'
 import { fenceOf, StartupError } from '@coppice/runtime/server'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import type { MachineServer } from '../host/machine-file.js'
 import { answering, retiredConfigServers } from './old-cluster.js'
 
@@ -53,7 +53,7 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
   const register = await readStoppedRegister(configDir)
   const first = await readStoppedStore(replicaDir)
   if (first?.hasState !== true || first.meta.group !== DEFAULT_GROUP || first.meta.clusterId === '')
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `${replicaDir} holds no data of group ${DEFAULT_GROUP}: this host was a spare, or its disk was replaced. ` +
         'Recover on a host that was a member, or restore a backup file with "coppice init --restore FILE"',
@@ -62,12 +62,12 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
   const values = new Map(register?.values.map((value) => [value.group, value]))
   const main = values.get(DEFAULT_GROUP)
   if (main !== undefined && main.clusterId !== clusterId)
-    throw new CliError(EXIT.usage, `${configDir} and ${replicaDir} belong to different clusters`)
+    throw new ExitError(EXIT.usage, `${configDir} and ${replicaDir} belong to different clusters`)
   const configServer = survivor.configServer ?? main?.configServers.find((each) => each.id === register?.id)
   const entry = main?.servers.find((each) => each.id === id)
   const replica = survivor.replica ?? entry
   if (configServer === undefined || replica === undefined)
-    throw new CliError(EXIT.usage, `${configDir} is not the directory of a config server that knows replica ${id}`)
+    throw new ExitError(EXIT.usage, `${configDir} is not the directory of a config server that knows replica ${id}`)
 
   const removedGroups = [...values.values()].filter(hasEnded).map(({ group }) => group)
   const groups = [groupPlan(first, replicaDir, main, {})]

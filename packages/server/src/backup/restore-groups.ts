@@ -10,7 +10,7 @@ import { writeGroup, type GroupSection, type MakeMachine } from '@coppice/replic
 import { makeDirectory } from '@coppice/runtime'
 import type { Mergeable } from '@coppice/vkv/core'
 import { vkvParts } from '@coppice/vkv/server'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../machines/archive.js'
 import { fileIn } from '../machines/make-group.js'
@@ -93,7 +93,7 @@ export async function restoreGroups(
   for await (const { head, settings, bytes } of groups) {
     const { group } = head
     if (restored.some((each) => each.group === group))
-      throw new CliError(EXIT.usage, `group ${group} is in more than one of the backup files`)
+      throw new ExitError(EXIT.usage, `group ${group} is in more than one of the backup files`)
     const within = restored[0]?.meta.storeId
     const dataDir = within === undefined ? directory : groupDirectory(directory, group)
     const code = codeInUse(settings.code, head.version)

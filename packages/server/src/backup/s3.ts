@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsClient } from 'aws4fetch'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { inParts } from './parts.js'
 
 /** S3 allows 10,000 parts, so an object can have 78 GiB. Some servers require parts of equal size. */
@@ -33,18 +33,18 @@ export class S3Location {
   constructor(url: string, env = process.env) {
     const [, bucket, key = ''] = /^s3:\/\/([\w.-]+)(?:\/(.*))?$/s.exec(url) ?? []
     if (bucket === undefined || key.split('/').some((part) => part === '.' || part === '..'))
-      throw new CliError(EXIT.usage, `${url} is not a valid S3 location: write s3://BUCKET/KEY`)
+      throw new ExitError(EXIT.usage, `${url} is not a valid S3 location: write s3://BUCKET/KEY`)
     const variable = (...names: string[]): string | undefined => names.map((name) => env[name]).find(Boolean)
     const accessKeyId = variable('AWS_ACCESS_KEY_ID')
     const secretAccessKey = variable('AWS_SECRET_ACCESS_KEY')
     if (accessKeyId === undefined || secretAccessKey === undefined)
-      throw new CliError(EXIT.usage, `${url} requires AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment`)
+      throw new ExitError(EXIT.usage, `${url} requires AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment`)
     const region = variable('AWS_REGION', 'AWS_DEFAULT_REGION')
     const endpoint = variable('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL')
     if (endpoint === undefined && region === undefined)
-      throw new CliError(EXIT.usage, `${url} requires AWS_REGION (Amazon S3) or AWS_ENDPOINT_URL in the environment`)
+      throw new ExitError(EXIT.usage, `${url} requires AWS_REGION (Amazon S3) or AWS_ENDPOINT_URL in the environment`)
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-      throw new CliError(EXIT.usage, 'AWS_ENDPOINT_URL must be a URL that starts with https:// or http://')
+      throw new ExitError(EXIT.usage, 'AWS_ENDPOINT_URL must be a URL that starts with https:// or http://')
     const sessionToken = variable('AWS_SESSION_TOKEN')
     this.key = key
     this.#url = url
@@ -168,15 +168,15 @@ export class S3Location {
     return fetch(signed, { signal: either, redirect: 'manual' }).finally(() => clearTimeout(timer))
   }
 
-  #failure(status: number, xml: string): CliError {
+  #failure(status: number, xml: string): ExitError {
     const detail = [...valuesOf('Code', xml), ...valuesOf('Message', xml)].join(': ') || `HTTP status ${status}`
     const exitCode = status === 404 ? EXIT.notFound : status === 401 || status === 403 ? EXIT.auth : EXIT.error
-    return new CliError(exitCode, `${this.#url}: ${detail}`)
+    return new ExitError(exitCode, `${this.#url}: ${detail}`)
   }
 
-  #unreachable(error: unknown): CliError {
+  #unreachable(error: unknown): ExitError {
     const { message } = ((error as Error).cause ?? error) as Error
-    return new CliError(
+    return new ExitError(
       EXIT.error,
       `${this.#url}: the connection to ${new URL(this.#bucketUrl).host} failed: ${message}`,
     )

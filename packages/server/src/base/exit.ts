@@ -18,9 +18,9 @@ export const EXIT = {
   interrupted: 130,
 } as const
 
-/** A failure whose message is meant for the user as it is. */
-export class CliError extends Error {
-  override readonly name = 'CliError'
+/** An expected failure. The process prints its message, without a stack trace, and exits with `exitCode`. */
+export class ExitError extends Error {
+  override readonly name = 'ExitError'
   readonly exitCode: number
   constructor(exitCode: number, message: string) {
     super(message)
@@ -30,7 +30,7 @@ export class CliError extends Error {
 
 /** The exit code of a failure. */
 export function exitCodeOf(error: unknown): number {
-  if (error instanceof CliError) return error.exitCode
+  if (error instanceof ExitError) return error.exitCode
   if (isAbort(error)) return EXIT.interrupted
   if (!(error instanceof CoppiceError)) return EXIT.error
   switch (error.code) {
@@ -80,7 +80,7 @@ function wordsOf(error: unknown): string {
   if (isAbort(error)) return 'interrupted'
   if (!(error instanceof Error)) return String(error)
   const expected =
-    error instanceof CliError || error.name === 'StartupError' || error instanceof RangeError || 'errno' in error
+    error instanceof ExitError || error.name === 'StartupError' || error instanceof RangeError || 'errno' in error
   return expected ? error.message : (error.stack ?? error.message)
 }
 

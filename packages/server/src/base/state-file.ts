@@ -1,7 +1,7 @@
 // The JSON files in which the command records servers. They are replaced atomically and validated when read.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
-import { CliError, EXIT } from './exit.js'
+import { ExitError, EXIT } from './exit.js'
 
 /** Returns undefined if the file does not exist. Throws if it is invalid. */
 export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.infer<T> | undefined {
@@ -11,13 +11,13 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   } catch (error) {
     // Anything but a missing file may hide a cluster that is there.
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code!)) return undefined
-    throw new CliError(EXIT.error, `${path} cannot be read: ${(error as Error).message}`)
+    throw new ExitError(EXIT.error, `${path} cannot be read: ${(error as Error).message}`)
   }
   try {
     return schema.parse(JSON.parse(text))
   } catch (error) {
     const why = error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message
-    throw new CliError(EXIT.error, `${path} is damaged: ${why}`)
+    throw new ExitError(EXIT.error, `${path} is damaged: ${why}`)
   }
 }
 

@@ -1,7 +1,7 @@
 // The data directory of a host, locked by the one command that sets it up or runs it.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { MACHINE_FILE, readMachine } from './machine-file.js'
 
 /** Every server that ever ran has one in its directory. */
@@ -23,7 +23,7 @@ export function refuseSecondSetup(dataDir: string): void {
   const machine = readMachine(dataDir)
   if (machine === undefined) return
   const { configServer, replica } = machine
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `this host is already set up, as ${configServer.id} and ${replica.id}: start it with "coppice run". ` +
       `For another cluster, use a --data other than ${dataDir}, or delete ${MACHINE_FILE} and the directories next to it`,
@@ -34,7 +34,7 @@ export function refuseSecondSetup(dataDir: string): void {
 export function refuseUsed(dataDir: string): void {
   const id = entriesOf(dataDir).find((name) => entriesOf(join(dataDir, name)).includes(LOCK_FILE))
   if (id === undefined) return
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `${join(dataDir, id)} already holds the data of a server: use another --data, or secure its cluster with "coppice secure"`,
   )

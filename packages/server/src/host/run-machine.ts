@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
 import { fenceOf } from '@coppice/runtime/server'
-import { CliError, EXIT, messageOf } from '../base/exit.js'
+import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
@@ -53,7 +53,7 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
     if (!options.isNew) note(messageOf(error))
     else {
       await ending.stop()
-      throw error instanceof Error && error.name === 'Error' ? new CliError(EXIT.error, error.message) : error
+      throw error instanceof Error && error.name === 'Error' ? new ExitError(EXIT.error, error.message) : error
     }
   }
   if (!ending.begun) reconciler.start()
@@ -67,5 +67,5 @@ function fenceOfHost(dataDir: string, machine: Machine): string | undefined {
 
 function refuseFencedHost(dataDir: string, machine: Machine): void {
   const reason = fenceOfHost(dataDir, machine)
-  if (reason !== undefined) throw new CliError(EXIT.conditionNotMet, reason)
+  if (reason !== undefined) throw new ExitError(EXIT.conditionNotMet, reason)
 }

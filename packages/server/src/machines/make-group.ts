@@ -5,7 +5,7 @@ import { isAbsolute, relative, resolve } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
 import type { GroupParts, MakeGroup } from '@coppice/replica/server'
 import type { Logger } from '@coppice/runtime/server'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { findArchive } from './archive.js'
 
 export interface GroupMakerOptions {
@@ -37,7 +37,7 @@ export function groupMaker({ id, machines, archives, store, loggerOf, ...options
 
 /** The path of the module on this host. Throws if it does not exist or is outside the directory. */
 export function fileIn(directory: string | undefined, machine: string, id: string): string {
-  const refused = (why: string): CliError => new CliError(EXIT.conditionNotMet, why)
+  const refused = (why: string): ExitError => new ExitError(EXIT.conditionNotMet, why)
   if (directory === undefined)
     throw refused(
       `${id} cannot load state machines for additional groups: start it with --machines DIR, the directory that holds their modules`,

@@ -2,11 +2,11 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Mergeable } from '@coppice/vkv/core'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 
 /** Returns the list that the module exports by default. */
 export async function loadMergeables(file: string): Promise<readonly Mergeable[]> {
-  const wrong = (what: string): CliError => new CliError(EXIT.usage, `--mergeables ${file}: ${what}`)
+  const wrong = (what: string): ExitError => new ExitError(EXIT.usage, `--mergeables ${file}: ${what}`)
   let module: { readonly default?: unknown }
   try {
     module = (await import(pathToFileURL(resolve(file)).href)) as typeof module

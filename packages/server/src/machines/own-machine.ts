@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { guardCapturedFunctions, hostVersions, type AnyDefinition, type AnyMachine } from '@coppice/machine'
 import type { MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { bundlesIn, isArchive, readArchive, storeCode } from './archive.js'
 import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.js'
 import { changesSince, storeBundle } from './bundle/stored.js'
@@ -33,7 +33,7 @@ export async function loadMachine(
   makeDirectory(directory)
   guardCapturedFunctions()
   const newest = await withCompiler(() => loadNewest(file, directory, options)).catch((error: Error) => {
-    throw new CliError(EXIT.usage, `--machine ${file}: ${error.message}`)
+    throw new ExitError(EXIT.usage, `--machine ${file}: ${error.message}`)
   })
   const older = readdirSync(directory).flatMap((each) => {
     const [, name, version = ''] = COMPILED.exec(each) ?? []

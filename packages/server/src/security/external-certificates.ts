@@ -4,7 +4,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { join, resolve } from 'node:path'
 import { Credentials, makeDirectory } from '@coppice/runtime'
 import { z } from 'zod'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 
 const pathsSchema = z.object({ ca: z.string(), cert: z.string(), key: z.string() })
 const fileIn = (dataDir: string): string => join(dataDir, 'tls', 'external.json')
@@ -29,7 +29,7 @@ function pathsIn(file: string): z.infer<typeof pathsSchema> {
   try {
     return pathsSchema.parse(JSON.parse(readFileSync(file, 'utf8')))
   } catch (error) {
-    throw new CliError(
+    throw new ExitError(
       EXIT.error,
       `${file} cannot be read; restart the server to rewrite it: ${(error as Error).message}`,
     )

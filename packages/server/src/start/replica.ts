@@ -6,7 +6,7 @@ import type { RunningReplica } from '@coppice/replica/server'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
 import { OwnBackups, type BackupOptions } from '../backup/own-backups.js'
-import { CliError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.js'
 import { ARCHIVES_DIR, findArchive } from '../machines/archive.js'
 import { groupMaker } from '../machines/make-group.js'
 import { supervisorOfProcess } from '../process/parent.js'
@@ -47,7 +47,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   const machine = options.machine ?? findArchive(group, [machines, archives])
   // The process that takes a backup authenticates with the certificate in the data directory.
   if (options.backups !== undefined && options.certificates !== undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       '--backup-to cannot be combined with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
     )

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { DEFAULT_GROUP, whenAborted, type BackupHead, type BackupManifest } from '@coppice/protocol'
 import { checkLocation, encrypterFor, isS3, newIdentity, PIPE, runSchedule } from '@coppice/server/internal/backup'
 import { targetAt } from '@coppice/server/internal/backup'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
 import { describe, factsOf, warningsOf } from '../../backup/describe.js'
@@ -60,10 +60,10 @@ Examples:
       await checkLocation(path)
       if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
       if (everyMs === undefined) {
-        if (keep !== undefined) throw new CliError(EXIT.usage, '--keep requires --every')
+        if (keep !== undefined) throw new ExitError(EXIT.usage, '--keep requires --every')
         return interruptible((signal) => backUp(settings, path, request, signal))
       }
-      if (path === PIPE) throw new CliError(EXIT.usage, '--every requires a directory, not stdout')
+      if (path === PIPE) throw new ExitError(EXIT.usage, '--every requires a directory, not stdout')
       await backUpEvery(settings, request, { dir: path, everyMs, keep: keep ?? BACKUP_KEEP })
     })
 
@@ -115,7 +115,7 @@ Examples:
       try {
         writeFileSync(path, text, { flag: 'wx', mode: 0o600, flush: true })
       } catch (error) {
-        throw new CliError(EXIT.error, `${path} cannot be created: ${(error as Error).message}`)
+        throw new ExitError(EXIT.error, `${path} cannot be created: ${(error as Error).message}`)
       }
       if (settingsFor(command).output === 'json') printJson({ file: path, recipient })
       else print(recipient)
@@ -151,7 +151,7 @@ async function backUp(settings: Settings, path: string, request: BackupRequest, 
     if (epoch < (sources.get(group)!.epoch ?? 0))
       warn(`group ${group}: ${from} is not a member any more, so the writes after epoch ${epoch} are missing`)
   if (unavailable.length > 0)
-    throw new CliError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
+    throw new ExitError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
 }
 
 async function backUpEvery(
@@ -163,7 +163,7 @@ async function backUpEvery(
   try {
     if (!isS3(schedule.dir)) makeDirectory(schedule.dir)
   } catch (error) {
-    throw new CliError(EXIT.error, `${schedule.dir} cannot be created: ${messageOf(error)}`)
+    throw new ExitError(EXIT.error, `${schedule.dir} cannot be created: ${messageOf(error)}`)
   }
   const ended = new AbortController()
   attachToParent(() => ended.abort())

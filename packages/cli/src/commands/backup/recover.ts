@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runMachine, withDirectory, writeMachine, type Machine } from '@coppice/server/internal/host'
 import type { Survivor } from '@coppice/server/internal/rebuild'
 import { certify } from '@coppice/server/internal/security'
@@ -55,14 +55,14 @@ Examples:
       try {
         if (configDir === undefined) return await recoverHost(settings, flags)
         if (replicaDir === undefined)
-          throw new CliError(
+          throw new ExitError(
             EXIT.usage,
             "give either two directories (the config server's, then the replica's), or the host's directory with --data",
           )
         await recoverServers(settings, flags, { configDir: resolve(configDir), replicaDir: resolve(replicaDir) })
       } catch (error) {
         if ((error as { code?: unknown }).code !== 'DIRECTORY_IN_USE') throw error
-        throw new CliError(EXIT.conditionNotMet, `stop the servers of this host first: ${(error as Error).message}`)
+        throw new ExitError(EXIT.conditionNotMet, `stop the servers of this host first: ${(error as Error).message}`)
       }
     })
 }
@@ -78,7 +78,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
   const dataDir = resolve(settings.data)
   const before = readMachine(dataDir)
   if (before === undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.notFound,
       `${dataDir} is not the data directory of a host. Give the host's directory with --data, or give the directories of a config server and a replica`,
     )
@@ -129,7 +129,7 @@ async function recover(
     const plan = await rebuild.planRecovery(survivor)
     summary = planAsJson(plan)
     if (plan.quorum !== undefined && flags.force !== true)
-      throw new CliError(
+      throw new ExitError(
         EXIT.conditionNotMet,
         `the cluster can still form a quorum, because the config servers at ${plan.quorum.join(', ')} answer. ` +
           'Start this host again and run "coppice doctor". To replace that cluster anyway, add --force',
@@ -138,11 +138,11 @@ async function recover(
       return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, keepsCa)))
     note(describePlan(plan, keepsCa))
     if (!plan.lossless && flags.allowDataLoss !== true)
-      throw new CliError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
+      throw new ExitError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
     if (flags.yes !== true && process.stdin.isTTY !== true)
-      throw new CliError(EXIT.usage, 'nothing was changed: add --yes to confirm')
+      throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
     if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
-      throw new CliError(EXIT.conditionNotMet, 'nothing was changed')
+      throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
     const { loadMergeables } = await import('@coppice/server/internal/machines')
     const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
     await rebuild.prepareRecovery(plan, { mergeables })

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isName } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { MACHINE_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
@@ -47,7 +47,7 @@ Examples:
       const settings = settingsFor(command)
       const directory = resolve(given ?? join(settings.data, FIRST_REPLICA))
       const id = flags.id ?? basename(directory)
-      if (!isName(id)) throw new CliError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
+      if (!isName(id)) throw new ExitError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
       refuseSecondCluster(dirname(directory))
       const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
       const restored = await restoreInto(settings, path, { id, directory, above: flags.above })
@@ -65,7 +65,7 @@ Examples:
 function refuseSecondCluster(directory: string): void {
   const file = [CLUSTER_FILE, MACHINE_FILE].find((name) => existsSync(join(directory, name)))
   if (file === undefined) return
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     `${directory} already belongs to a cluster (${file}). A restore creates a new cluster: move this directory away, or choose another one`,
   )

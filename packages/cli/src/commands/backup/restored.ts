@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoredCluster } from '@coppice/runtime/server'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { idOption } from '../../base/options.js'
@@ -59,7 +59,7 @@ async function renameAll(directories: readonly string[], to: string): Promise<vo
     // An interrupted earlier run may have renamed some of them already.
     const old = new Set(stores.map(({ clusterId }) => clusterId).filter((id) => id !== '' && id !== to))
     if (old.size > 1)
-      throw new CliError(EXIT.conditionNotMet, `the directories belong to different clusters: ${[...old].join(', ')}`)
+      throw new ExitError(EXIT.conditionNotMet, `the directories belong to different clusters: ${[...old].join(', ')}`)
     // A store without a cluster id will receive it from its config servers.
     for (const store of stores) if (store.clusterId !== '') await store.rename(to)
   } finally {
@@ -74,5 +74,5 @@ async function openStore(directory: string): Promise<StoredCluster> {
   ])
   const store = (await openRegisterCluster(directory)) ?? (await openReplicaCluster(directory))
   if (store !== undefined) return store
-  throw new CliError(EXIT.notFound, `${directory} holds no data of a config server or a replica`)
+  throw new ExitError(EXIT.notFound, `${directory} holds no data of a config server or a replica`)
 }

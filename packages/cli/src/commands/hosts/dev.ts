@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { EpochSummary } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
@@ -83,7 +83,7 @@ async function runDev(command: Command): Promise<void> {
   const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, 'coppice dev')
   if (flags.restore !== undefined && readClusterFile(dataDir) !== undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `${dataDir} already holds a cluster, and a restore creates a new one: use another --data`,
     )
@@ -115,7 +115,7 @@ async function runDev(command: Command): Promise<void> {
     await supervisor.start()
   } catch (error) {
     await ending.stop()
-    throw new CliError(EXIT.error, (error as Error).message)
+    throw new ExitError(EXIT.error, (error as Error).message)
   }
   if (!ending.begun) {
     void watchEpochs(addresses, settings.group, watcher.signal, (first) => {
@@ -137,7 +137,7 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
   }
   const conflict = layoutConflict(existing, definedOf(flags))
   if (conflict !== undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `the options conflict with the existing cluster in ${dataDir}: ${conflict}; use another --data`,
     )

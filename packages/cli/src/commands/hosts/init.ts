@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
 import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
@@ -114,6 +114,6 @@ async function linesFor(
   } catch (error) {
     const next =
       'start it with "coppice run", then get a join line with "coppice invite" and tokens with "coppice token create"'
-    throw new CliError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
+    throw new ExitError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
   }
 }

@@ -1,6 +1,6 @@
 // coppice invite: prints a new join line, for use after the one from `init` has expired.
 import { resolve } from 'node:path'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { settingsOf } from '../../base/settings.js'
@@ -28,7 +28,7 @@ export function addInvite(program: Command): void {
       const machine = readMachine(dataDir)
       const credentials = credentialsIn(dataDir)
       if (machine === undefined || credentials === undefined)
-        throw new CliError(
+        throw new ExitError(
           EXIT.notFound,
           `${dataDir} is not the data directory of a host in a secured cluster; name the directory of "coppice init" or "coppice join" with --data`,
         )

@@ -1,7 +1,7 @@
 // coppice join: adds this host to a cluster and runs its servers.
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runMachine, withDirectory, writeMachine } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
@@ -58,7 +58,7 @@ Examples:
         const host = parseHostPort(place.replica)!.host
         const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: [host] }))
         const { ids, configServers } = await enrol(line, servers, (id) => join(dataDir, id)).catch((error: Error) => {
-          throw new CliError(EXIT.error, `this host cannot join: ${error.message}`)
+          throw new ExitError(EXIT.error, `this host cannot join: ${error.message}`)
         })
         const [configServer, replica] = ids as [string, string]
         const machine = withMachines(newMachine(settings, place, [configServer, replica], configServers), flags)
@@ -80,7 +80,7 @@ Examples:
 async function placeTowards(others: readonly string[]): Promise<Place> {
   const { reachableAddress } = await import('@coppice/runtime/server')
   const found = await reachableAddress(EVERYWHERE, others).catch((error: Error) => {
-    throw new CliError(EXIT.error, error.message.replace('--advertise HOST:PORT', '--listen HOST'))
+    throw new ExitError(EXIT.error, error.message.replace('--advertise HOST:PORT', '--listen HOST'))
   })
   return placeAt(parseHostPort(found)!.host)
 }

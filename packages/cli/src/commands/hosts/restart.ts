@@ -1,6 +1,6 @@
 // coppice restart: restarts the servers of a cluster one at a time, while the cluster keeps serving.
 import type { GroupView } from '@coppice/clerk'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { durationOption } from '../../base/options.js'
@@ -91,13 +91,13 @@ function chosenOf(health: Health, ids: readonly string[]): Target[] {
   const targets = targetsOf(health)
   for (const id of ids)
     if (!health.servers.some((each) => each.id === id))
-      throw new CliError(
+      throw new ExitError(
         EXIT.notFound,
         `no server named ${id}; the servers are ${health.servers.map((each) => each.id).join(', ')}`,
       )
   const silent = ids.find((id) => !targets.some((target) => target.id === id))
   if (silent !== undefined)
-    throw new CliError(EXIT.conditionNotMet, `${silent} does not answer, so it is not restarted`)
+    throw new ExitError(EXIT.conditionNotMet, `${silent} does not answer, so it is not restarted`)
   return ids.length === 0 ? targets : targets.filter(({ id }) => ids.includes(id))
 }
 

@@ -1,6 +1,6 @@
 // coppice run: starts the servers of a host that `init` or `join` has set up.
 import { resolve } from 'node:path'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runMachine, withDirectory, writeMachine, type MachineServer } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
@@ -36,7 +36,7 @@ Examples:
       const dataDir = resolve(settings.data)
       const known = readMachine(dataDir)
       if (known === undefined)
-        throw new CliError(
+        throw new ExitError(
           EXIT.notFound,
           `${dataDir} is not the data directory of a host in a cluster; set it up with "coppice init" or "coppice join", or name its directory with --data`,
         )

@@ -2,7 +2,7 @@
 import { advertiseProblem } from '@coppice/protocol'
 import type { Logger } from '@coppice/runtime/server'
 import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
-import { CliError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
+import { ExitError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
@@ -102,7 +102,7 @@ Example:
         const { peers, join, wanted, affinity } = flags
         const common = commonOptions(settings, flags, logger)
         if ((peers === undefined) === (join === undefined))
-          throw new CliError(
+          throw new ExitError(
             EXIT.usage,
             'either --peers (for a new cluster) or --join (for a running cluster) is required',
           )
@@ -155,7 +155,7 @@ Example:
             ? undefined
             : await (await import('@coppice/server/internal/machines')).loadMergeables(settings.mergeables)
         if (settings.config === undefined)
-          throw new CliError(
+          throw new ExitError(
             EXIT.usage,
             '--config is required: give the addresses of the config servers as HOST:PORT,…',
           )
@@ -183,7 +183,7 @@ function commonOptions(settings: Settings, flags: ServerFlags, logger: Logger): 
   const { id, listen, advertise, ca, cert, key } = flags
   const certificates = ca !== undefined && cert !== undefined && key !== undefined ? { ca, cert, key } : undefined
   if (certificates === undefined && (ca ?? cert ?? key) !== undefined)
-    throw new CliError(EXIT.usage, '--ca, --cert and --key must be given together')
+    throw new ExitError(EXIT.usage, '--ca, --cert and --key must be given together')
   const allowOrigins = flags.allowOrigin?.split(',')
   return { id, listen, advertise, dataDir: settings.data, group: settings.group, logger, certificates, allowOrigins }
 }
@@ -198,7 +198,7 @@ type Start = (settings: Settings, flags: ServerFlags, logger: Logger) => Promise
 async function serve(role: 'config' | 'replica', command: Command, start: Start): Promise<void> {
   const settings = settingsFor(command)
   if (!settings.dataGiven)
-    throw new CliError(EXIT.usage, '--data is required: give a directory that only this server uses')
+    throw new ExitError(EXIT.usage, '--data is required: give a directory that only this server uses')
   try {
     await runServer(role, command, settings, start)
   } catch (error) {
@@ -216,14 +216,14 @@ async function runServer(
   const flags = command.opts<ServerFlags>()
   // Validate the address before the server waits for the config servers.
   const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
-  if (problem !== undefined) throw new CliError(EXIT.usage, `--${problem}`)
+  if (problem !== undefined) throw new ExitError(EXIT.usage, `--${problem}`)
   const { createLogger, onShutdownSignals, tuneCollector } = await import('@coppice/runtime/server')
   tuneCollector()
   const group = role === 'replica' ? { group: settings.group } : {}
   const logger = createLogger({ id: flags.id, role, level: flags.logLevel, ...group })
   const running = await start(settings, flags, logger).catch((error: unknown) => {
     // The message of a RangeError starts with the name of the invalid option.
-    if (error instanceof RangeError) throw new CliError(EXIT.usage, `--${error.message}`)
+    if (error instanceof RangeError) throw new ExitError(EXIT.usage, `--${error.message}`)
     throw error
   })
   removeCrashReason(settings.data)
@@ -241,5 +241,5 @@ async function runServer(
     setTimeout(() => process.exit(EXIT.error), 5_000).unref()
   })
   const { exitCode, reason } = await running.stopped
-  if (exitCode !== 0) throw new CliError(exitCode, reason)
+  if (exitCode !== 0) throw new ExitError(exitCode, reason)
 }

@@ -1,5 +1,5 @@
 // coppice events: prints the events of all servers in time order.
-import { CliError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { httpWayTo } from '../../base/ask-http.js'
 import { settingsFor, withAdmin } from '../../base/context.js'
@@ -41,7 +41,7 @@ Examples:
       if (silent.length === servers.length) {
         const { server, error } = silent[0]!
         const code = exitCodeOf(error) === EXIT.auth ? EXIT.auth : EXIT.noQuorum
-        throw new CliError(code, `no server returned its events; ${server.address}: ${(error as Error).message}`)
+        throw new ExitError(code, `no server returned its events; ${server.address}: ${(error as Error).message}`)
       }
       for (const event of flags.newest === 0 ? [] : events.slice(-flags.newest)) show(event)
       if (flags.follow === true) return follower.follow(servers, () => whoIsThere(settings))

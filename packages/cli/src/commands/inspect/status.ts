@@ -10,7 +10,7 @@ import {
   type ProcessStatus,
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
-import { askServer, CliError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { askServer, ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { doorFindings, type DoorAnswer } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { httpWayTo } from '../../base/ask-http.js'
@@ -116,9 +116,9 @@ export function addStatus(program: Command): void {
 async function check(settings: Settings): Promise<void> {
   const { lookAround } = await import('../../doctor/look.js')
   const { hasQuorum, stopped } = availabilityOf(await lookAround(settings))
-  if (!hasQuorum) throw new CliError(EXIT.noQuorum, 'the config service has no quorum')
+  if (!hasQuorum) throw new ExitError(EXIT.noQuorum, 'the config service has no quorum')
   if (stopped.length > 0)
-    throw new CliError(EXIT.conditionNotMet, `these groups cannot accept writes: ${stopped.join(', ')}`)
+    throw new ExitError(EXIT.conditionNotMet, `these groups cannot accept writes: ${stopped.join(', ')}`)
 }
 
 /**

@@ -2,7 +2,7 @@
 // group keeps serving.
 import type { AdminClient } from '@coppice/clerk'
 import type { ConfigState } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { print, printJson, table } from '../../base/output.js'
@@ -39,7 +39,7 @@ export function addVerify(program: Command): void {
             members.map(({ id, index, hash }) => [id, index, hash]),
           ),
         )
-      if (!isSame) throw new CliError(EXIT.conditionNotMet, 'members differ at the same index')
+      if (!isSame) throw new ExitError(EXIT.conditionNotMet, 'members differ at the same index')
     })
 }
 
@@ -48,13 +48,13 @@ async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise
   for (let tries = 0; tries < TRIES; tries++) {
     const { state } = await admin.getGroup()
     const primary = state.members[0]
-    if (primary === undefined) throw new CliError(EXIT.error, `group ${state.group} has no members yet`)
+    if (primary === undefined) throw new ExitError(EXIT.error, `group ${state.group} has no members yet`)
     const { index, state: begun } = await admin.hash(addressOf(state, primary), 0)
     const members = begun === 'notPrimary' ? undefined : await hashesAt(admin, state, index, until)
     if (members !== undefined) return members
     await pause()
   }
-  throw new CliError(
+  throw new ExitError(
     EXIT.error,
     `could not compare the members at the same index in ${TRIES} attempts, because they are changing or restarting; see "coppice status"`,
   )
@@ -77,7 +77,7 @@ async function hashesAt(
       }
       if (answer.state !== 'running') return undefined
       if (performance.now() > until)
-        throw new CliError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
+        throw new ExitError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
       await pause()
     }
   }

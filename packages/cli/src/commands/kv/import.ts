@@ -1,7 +1,7 @@
 // coppice import: copies a running etcd cluster into the group.
 import type { EtcdSource } from '@coppice/etcd-api'
 import { parseHostPort } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
@@ -56,9 +56,9 @@ function sourceOf({ from, fromCacert, fromCert, fromKey }: ImportFlags): EtcdSou
   const endpoints = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:2379`))
   // The URL may hold a password, so the error does not repeat it.
   if (scheme === undefined || endpoints.some((endpoint) => parseHostPort(endpoint) === undefined))
-    throw new CliError(EXIT.usage, '--from must be etcd://HOST:PORT[,HOST:PORT…], or the same with etcds:// for TLS')
+    throw new ExitError(EXIT.usage, '--from must be etcd://HOST:PORT[,HOST:PORT…], or the same with etcds:// for TLS')
   if ((fromCert === undefined) !== (fromKey === undefined))
-    throw new CliError(EXIT.usage, '--from-cert and --from-key must be given together')
+    throw new ExitError(EXIT.usage, '--from-cert and --from-key must be given together')
   const [ca, cert, key] = [fromCacert, fromCert, fromKey].map((file) =>
     file === undefined ? undefined : readText(file),
   )
@@ -74,7 +74,7 @@ function unescaped(text: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       'the user or password in --from has an invalid %-escape: write a percent sign as %25',
     )

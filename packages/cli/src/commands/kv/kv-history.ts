@@ -1,5 +1,5 @@
 // coppice kv history and kv diff: the past versions of a key, and the keys that have changed since a point in time.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { KeyChange } from '@coppice/vkv'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -35,7 +35,7 @@ Examples:
         const shown = versions.map(({ version, value, agoMs }) => ({ version, agoMs, ...jsonField('value', value) }))
         printJson({ key, versions: shown })
       }
-      if (versions.length === 0) throw new CliError(EXIT.notFound, `no history of key ${key} is available`)
+      if (versions.length === 0) throw new ExitError(EXIT.notFound, `no history of key ${key} is available`)
       if (settings.output === 'json') return
       const rows = versions.map(({ version, value, agoMs }) => [
         version,

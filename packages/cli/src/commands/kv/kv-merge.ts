@@ -1,5 +1,5 @@
 // coppice kv merge: merges a value that was edited elsewhere with the concurrent changes in the store.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
@@ -42,7 +42,7 @@ Example:
       const settings = settingsFor(command)
       const { base, baseVersion, mine, accept, typeVersion, idempotencyKey } = flags
       if (base !== undefined && baseVersion !== undefined)
-        throw new CliError(EXIT.usage, 'give --base or --base-version, not both')
+        throw new ExitError(EXIT.usage, 'give --base or --base-version, not both')
       const type = typeNamed(flags.type)
       const lca = base === undefined ? { version: baseVersion ?? 0 } : { value: valueIn(base, type) }
       const incoming = { value: valueIn(mine, type) }
@@ -57,6 +57,6 @@ Example:
         return
       }
       if (settings.output === 'json') printJson({ key, ok: false, ...answer })
-      throw new CliError(EXIT.conditionNotMet, `${key} is not merged: ${refusalWords(answer)}`)
+      throw new ExitError(EXIT.conditionNotMet, `${key} is not merged: ${refusalWords(answer)}`)
     })
 }

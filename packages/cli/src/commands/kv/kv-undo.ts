@@ -1,5 +1,5 @@
 // coppice kv undo: reverts keys to their state at a past point, after showing the plan.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -58,7 +58,7 @@ Examples:
           if (json) printJson({ prefix, to: index, ...counts, done: false, left: left.map(fieldsOf) })
           return
         }
-        if (!yes && !(await isWanted())) throw new CliError(EXIT.usage, 'nothing was changed')
+        if (!yes && !(await isWanted())) throw new ExitError(EXIT.usage, 'nothing was changed')
         const skipped = await undo(db, steps, plannedAt)
         for (const { key, why } of skipped) note(`skipped: ${shownName(key)}: ${why}`)
         const done = steps.length - skipped.length
@@ -88,7 +88,7 @@ function showPlan(prefix: string, index: number, steps: readonly UndoStep[], lef
 }
 
 async function isWanted(): Promise<boolean> {
-  if (process.stdin.isTTY !== true) throw new CliError(EXIT.usage, 'nothing was changed: add --yes to confirm')
+  if (process.stdin.isTTY !== true) throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
   return confirm('Apply these changes?')
 }
 

@@ -1,6 +1,6 @@
 // coppice kv watch: prints changes of keys as they are committed.
 import { once } from 'node:events'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, WatchEvent } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -38,7 +38,7 @@ Examples:
       }
       await interruptible(
         (signal) => withDb(settings, DEFAULT_TIMEOUT_MS, (db) => follow(db, signal), signal),
-        new CliError(EXIT.interrupted, 'interrupted'),
+        new ExitError(EXIT.interrupted, 'interrupted'),
       )
     })
 }

@@ -1,5 +1,5 @@
 // coppice kv: the key-value store from a shell.
-import { CliError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import { InvalidArgumentError, type Command } from 'commander'
 import { commandLike } from '../../base/command-line.js'
 import { confirm } from '../../base/confirm.js'
@@ -61,7 +61,7 @@ function addGet(kv: Command): void {
         const isAsked = found !== undefined && flags.stored !== true && at === undefined
         return { entry: found, merged: isAsked ? await mergeableOf(db, key, options) : undefined }
       })
-      if (entry === undefined) throw new CliError(EXIT.notFound, `no key ${key}`)
+      if (entry === undefined) throw new ExitError(EXIT.notFound, `no key ${key}`)
       if (merged !== undefined) {
         const { view, text } = shownView(merged)
         if (settings.output === 'json') printJson({ key, value: view, type: merged.type, version: merged.version })
@@ -144,9 +144,9 @@ function addCondPut(kv: Command): void {
         const settings = settingsFor(command)
         const [expected, next] = flags.absent === true ? [undefined, first] : [first, second]
         if (flags.absent === true && (second !== undefined || flags.delete === true))
-          throw new CliError(EXIT.usage, 'with --absent, give only the new value, and omit --delete')
+          throw new ExitError(EXIT.usage, 'with --absent, give only the new value, and omit --delete')
         if (flags.delete === true ? next !== undefined : next === undefined)
-          throw new CliError(EXIT.usage, 'give the expected and the new value, or the expected one and --delete')
+          throw new ExitError(EXIT.usage, 'give the expected and the new value, or the expected one and --delete')
         const from = expected === undefined ? undefined : Buffer.from(expected)
         const to = next === undefined ? undefined : valueOf(next, undefined)
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.condPut(key, from, to))
@@ -205,7 +205,7 @@ Examples:
     .action(async (key: string | undefined, { prefix, yes }: { prefix?: string; yes?: boolean }, command: Command) => {
       const settings = settingsFor(command)
       if ((key === undefined) === (prefix === undefined))
-        throw new CliError(EXIT.usage, 'give either a key or --prefix; --prefix "" selects every key')
+        throw new ExitError(EXIT.usage, 'give either a key or --prefix; --prefix "" selects every key')
       if (key === undefined) {
         if (yes !== true && process.stdin.isTTY === true && process.stdout.isTTY === true)
           await confirmDeletion(settings, prefix!)
@@ -213,7 +213,7 @@ Examples:
       }
       const { existed, version } = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.delete(key))
       if (settings.output === 'json') printJson({ key, existed, version })
-      if (!existed) throw new CliError(EXIT.notFound, `no key ${key}`)
+      if (!existed) throw new ExitError(EXIT.notFound, `no key ${key}`)
       if (settings.output === 'table') print(`deleted, version ${version}`)
     })
 }
@@ -227,13 +227,13 @@ async function confirmDeletion(settings: Settings, prefix: string): Promise<void
   if (count === 0 || (count === 1 && prefix !== '')) return
   const keys = `all ${count === undefined ? '' : `${count} `}keys${prefix === '' ? '' : ` that begin with ${JSON.stringify(prefix)}`}`
   if (!(await confirm(`Delete ${keys} in group ${settings.group}?`)))
-    throw new CliError(EXIT.conditionNotMet, 'nothing was deleted')
+    throw new ExitError(EXIT.conditionNotMet, 'nothing was deleted')
 }
 
 async function deletePrefix(settings: Settings, prefix: string, command: Command): Promise<void> {
   const { deleted, first, version } = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => db.kv.deleteRange({ prefix }))
   if (settings.output === 'json') printJson({ prefix, deleted, first, version })
-  if (deleted === 0) throw new CliError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
+  if (deleted === 0) throw new ExitError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
   if (settings.output === 'json') return
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
   const quoted = `'${shownName(Buffer.from(prefix)).replaceAll("'", `'\\''`)}'`
@@ -298,7 +298,7 @@ function ttlOption(text: string): number | 'keep' {
 }
 
 function valueOf(value: string | undefined, file: string | undefined): Buffer {
-  if ((value === undefined) === (file === undefined)) throw new CliError(EXIT.usage, 'give either a value or --file')
+  if ((value === undefined) === (file === undefined)) throw new ExitError(EXIT.usage, 'give either a value or --file')
   if (value !== undefined && value !== '-') return Buffer.from(value)
   return readBytes(file ?? '-')
 }
@@ -316,5 +316,5 @@ function showConditional(json: boolean, key: string, result: Conditional): void 
   const { current } = result
   if (json) printJson({ key, ok: false, ...jsonField('current', current?.value), version: current?.version ?? 0 })
   const has = current === undefined ? 'it is missing' : `it has version ${current.version}`
-  throw new CliError(EXIT.conditionNotMet, `${key} is not as expected: ${has}`)
+  throw new ExitError(EXIT.conditionNotMet, `${key} is not as expected: ${has}`)
 }

@@ -1,5 +1,5 @@
 // coppice txn: runs a transaction from a file.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { Db, KvEntry, Written } from '@coppice/vkv'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -52,7 +52,7 @@ Examples:
         if (done.ok) print(`version ${done.version}`)
         for (const result of results) print(lineOf(result))
       }
-      if (!done.ok) throw new CliError(EXIT.conditionNotMet, `${done.failed} is not as expected`)
+      if (!done.ok) throw new ExitError(EXIT.conditionNotMet, `${done.failed} is not as expected`)
     })
 }
 

@@ -1,6 +1,6 @@
 // coppice elect runs a command as the leader of an election, and coppice leader prints the current leader.
 import { hostname } from 'node:os'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -70,7 +70,7 @@ Examples:
         if (watch === true) endWithReader()
         if (watch === true) for await (const leader of db.observe(name)) say(leader)
         const leader = await db.leader(name)
-        if (leader === undefined) throw new CliError(EXIT.notFound, `election ${name} has no leader`)
+        if (leader === undefined) throw new ExitError(EXIT.notFound, `election ${name} has no leader`)
         say(leader)
       })
     })
@@ -91,7 +91,7 @@ async function campaign(
       return
     }
     if (flags.once === true) {
-      throw new CliError(EXIT.conditionNotMet, `the leadership of ${name} was lost; the command was killed`)
+      throw new ExitError(EXIT.conditionNotMet, `the leadership of ${name} was lost; the command was killed`)
     }
     noteAside(`campaigning for ${name} again`)
     await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))

@@ -1,5 +1,5 @@
 // coppice lock: runs a command while holding a lock.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, Lock } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -91,7 +91,7 @@ async function holding(
     await giveBack(lock, ended)
     if (ended === undefined) continue
     process.exitCode = ended.code
-    if (ended.lost) throw new CliError(EXIT.conditionNotMet, `${what} was lost; the command was killed`)
+    if (ended.lost) throw new ExitError(EXIT.conditionNotMet, `${what} was lost; the command was killed`)
     return
   }
 }

@@ -1,5 +1,5 @@
 // coppice locks and coppice unlock: list the holders of locks, and release a lock by force.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { settingsOf } from '../../base/settings.js'
@@ -54,13 +54,13 @@ Example:
       const flags = command.optsWithGlobals<{ token?: string }>()
       const isFencingToken = flags.token !== undefined && !flags.token.startsWith('cop_')
       if (isFencingToken && !/^[1-9]\d{0,15}$/.test(flags.token!))
-        throw new CliError(EXIT.usage, '--token: must be the number that "coppice locks" shows, or an access token')
+        throw new ExitError(EXIT.usage, '--token: must be the number that "coppice locks" shows, or an access token')
       const token = isFencingToken ? Number(flags.token) : undefined
       const settings = settingsOf(isFencingToken ? { ...flags, token: undefined } : flags)
       const released = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.releaseLock(name, { token }))
       if (settings.output === 'json') printJson({ name, released })
       if (!released)
-        throw new CliError(EXIT.notFound, `nobody holds ${name}${token === undefined ? '' : ` with token ${token}`}`)
+        throw new ExitError(EXIT.notFound, `nobody holds ${name}${token === undefined ? '' : ` with token ${token}`}`)
       if (settings.output === 'table') print(`${name} was released`)
     })
 }

@@ -1,5 +1,5 @@
 // coppice session: lists and revokes sessions.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
@@ -41,7 +41,7 @@ export function addSession(program: Command): void {
       const settings = settingsFor(command)
       const revoked = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.revokeSession(id))
       if (settings.output === 'json') printJson({ id, revoked })
-      if (!revoked) throw new CliError(EXIT.notFound, `no session ${id}`)
+      if (!revoked) throw new ExitError(EXIT.notFound, `no session ${id}`)
       if (settings.output === 'table') print(`session ${id} has ended`)
     })
 }

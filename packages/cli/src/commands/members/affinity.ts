@@ -1,7 +1,7 @@
 // coppice affinity: sets whether the primary follows the zone that most writes come from.
 import { randomBytes } from 'node:crypto'
 import { DEFAULT_AFFINITY } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Argument } from 'commander'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
@@ -35,7 +35,7 @@ Example:
         const result = await admin
           .setAffinity(mode, randomBytes(16).toString('hex'))
           .catch(advising('run the command again, or check "coppice status"'))
-        if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)
+        if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
         if (settings.output === 'json') printJson({ affinity: mode, epoch: result.epoch, message: result.message })
         else print(result.message)
       })

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerChange, ConfigState } from '@coppice/protocol'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { idOption, namedAddress } from '../../base/options.js'
@@ -54,7 +54,7 @@ Example:
 
 async function change(command: Command, asked: ConfigServerChange): Promise<void> {
   if (asked.add?.id === asked.remove)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `--with: ${asked.remove} is the server that is being replaced; the new config server needs a new id`,
     )
@@ -63,10 +63,10 @@ async function change(command: Command, asked: ConfigServerChange): Promise<void
     const before = (await admin.getGroup()).state
     if (asked.remove !== null && !isKnown(before, asked.remove)) {
       const present = before.configServers.map(({ id }) => id).join(', ')
-      throw new CliError(EXIT.notFound, `there is no config server ${asked.remove}; the config servers are ${present}`)
+      throw new ExitError(EXIT.notFound, `there is no config server ${asked.remove}; the config servers are ${present}`)
     }
     const result = await admin.changeConfigServers(asked, randomBytes(16).toString('hex')).catch(advising(ADVICE))
-    if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)
+    if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
     const { configServers } = (await admin.getGroup()).state
     const servers = configServers.map(({ id, address }) => ({ id, address }))
     if (settings.output === 'json') return printJson({ configServers: servers, message: result.message })

@@ -1,5 +1,5 @@
 // coppice group: manages the groups of a cluster, which are independent replicated state machines on the same servers.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
@@ -25,7 +25,7 @@ interface CreateFlags {
 async function create(settings: Settings, group: string, flags: CreateFlags): Promise<ConfigState> {
   const { members, restore, source } = flags
   if (restore === undefined) {
-    if (source !== undefined) throw new CliError(EXIT.usage, '--source requires --restore')
+    if (source !== undefined) throw new ExitError(EXIT.usage, '--source requires --restore')
     return createGroup(settings, { group, machine: settings.machine, members })
   }
   const { withGroupInFile } = await import('../../groups/upload-group.js')
@@ -119,7 +119,7 @@ Example:
     .action(async (name: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       if (command.opts<{ yes?: boolean }>().yes !== true)
-        throw new CliError(
+        throw new ExitError(
           EXIT.usage,
           `this removes group ${name} permanently, for all clients; to confirm, run: coppice group rm ${name} --yes`,
         )

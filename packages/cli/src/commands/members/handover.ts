@@ -1,6 +1,6 @@
 // coppice handover: makes a member the primary; the members stay.
 import { randomBytes } from 'node:crypto'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
@@ -27,12 +27,12 @@ Example:
         const { state } = await admin.getGroup()
         const known = state.servers.map(({ id }) => id)
         if (!known.includes(server))
-          throw new CliError(
+          throw new ExitError(
             EXIT.notFound,
             `no replica named ${server} has registered; known: ${known.sort().join(', ')}`,
           )
         const result = await admin.handover(server, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
-        if (!result.ok) throw new CliError(EXIT.conditionNotMet, result.message)
+        if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
         if (settings.output === 'json') printJson({ epoch: result.epoch, primary: server, message: result.message })
         else print(`epoch ${result.epoch}: ${server} is primary`)
       })

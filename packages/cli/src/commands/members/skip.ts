@@ -1,5 +1,5 @@
 // coppice skip: lets a group continue past a log entry whose command never finishes.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
@@ -17,7 +17,7 @@ export function addSkip(program: Command): void {
     .action(async (given: string, _flags, command: Command) => {
       const index = Number(given)
       if (!/^\d+$/.test(given) || !Number.isSafeInteger(index))
-        throw new CliError(EXIT.usage, `${JSON.stringify(given)} is not a log index: "coppice doctor" names the entry`)
+        throw new ExitError(EXIT.usage, `${JSON.stringify(given)} is not a log index: "coppice doctor" names the entry`)
       const settings = settingsFor(command)
       const { skipEntry } = await import('@coppice/machine')
       const skipped = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => skipEntry(db.clerk, index))

@@ -1,7 +1,7 @@
 // coppice certs: shows the certificates of a cluster's servers, and rotates their CA.
 import type { ShownCertificate } from '@coppice/authority'
 import type { GroupView } from '@coppice/clerk'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { idOption } from '../../base/options.js'
@@ -42,7 +42,7 @@ Example:
       const { data } = settingsFor(command)
       const credentials = credentialsIn(data)
       if (credentials === undefined)
-        throw new CliError(EXIT.usage, `--data: ${data} is not the data directory of a host of a secured cluster`)
+        throw new ExitError(EXIT.usage, `--data: ${data} is not the data directory of a host of a secured cluster`)
       print(credentials.roots.trim())
     })
   certs
@@ -75,7 +75,7 @@ async function list(settings: Settings): Promise<void> {
   const { shownCertificate } = await import('@coppice/authority')
   const trust = trustOf(settings)
   if (trust === undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       'no CA is known: give --config with the URL that has ?ca=, or --data on a host of the cluster. An unsecured cluster has no CA until you run "coppice secure"',
     )
@@ -123,7 +123,7 @@ async function refuseLockOut(
     note(`These clients are not connected now, but may still need the old CA:\n${oldCaTable(clients)}`)
   if (connected.length === 0) return
   note(oldCaTable(connected))
-  throw new CliError(
+  throw new ExitError(
     EXIT.conditionNotMet,
     'the clients above may still need the old CA and would fail to reconnect. Restart them with the new URL, or use --force',
   )
@@ -147,7 +147,7 @@ function forJson({ id, address, certificate }: { id: string; address: string; ce
 async function rotate(settings: Settings, { dropOld = false, force = false, without }: RotateFlags): Promise<void> {
   const credentials = credentialsIn(settings.data)
   if (credentials?.name.role !== 'config')
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `--data: ${settings.data} is not the directory of a config server with a certificate; only their hosts store the CA`,
     )
@@ -161,7 +161,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (dropOld && !force && pending !== undefined) await refuseLockOut(settings, state, pending, without)
   const step = { do: dropOld ? ('drop-old' as const) : ('begin' as const), without }
   const { cas, missing } = await replaceAuthority(credentials, state, step, note).catch(({ message }: Error) => {
-    throw new CliError(EXIT.conditionNotMet, message)
+    throw new ExitError(EXIT.conditionNotMet, message)
   })
   const newest = cas.at(-1)!
   const url = urlOf(
@@ -172,7 +172,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (settings.output === 'json') printJson({ url, cas, missing })
   else print(url)
   if (missing.length > 0)
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       `the CA rotation is incomplete: ${missing.join('; ')}. Run the command again when these servers are up`,
     )

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Credentials } from '@coppice/runtime'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { firstToken } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { configAddresses, devCluster, settingsFor, withAdmin } from '../../base/context.js'
@@ -55,7 +55,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   const doors = await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => doorsOf((await admin.getGroup()).state))
   refuseReleased(doors)
   if (had === undefined && !(await isDirectoryOfOne(dataDir, doors)))
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `--data: ${dataDir} is not the directory of a config server that runs on this host; the cluster's CA must be stored in such a directory`,
     )
@@ -84,7 +84,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
 
 async function close(settings: Settings, credentials: Credentials | undefined, force: boolean): Promise<void> {
   if (credentials === undefined)
-    throw new CliError(
+    throw new ExitError(
       EXIT.conditionNotMet,
       'this cluster has no certificates yet: run "coppice secure" without --enforce first',
     )
@@ -103,9 +103,9 @@ function directoryOf(settings: Settings): string {
   const dev = devCluster(settings)
   const dataDir = resolve(dev === undefined ? settings.data : join(settings.data, dev.configServers[0]!.id))
   const owner = statSync(dataDir, { throwIfNoEntry: false })?.uid
-  if (owner === undefined) throw new CliError(EXIT.notFound, `--data: ${dataDir} does not exist`)
+  if (owner === undefined) throw new ExitError(EXIT.notFound, `--data: ${dataDir} does not exist`)
   if (process.getuid !== undefined && process.getuid() !== owner)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `${dataDir} belongs to another user (uid ${owner}), so the server could not read a certificate that you write. Run: sudo -u '#${owner}' coppice secure …`,
     )

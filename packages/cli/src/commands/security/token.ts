@@ -1,6 +1,6 @@
 // coppice token: manages the access tokens of a secured cluster.
 import { SCOPES, type Scope, type TokenInfo } from '@coppice/protocol'
-import { CliError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { durationOption, idOption } from '../../base/options.js'
@@ -99,7 +99,7 @@ Examples:
       const { failures, ...rotated } = await rotateToken(settings, name)
       await printSecret(settings, rotated)
       if (failures.length > 0)
-        throw new CliError(
+        throw new ExitError(
           EXIT.outcomeUnknown,
           `the new secret may not be valid everywhere, so keep using the previous one: ${failures.join('; ')}`,
         )
@@ -115,7 +115,7 @@ Examples:
       if (settings.output === 'json') printJson({ ...revoked, groups })
       else print(`token ${revoked.id} is revoked${groups.length === 1 ? '' : ` in ${groupsText(groups)}`}`)
       if (failures.length > 0)
-        throw new CliError(
+        throw new ExitError(
           EXIT.outcomeUnknown,
           `the token may still be valid elsewhere, so repeat the command: ${failures.join('; ')}`,
         )

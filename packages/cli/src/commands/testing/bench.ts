@@ -1,6 +1,6 @@
 // coppice bench: measures the cluster under a workload. Separate client processes generate the load; this process only
 // coordinates them and prints the report.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { InvalidArgumentError } from 'commander'
 import { configAddresses, settingsFor, wayTo } from '../../base/context.js'
@@ -119,11 +119,11 @@ async function benchMix(settings: Settings, name: MixName, flags: BenchFlags): P
 async function specOf(settings: Settings, name: MixName, flags: BenchFlags): Promise<BenchSpec> {
   const { callers, rate, poisson = false, maxOutstanding, clients, clerks, keys, value, seconds, seed } = flags
   if (rate === undefined && callers < clients)
-    throw new CliError(
+    throw new ExitError(
       EXIT.usage,
       `--callers must be at least the number of client processes (${clients}), not ${callers}`,
     )
-  if (rate === undefined && poisson) throw new CliError(EXIT.usage, '--poisson needs --rate')
+  if (rate === undefined && poisson) throw new ExitError(EXIT.usage, '--poisson needs --rate')
   const addresses = configAddresses(settings)
   const { group, token, ca, addressMap, proxy } = (await wayTo(settings)).options
   const { timeoutMs: timeout, zone } = settings
@@ -152,7 +152,7 @@ function show(settings: Settings, name: MixName, result: BenchResult): void {
   else if (result.operations > 0) print(resultText(result))
   if (result.operations > 0) return
   const codes = Object.keys(result.failures).join(', ')
-  throw new CliError(EXIT.error, `no operation succeeded${codes === '' ? '' : `; they failed with ${codes}`}`)
+  throw new ExitError(EXIT.error, `no operation succeeded${codes === '' ? '' : `; they failed with ${codes}`}`)
 }
 
 function distribution(text: string): Distribution {

@@ -1,5 +1,5 @@
 // coppice chaos: injects faults into the processes of a dev cluster.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { devCluster, settingsFor, withAdmin } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
@@ -48,14 +48,14 @@ export function addChaos(program: Command): void {
 async function targetOf(settings: Settings, name: string): Promise<ClusterProcess> {
   const cluster = devCluster(settings)
   if (cluster === undefined)
-    throw new CliError(EXIT.usage, `chaos works on dev clusters only, and there is none in ${settings.data}`)
+    throw new ExitError(EXIT.usage, `chaos works on dev clusters only, and there is none in ${settings.data}`)
   const id = name === 'primary' ? await primaryOf(settings) : name
   return processNamed(cluster, id)
 }
 
 async function primaryOf(settings: Settings): Promise<string> {
   const { members } = await withAdmin(settings, 10_000, (admin) => admin.getConfig())
-  if (members[0] === undefined) throw new CliError(EXIT.notFound, 'the group has no primary yet')
+  if (members[0] === undefined) throw new ExitError(EXIT.notFound, 'the group has no primary yet')
   return members[0]
 }
 

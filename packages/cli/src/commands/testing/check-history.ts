@@ -1,5 +1,5 @@
 // coppice check-history: checks whether a recorded history is linearizable.
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { note, paint, print, printJson } from '../../base/output.js'
@@ -32,7 +32,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
         operations = parseHistory(text)
       } catch (error) {
         if (!(error instanceof HistoryError)) throw error
-        throw new CliError(EXIT.usage, `${fileName(file)}: ${error.message}${hint(text, error.line)}`)
+        throw new ExitError(EXIT.usage, `${fileName(file)}: ${error.message}${hint(text, error.line)}`)
       }
       const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
       const result = checkHistory(operations, { budget: () => performance.now() < deadline })

@@ -1,6 +1,6 @@
 // coppice sim: runs the production cores in a deterministic, seeded simulation.
 import { pathToFileURL } from 'node:url'
-import { CliError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { RunResult } from '@coppice/sim'
 import type { Command } from 'commander'
 import { fileOfCheckout } from '../../base/checkout.js'
@@ -134,7 +134,7 @@ interface MutantResult {
 
 async function runMutants(json: boolean): Promise<number> {
   const file = fileOfCheckout('scripts/mutants.mjs')
-  if (file === undefined) throw new CliError(EXIT.error, '--mutants works only in a source checkout of Coppice')
+  if (file === undefined) throw new ExitError(EXIT.error, '--mutants works only in a source checkout of Coppice')
   const script = (await import(pathToFileURL(file).href)) as {
     runMutants(options: { report(result: MutantResult): void }): Promise<MutantResult[]>
     lineOf(result: MutantResult): string
