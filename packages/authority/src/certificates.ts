@@ -5,19 +5,7 @@ import { isIP } from 'node:net'
 import { certificatesIn } from '@coppice/runtime'
 import { ALGORITHM } from './keys.js'
 import type { webcrypto, X509Certificate as ReadCertificate } from './node-types.js'
-import {
-  AuthorityKeyIdentifierExtension,
-  BasicConstraintsExtension,
-  ExtendedKeyUsage,
-  ExtendedKeyUsageExtension,
-  KeyUsageFlags,
-  KeyUsagesExtension,
-  SubjectAlternativeNameExtension,
-  SubjectKeyIdentifierExtension,
-  X509CertificateGenerator,
-  type JsonGeneralName,
-  type X509Certificate,
-} from './x509.js'
+import type { JsonGeneralName, X509Certificate } from './x509.js'
 
 const DAY_MS = 86_400_000
 const AUTHORITY_DAYS = 3_650
@@ -35,13 +23,14 @@ export interface Signer {
 
 /** The certificate of a CA, signed by itself or by the CA before it. */
 export async function authorityCertificate(ca: Signer, by: Signer, nowMs: number): Promise<X509Certificate> {
-  return X509CertificateGenerator.create({
+  const x509 = await import('./x509.js')
+  return x509.X509CertificateGenerator.create({
     ...(await common(ca.subject, ca.publicKey, by, nowMs, AUTHORITY_DAYS)),
     extensions: [
-      new BasicConstraintsExtension(true, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
-      await SubjectKeyIdentifierExtension.create(ca.publicKey),
-      await AuthorityKeyIdentifierExtension.create(by.publicKey),
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(ca.publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(by.publicKey),
     ],
   })
 }
@@ -54,16 +43,17 @@ export async function leafCertificate(
   by: Signer,
   nowMs: number,
 ): Promise<X509Certificate> {
+  const x509 = await import('./x509.js')
   const names: JsonGeneralName[] = [{ type: 'url', value: name }, ...[...new Set(hosts)].map(nameOfHost)]
-  return X509CertificateGenerator.create({
+  return x509.X509CertificateGenerator.create({
     ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)),
     extensions: [
-      new BasicConstraintsExtension(false, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-      new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
-      new SubjectAlternativeNameExtension(names),
-      await SubjectKeyIdentifierExtension.create(publicKey),
-      await AuthorityKeyIdentifierExtension.create(by.publicKey),
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
+      new x509.SubjectAlternativeNameExtension(names),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(by.publicKey),
     ],
   })
 }
@@ -76,16 +66,17 @@ export async function clientCertificate(
   by: Signer,
   nowMs: number,
 ): Promise<X509Certificate> {
+  const x509 = await import('./x509.js')
   const days = Math.min(AUTHORITY_DAYS, (lifetimeMs + EARLY_MS) / DAY_MS)
-  return X509CertificateGenerator.create({
+  return x509.X509CertificateGenerator.create({
     ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, days)),
     extensions: [
-      new BasicConstraintsExtension(false, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-      new ExtendedKeyUsageExtension([ExtendedKeyUsage.clientAuth]),
-      new SubjectAlternativeNameExtension([{ type: 'url', value: name }]),
-      await SubjectKeyIdentifierExtension.create(publicKey),
-      await AuthorityKeyIdentifierExtension.create(by.publicKey),
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth]),
+      new x509.SubjectAlternativeNameExtension([{ type: 'url', value: name }]),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(by.publicKey),
     ],
   })
 }

@@ -26,5 +26,5 @@ export async function answerRenew(
     throw new Refusal(403, `${name.id} was excluded when the CA was replaced, so it cannot get a certificate`)
   if (!verify('sha256', Buffer.from(request), shown.publicKey, Buffer.from(signature, 'base64')))
     throw new Refusal(403, `the request is not signed with the key of ${name.id}`)
-  return { chain: await authority.issue(request, name, hostsFor(request, shown)), roots: authority.roots }
+  return { chain: await authority.issue(request, name, await hostsFor(request, shown)), roots: authority.roots }
 }

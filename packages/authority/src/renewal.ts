@@ -107,7 +107,7 @@ export class Renewal {
   async #byItself(authority: Authority, request: string): Promise<{ chain: string; roots: string }> {
     const { chain, name } = this.#options.credentials
     return {
-      chain: await authority.issue(request, name, hostsFor(request, certificateOf(chain)!)),
+      chain: await authority.issue(request, name, await hostsFor(request, certificateOf(chain)!)),
       roots: authority.roots,
     }
   }

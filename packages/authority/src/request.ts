@@ -3,7 +3,7 @@
 import { hostsIn, nameOfHost, namesHost } from './certificates.js'
 import { ALGORITHM, newKeys, pemOfKey } from './keys.js'
 import type { webcrypto, X509Certificate } from './node-types.js'
-import { Pkcs10CertificateRequest, Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from './x509.js'
+import type { Pkcs10CertificateRequest } from './x509.js'
 
 /** A new private key and the request for a certificate of its public half, both as PEM. */
 export interface CertificateRequest {
@@ -16,6 +16,7 @@ export interface CertificateRequest {
  * the host that a renewed certificate is to name.
  */
 export async function newRequest(host?: string): Promise<CertificateRequest> {
+  const { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } = await import('./x509.js')
   const keys = await newKeys()
   const extensions = host === undefined ? [] : [new SubjectAlternativeNameExtension([nameOfHost(host)])]
   const request = await Pkcs10CertificateRequestGenerator.create({ keys, extensions, signingAlgorithm: ALGORITHM })
@@ -24,28 +25,31 @@ export async function newRequest(host?: string): Promise<CertificateRequest> {
 
 /** The public key in a request, whose sender has the private one. Throws for anything else. */
 export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey> {
-  const parsed = readRequest(request)
+  const parsed = await readRequest(request)
   if (parsed === undefined || !(await parsed.verify().catch(() => false)))
     throw new Error('the certificate signing request is malformed or has an invalid signature')
   return parsed.publicKey.export(ALGORITHM, ['verify'])
 }
 
 /** The hosts of the certificate that follows `previous`: the same ones, unless the server has moved. */
-export function hostsFor(request: string, previous: X509Certificate): string[] {
-  const host = hostIn(request)
+export async function hostsFor(request: string, previous: X509Certificate): Promise<string[]> {
+  const host = await hostIn(request)
   return host === undefined || namesHost(previous, host) ? hostsIn(previous) : [host]
 }
 
 /** The host that a request asks for. Other kinds of names, such as a server's identity, are never taken from it. */
-function hostIn(request: string): string | undefined {
-  const names = readRequest(request)?.extensions.find((each) => each instanceof SubjectAlternativeNameExtension)?.names
+async function hostIn(request: string): Promise<string | undefined> {
+  const { SubjectAlternativeNameExtension } = await import('./x509.js')
+  const parsed = await readRequest(request)
+  const names = parsed?.extensions.find((each) => each instanceof SubjectAlternativeNameExtension)?.names
   const host = names?.items.find(({ type }) => type === 'dns' || type === 'ip')?.value
   return host !== undefined && /^[\w.:-]{1,255}$/.test(host) ? host : undefined
 }
 
-function readRequest(request: string): Pkcs10CertificateRequest | undefined {
+async function readRequest(request: string): Promise<Pkcs10CertificateRequest | undefined> {
+  const x509 = await import('./x509.js')
   try {
-    return new Pkcs10CertificateRequest(request)
+    return new x509.Pkcs10CertificateRequest(request)
   } catch {
     return undefined
   }

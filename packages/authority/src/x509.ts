@@ -1,5 +1,5 @@
-// The library that writes certificates, with the polyfill it wants loaded before it. Only this
-// package loads it: clients and servers read certificates with node:crypto.
+// The library that writes certificates, with the polyfill that must be loaded before it. It takes several MiB, so this
+// module is imported only when a certificate or a request is made. Certificates are read with node:crypto.
 import 'reflect-metadata'
 import { cryptoProvider } from '@peculiar/x509'
 import { webcrypto } from 'node:crypto'

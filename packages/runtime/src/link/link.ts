@@ -96,6 +96,8 @@ export class Link {
   receivedBytes = 0
   #silentBeats = 0
   #beats = 0
+  /** Whether a message was sent since the last beat, which makes a ping unnecessary. */
+  #hasSent = false
   #failure = ''
   #isRefused = false
 
@@ -165,8 +167,9 @@ export class Link {
    */
   sendBytes(bytes: Uint8Array, tail?: Uint8Array): void {
     if (this.#state === 'open') {
-      if (this.#cluster.settled || this.#maySend()) this.#queue.send(bytes, tail)
-      return
+      if (!this.#cluster.settled && !this.#maySend()) return
+      this.#hasSent = true
+      return this.#queue.send(bytes, tail)
     }
     if (this.#state !== 'hello') return
     const length = bytes.length + (tail?.length ?? 0)
@@ -223,8 +226,10 @@ export class Link {
       const reason = this.#state === 'open' ? 'nothing received for 3 s' : 'no handshake within 3 s'
       this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)
     } else if (this.#state === 'open' && this.#beats % PING_BEATS === 0) {
-      this.#sendPing(this.#owner.hello().clusterId)
+      const { clusterId } = this.#owner.hello()
+      if (!this.#hasSent || clusterId !== this.#announced) this.#sendPing(clusterId)
     }
+    this.#hasSent = false
   }
 
   #sendHello(hello: Hello): void {

@@ -2,9 +2,9 @@
 // that starts finds a key and a certificate that belong together.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { FileChanges } from '../disk/file-changes.js'
 import { makeDirectory } from '../process/make-directory.js'
 import { StartupError } from '../process/startup-error.js'
-import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 import { readSecret, replaceSecret } from './secret-file.js'
 
 /** The contents of the files. `door` is the authentication mode, or '' if none is stored. */
@@ -29,15 +29,12 @@ export function filesBelow(dataDir: string): CredentialPaths {
   return { key: at('server.key'), chain: at('server.crt'), roots: at('roots.crt'), door: at('door') }
 }
 
-const LOOK_EVERY_MS = 1_000
-
 export class CredentialFiles {
   readonly paths: CredentialPaths
   #known: CredentialTexts | undefined
   /** The contents that the last check found, if they were new. */
   #found: CredentialTexts | undefined
-  #timer: Timer | undefined
-  #isLooking = false
+  #changes: FileChanges | undefined
 
   constructor(paths: CredentialPaths) {
     this.paths = paths
@@ -74,29 +71,31 @@ export class CredentialFiles {
 
   /** Reports changes by other processes, until `unwatch`. */
   watch(onChange: (texts: CredentialTexts) => void): void {
-    this.#timer = setInterval(() => {
-      // Checks run asynchronously and one at a time, because a disk may hang.
-      if (this.#isLooking) return
-      this.#isLooking = true
-      void this.#look(onChange).finally(() => (this.#isLooking = false))
-    }, LOOK_EVERY_MS).unref()
+    const paths = Object.values(this.paths).filter((path) => path !== undefined)
+    this.#changes = new FileChanges(paths, () => this.#check(onChange))
   }
 
   unwatch(): void {
-    clearInterval(this.#timer)
+    this.#changes?.close()
   }
 
-  async #look(onChange: (texts: CredentialTexts) => void): Promise<void> {
+  /** Resolves with whether the files must be checked again soon. */
+  async #check(onChange: (texts: CredentialTexts) => void): Promise<boolean> {
     const before = this.#known!
     const texts = await this.#readNow(before.door)
     const last = this.#found
     this.#found = undefined
     // This process may have written meanwhile.
-    if (texts === undefined || before !== this.#known || isSame(before, texts)) return
+    if (texts === undefined || before !== this.#known) return true
+    if (isSame(before, texts)) return false
     // The files change one after the other, so only contents that two checks agree on are used.
-    if (last === undefined || !isSame(last, texts)) return void (this.#found = texts)
+    if (last === undefined || !isSame(last, texts)) {
+      this.#found = texts
+      return true
+    }
     this.#known = texts
     onChange(texts)
+    return false
   }
 
   /** Returns undefined if a file cannot be read. An unreadable file never turns authentication off. */

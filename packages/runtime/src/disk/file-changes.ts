@@ -1,0 +1,68 @@
+// Runs a check when some files may have changed. The operating system reports changes in their directories, which costs
+// an idle process nothing. A slow poll finds the rest, as on network file systems and behind symbolic links.
+import { watch, type FSWatcher } from 'node:fs'
+import { dirname } from 'node:path'
+import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
+
+/** The delay of a check after a change, in which further files of the same update are written. */
+const SETTLE_MS = 500
+const POLL_MS = 15_000
+/** The polling interval if a directory cannot be watched, for example at the limit of inotify watches. */
+const UNWATCHED_POLL_MS = 1_000
+
+export class FileChanges {
+  readonly #check: () => Promise<boolean>
+  readonly #watchers: FSWatcher[] = []
+  #pollMs = POLL_MS
+  /** Undefined while a check runs. Checks run one at a time, because a disk may hang. */
+  #timer: Timer | undefined
+  #hasChanged = false
+  #isClosed = false
+
+  /** `check` resolves with whether it must run again soon. */
+  constructor(paths: readonly string[], check: () => Promise<boolean>) {
+    this.#check = check
+    const pollOften = (): void => {
+      this.#pollMs = UNWATCHED_POLL_MS
+      this.#onChange()
+    }
+    for (const dir of new Set(paths.map((path) => dirname(path)))) {
+      try {
+        this.#watchers.push(watch(dir, { persistent: false }, () => this.#onChange()).on('error', pollOften))
+      } catch {
+        pollOften()
+      }
+    }
+    // The files may have changed between the caller's last read and now.
+    this.#hasChanged = true
+    this.#schedule()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    for (const watcher of this.#watchers) watcher.close()
+  }
+
+  #onChange(): void {
+    if (this.#hasChanged) return
+    this.#hasChanged = true
+    if (this.#timer !== undefined) this.#schedule()
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer)
+    if (this.#isClosed) return
+    this.#timer = setTimeout(() => void this.#run(), this.#hasChanged ? SETTLE_MS : this.#pollMs).unref()
+  }
+
+  async #run(): Promise<void> {
+    this.#timer = undefined
+    this.#hasChanged = false
+    try {
+      if (await this.#check()) this.#hasChanged = true
+    } finally {
+      this.#schedule()
+    }
+  }
+}
