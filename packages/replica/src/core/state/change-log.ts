@@ -217,9 +217,9 @@ export class ChangeLog implements ChangeSink {
     this.#bytes -= bytes.length
     // If some changes of an entry were dropped, its remaining changes are useless.
     this.floor = lastIndex + 1
-    // Memory is not reused while a capture may read it, or while it may be sent without a copy.
+    // Memory is not reused while a capture has yet to read it, or while it may be sent without a copy.
     const isUsual = bytes.length === this.#chunkBytes && !this.#isLarge(changeEnd(bytes, 0))
-    if (this.#capture === undefined && isUsual) this.#spare = bytes
+    if (isUsual && this.#capture?.needs(bytes) !== true) this.#spare = bytes
   }
 
   /**
@@ -252,14 +252,18 @@ export interface ChunkImage {
 export class ChangeCapture {
   readonly #ended: () => void
   readonly #out = new Writer(64)
-  #images: readonly ChunkImage[]
-  #next = 0
+  /** The length of each chunk that has not been read completely, oldest first. The others can be freed or reused. */
+  readonly #unread: Map<Uint8Array, number>
   /** The bytes of the current chunk that have been returned. */
   #given = 0
 
   constructor(images: readonly ChunkImage[], ended: () => void) {
-    this.#images = images
+    this.#unread = new Map(images.map(({ bytes, length }) => [bytes, length]))
     this.#ended = ended
+  }
+
+  needs(chunk: Uint8Array): boolean {
+    return this.#unread.has(chunk)
   }
 
   /**
@@ -269,28 +273,29 @@ export class ChangeCapture {
   next(maxBytes: number): Uint8Array | undefined {
     const out = this.#out
     out.reset()
-    const image = this.#images[this.#next]
-    if (image === undefined) {
+    const [oldest] = this.#unread
+    if (oldest === undefined) {
       this.release()
       return undefined
     }
-    const to = Math.min(image.length, this.#given + maxBytes)
+    const [bytes, length] = oldest
+    const to = Math.min(length, this.#given + maxBytes)
     if (this.#given > 0) out.u8(PIECE_MORE)
     else {
       out.u8(PIECE_CHUNK)
-      out.u32(image.bytes.length)
+      out.u32(bytes.length)
     }
-    out.rawRange(image.bytes, this.#given, to)
+    out.rawRange(bytes, this.#given, to)
     this.#given = to
-    if (to === image.length) {
-      this.#next++
+    if (to === length) {
+      this.#unread.delete(bytes)
       this.#given = 0
     }
     return out.view()
   }
 
   release(): void {
-    this.#images = []
+    this.#unread.clear()
     this.#ended()
   }
 }
