@@ -58,3 +58,8 @@ export function testFiles(project, tiers) {
     .filter((file) => file.endsWith('.test.ts') && tiers.includes(tierOf(file, project)))
     .map((file) => `test/${file}`)
 }
+
+/** The files of `tiers` that run the simulator's long series of seeds. */
+export function seedFiles(tiers) {
+  return testFiles('fuzz', tiers).filter((file) => file.startsWith('test/fuzz/seeds-'))
+}

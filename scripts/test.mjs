@@ -10,11 +10,12 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { runWhenIdle } from './run-when-idle.mjs'
 import { root, setup } from './setup.mjs'
 import { buildAdapters } from './pack-adapters.mjs'
 import { adapterDirs } from './package/entries.mjs'
 import { runSuites } from './suites.mjs'
-import { SAMPLE_ADAPTERS, testFiles } from './test-tiers.mjs'
+import { SAMPLE_ADAPTERS, seedFiles, testFiles } from './test-tiers.mjs'
 
 const PROJECTS = ['unit', 'fuzz', 'process', 'suites']
 const args = process.argv.slice(2)
@@ -57,8 +58,16 @@ let failed = 0
 try {
   await setup()
   for (const [what, ...command] of plan.checks) await check(what, command)
-  // Projects run one at a time, so that the clusters of the process tests do not compete with the simulator for CPU.
-  for (const project of plan.projects) await (project === 'suites' ? runAdapters() : runProject(project))
+  // Projects run one at a time, so that they do not compete for CPU. The exception is the simulator's seeds, which
+  // depend on no real time: they use the CPU that the process tests leave idle.
+  const seeds = plan.projects.includes('process') && plan.projects.includes('fuzz') ? seedFiles(plan.tiers) : []
+  for (const project of plan.projects) {
+    if (project === 'suites') await runAdapters()
+    else {
+      const files = testFiles(project, plan.tiers).filter((file) => !seeds.includes(file))
+      await Promise.all([runProject(project, files), project === 'process' && runProject('fuzz', seeds, runWhenIdle)])
+    }
+  }
 } catch (error) {
   failed++
   process.stdout.write(`${error.message}\n`)
@@ -74,8 +83,7 @@ async function check(what, command) {
   if (code !== 0) process.stdout.write(`${output.trim()}\n`)
 }
 
-async function runProject(project) {
-  const files = testFiles(project, plan.tiers)
+async function runProject(project, files, start = (command) => run(command, 'inherit')) {
   if (files.length === 0) return
   const began = Date.now()
   const dir = mkdtempSync(join(tmpdir(), 'coppice-test-'))
@@ -91,7 +99,7 @@ async function runProject(project) {
     ...reporters,
     ...files,
   ]
-  const { code } = await run(vitest, 'inherit')
+  const { code } = await start(vitest)
   const totals = totalsOf(report)
   rmSync(dir, { recursive: true, force: true })
   // A file that cannot be loaded, or an error outside of any test, fails the run without a failed
