@@ -22,8 +22,10 @@ export class ForeignProject {
 
   /** Runs a program in it, with nothing of this run's own settings. */
   run(args: readonly string[], { command = process.execPath, env, ms = 120_000 }: RunInProject = {}): Promise<Ran> {
-    // What npm tells its scripts (this run may be one) is not for the npm of another project.
-    const inherited = Object.entries(withoutSettings()).filter(([name]) => !/^npm_|^NODE_/i.test(name))
+    // The variables that npm gives its scripts, such as this run, must not reach the npm of another project. The extra
+    // CAs stay: behind a proxy that needs them, a package manager would retry every download for minutes.
+    const isInherited = (name: string) => name === 'NODE_EXTRA_CA_CERTS' || !/^npm_|^NODE_/i.test(name)
+    const inherited = Object.entries(withoutSettings()).filter(([name]) => isInherited(name))
     const child = spawn(command, args, {
       cwd: this.dir,
       env: { ...Object.fromEntries(inherited), ...env },
