@@ -103,19 +103,14 @@ function pieceOf(base: string, reference: unknown): string {
 }
 
 /**
- * Applies valid deltas one after the other without building the strings between them.
+ * Returns the delta that has the effect of one or more valid deltas in a row. It composes by halves, so that each part is
+ * copied a logarithmic number of times.
  * @internal
  */
-export function applyDeltas(base: string, deltas: readonly Delta[]): string {
-  if (deltas.length <= 1) return deltas.length === 0 ? base : applyDelta(base, deltas[0])
-  return applyDelta(base, composed(deltas))
-}
-
-/** Composes by halves, so that each part is copied a logarithmic number of times. */
-function composed(deltas: readonly Delta[]): Delta {
+export function composeDeltas(deltas: readonly Delta[]): Delta {
   if (deltas.length === 1) return deltas[0]!
   const middle = deltas.length >>> 1
-  const [first, second] = [composed(deltas.slice(0, middle)), composed(deltas.slice(middle))]
+  const [first, second] = [composeDeltas(deltas.slice(0, middle)), composeDeltas(deltas.slice(middle))]
   const ends: number[] = []
   for (const part of first) ends.push((ends.at(-1) ?? 0) + (typeof part === 'string' ? part.length : part[1]))
   const result: Delta[number][] = []
@@ -136,7 +131,10 @@ function composed(deltas: readonly Delta[]): Delta {
   return result
 }
 
-/** The position of the first number in an ascending array that is greater than `value`. */
+/**
+ * The position of the first number in an ascending array that is greater than `value`.
+ * @internal
+ */
 export function firstAbove(sorted: readonly number[], value: number): number {
   let low = 0
   let high = sorted.length

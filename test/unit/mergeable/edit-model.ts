@@ -46,6 +46,13 @@ type Draft = DraftOf<typeof OLD> | DraftOf<typeof NEW>
 const tokensIn = (value: unknown): Set<string> =>
   new Set((typeof value === 'string' ? value : (JSON.stringify(value) ?? '')).match(/tk\d+x/g))
 
+/** The tokens of the dropped writes that an outcome lists, and those of the removals that it lists as undone. */
+function listedIn(outcome: SyncOutcome | undefined): { writes: Set<string>; removals: Set<string> } {
+  const listed = (isRemoval: boolean) =>
+    tokensIn(outcome?.superseded?.filter(({ reason }) => (reason === 'restored') === isRemoval))
+  return { writes: listed(false), removals: listed(true) }
+}
+
 interface User {
   readonly name: string
   readonly device: Device
@@ -59,10 +66,16 @@ interface User {
   readonly rescued: Set<string>
   /** The tokens that a pull or `resolve` has dropped. A sync must list them, unless their edit is undone. */
   readonly dropped: Set<string>
+  /** The tokens that this copy has removed together with a key or an element. */
+  readonly removed: Set<string>
+  /** The removed tokens that `resolve` has brought back after a restore. A sync must list them. */
+  readonly returned: Set<string>
   /** The tokens that the last outcome has named in conflicts, and that `resolve` may therefore drop. */
   inConflict: Set<string>
   canResolve: boolean
   isDeleted?: boolean
+  /** Whether the last outcome was `restored`. */
+  isRestored?: boolean
 }
 
 /** Counts the situations of a run, so that a test can show that the runs reach them. */
@@ -107,6 +120,8 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
       written: new Set<string>(),
       rescued: new Set<string>(),
       dropped: new Set<string>(),
+      removed: new Set<string>(),
+      returned: new Set<string>(),
     }
     users.push({
       name,
@@ -183,6 +198,7 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     const done = await locally(user, () => user.copy.edit((draft) => changeRandomly(draft, token)))
     trace.push(`${user.name} edits ${token}: ${JSON.stringify(done)}`)
     for (const each of done?.gone ?? []) user.owed.delete(each)
+    if (done?.come.length === 0) for (const each of done.gone) user.removed.add(each)
     if (done?.come.includes(token)) for (const each of [user.owed, user.written]) each.add(token)
   }
 
@@ -195,17 +211,23 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     user.canResolve &&= user.copy.isEdited || user.copy.isRestored
     for (const each of done.gone) check(user.written.has(each), `undo has removed ${each}, which is not an unsent edit`)
     for (const each of [...done.gone, ...user.dropped]) user.owed.delete(each)
+    for (const each of done.come) user.removed.delete(each)
     for (const each of done.come) if (user.written.has(each)) user.owed.add(each)
   }
 
   async function resolve(user: User) {
-    const { inConflict } = user
+    const { inConflict, isRestored } = user
     // Creating a deleted key again is an edit that writes all of its content.
     if (user.isDeleted) for (const each of tokensIn(user.copy.view)) user.written.add(each)
     const done = await locally(user, () => user.copy.resolve())
     trace.push(`${user.name} resolves: ${JSON.stringify(done)}`)
     user.canResolve = false
     if (done !== undefined) count('resolve')
+    for (const each of done?.come ?? []) {
+      if (!user.removed.delete(each) || !isRestored) continue
+      count('returned')
+      user.returned.add(each)
+    }
     for (const each of done?.gone ?? []) {
       if (inConflict.has(each)) user.owed.delete(each)
       else user.dropped.add(each)
@@ -217,6 +239,7 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     const conflicts = outcome.conflict ?? outcome.restored?.conflicts ?? []
     user.inConflict = tokensIn(conflicts.map(({ regions, mine }) => regions?.map((region) => region.mine) ?? mine))
     user.isDeleted = outcome.deleted === true
+    user.isRestored = outcome.restored !== undefined
     user.canResolve =
       outcome.conflict !== undefined ||
       outcome.restored !== undefined ||
@@ -227,7 +250,7 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     user.canResolve = false
     const outcome = (await attempt(user, user.copy.pull()))?.result
     trace.push(`${user.name} pulls: ${JSON.stringify(outcome)}`)
-    for (const each of tokensIn(outcome?.superseded)) user.dropped.add(each)
+    for (const each of listedIn(outcome).writes) user.dropped.add(each)
     if (outcome !== undefined) noteConflicts(user, outcome)
   }
 
@@ -238,12 +261,17 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     if (outcome === undefined) return undefined
     Object.keys(outcome).forEach(count)
     noteConflicts(user, outcome)
-    for (const each of tokensIn(outcome.superseded)) user.owed.delete(each)
+    const listed = listedIn(outcome)
+    for (const each of listed.writes) user.owed.delete(each)
+    for (const each of listed.removals) user.returned.delete(each)
     const isMerged = 'merged' in outcome
     // Until a sync has merged, the dropped edits that it will list are still in the copy's record.
     const kept = tokensIn([user.copy.view, isMerged ? [] : [...user.device.disk.values()]])
     if (isMerged) {
       check(!user.copy.isEdited, 'a merged copy still has edits')
+      const silent = [...user.returned].filter((each) => kept.has(each))
+      check(silent.length === 0, `the removal of ${silent} by ${user.name} was undone silently`)
+      user.returned.clear()
       user.written.clear()
       user.dropped.clear()
     }

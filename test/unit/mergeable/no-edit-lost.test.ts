@@ -13,6 +13,7 @@ test(
     if (RUNS < 100) return
     for (const situation of ['merged', 'superseded', 'conflict', 'deleted', 'restored', 'resolve', 'undo', 'crash'])
       expect(coverage[situation], situation).toBeGreaterThan(RUNS / 20)
+    expect(coverage['returned'], 'a removal that came back').toBeGreaterThan(0)
   },
   120_000 + RUNS * 500,
 )

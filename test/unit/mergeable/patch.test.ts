@@ -2,7 +2,7 @@
 // partial merge against the type's merge, and the sorted map against a Map.
 import { type Delta, type Json, type MergeError, parseType, storedText, textOf } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { applyDelta, applyDeltas, deltaOf } from '../../../packages/mergeable/src/delta.js'
+import { applyDelta, composeDeltas, deltaOf } from '../../../packages/mergeable/src/delta.js'
 import { SortedMap } from '../../../packages/mergeable/src/elements/sorted-map.js'
 import { mergePatch } from '../../../packages/mergeable/src/structure/merge-patch.js'
 import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.js'
@@ -35,7 +35,7 @@ test.each([
     const { added, removed } = measure(type, l, mine)
     expect(added + removed === 0).toBe(type.equals(l, mine))
     const result = mergePatch({ type, ancestor, current, patch: JSON.parse(patch), isFirst: false, limits })
-    expect(result?.text ?? current).toBe(merged)
+    expect(result === undefined ? current : applyDelta(current, result.splice)).toBe(merged)
     if (result === undefined) continue
     expect(applyDelta(merged, result.reverse)).toBe(current)
     expect(textOfValue(applyPatch(type, theirs, result.forward))).toBe(merged)
@@ -63,7 +63,7 @@ test.each([
   expect(store.text('k')).toBe('{"a":{"n":1}}')
 })
 
-test('applyDeltas_equalsApplyingThemOneByOne', () => {
+test('composeDeltas_equalsApplyingThemOneByOne', () => {
   const random = seeded(4)
   const first = Array.from({ length: 300 }, () => Math.floor(random() * 1e9)).join()
   const deltas: Delta[] = []
@@ -73,7 +73,7 @@ test('applyDeltas_equalsApplyingThemOneByOne', () => {
     const next = text.slice(0, at) + String(random()) + text.slice(at + Math.floor(random() * 40))
     deltas.push(i === 20 ? [next] : deltaOf(text, next)!)
     text = next
-    expect(applyDeltas(first, deltas)).toBe(text)
+    expect(applyDelta(first, composeDeltas(deltas))).toBe(text)
   }
 })
 

@@ -1,5 +1,19 @@
 // After the store is restored from a backup, a copy keeps its newer data and offers to merge it in again.
-import { type ClosableStore, counter, record, set, sharedText, Workspace } from '@coppice/mergeable'
+import {
+  type ClosableStore,
+  counter,
+  graph,
+  latest,
+  list,
+  listOf,
+  map,
+  option,
+  orset,
+  record,
+  set,
+  sharedText,
+  Workspace,
+} from '@coppice/mergeable'
 import { expect, test } from 'vitest'
 import { Device } from './device.js'
 import { DirectStore, twoCopies } from './direct-store.js'
@@ -72,6 +86,68 @@ test.each([1, 2, 40])('sync_othersHaveWritten%iTimesSince_versionNumbersDoNotHid
   expect(merged?.orders).toHaveLength(2 + writes)
   expect(merged?.total).toBe(total + 1_000)
   expect(merged?.notes.match(/monday|tuesday/g)).toEqual(['monday', 'tuesday'])
+})
+
+test('resolve_ancestorIsUnknown_listsEveryRemovalThatComesBack', async () => {
+  const type = record({
+    cards: listOf(latest()),
+    edges: graph(),
+    line: list(),
+    maybe: option(counter()),
+    notes: sharedText(),
+    rows: map(latest()),
+    seen: orset(),
+    tags: set(),
+  })
+  const { store, ada, devices } = await twoCopies(type, (t) => {
+    t.cards.insert((card) => card.set('card'))
+    t.edges.addEdge(1, 2)
+    t.line.insert('first')
+    t.maybe.some.add(3)
+    t.notes.set('kept gone')
+    t.rows.at('row').set('cell')
+    t.seen.add('page')
+    for (const tag of ['ada', 'other']) t.tags.add(tag)
+  })
+  const restore = store.backup()
+  let card = ''
+  ada.edit((t) => {
+    t.cards.delete((card = t.cards.ids[0]))
+    t.edges.deleteEdge(1, 2)
+    t.line.delete('first')
+    t.maybe.clear()
+    t.notes.set('kept')
+    t.rows.delete('row')
+    t.seen.delete('page')
+    t.tags.delete('ada')
+  })
+  await ada.sync()
+  restore('second')
+  const other = await (await new Device(store).open()).open('key', type)
+  await other.pull()
+  other.edit((t) => t.tags.delete('other'))
+  await other.sync()
+
+  const onlyInStore = [
+    { path: ['cards', card], value: 'card' },
+    { path: ['edges'], value: { vertices: [], edges: [[1, 2]] } },
+    { path: ['line'], value: ['first'] },
+    { path: ['maybe', expect.anything()], value: 3 },
+    { path: ['notes'], value: ' gone' },
+    { path: ['rows', 'row'], value: 'cell' },
+    { path: ['seen'], value: ['page'] },
+    { path: ['tags'], value: ['ada'] },
+  ]
+  expect((await ada.sync()).restored?.oneSided).toEqual([
+    ...onlyInStore.map((each) => ({ ...each, onlyIn: 'store' })),
+    { path: ['tags'], value: ['other'], onlyIn: 'copy' },
+  ])
+  ada.resolve((t) => t.tags.delete('other'))
+  await ada.saved()
+  expect(await (await (await devices[0]!.open()).open('key', type)).sync()).toEqual({
+    merged: other.view,
+    superseded: onlyInStore.map(({ path, value }) => ({ path, reason: 'restored', mine: { removed: value } })),
+  })
 })
 
 test('sync_restoreIsOlderThanAllStamps_isNoticedByTheClusterId', async () => {

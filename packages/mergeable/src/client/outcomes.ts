@@ -1,5 +1,5 @@
 // The outcomes of a sync or a pull.
-import type { Contradiction, Superseded } from '../structure/reconcile.js'
+import type { Contradiction, OneSided, Superseded } from '../structure/reconcile.js'
 
 /** An object with exactly one of the fields of `T`. */
 type OneOf<T> = {
@@ -12,6 +12,11 @@ export interface Restored<View = unknown> {
   readonly theirs: View
   /** The parts of the copy that `resolve` cannot merge in again. They keep the store's value. */
   readonly conflicts: readonly Contradiction[]
+  /**
+   * If the common ancestor is unknown, the data that only one side has. `resolve` keeps all of it, which undoes any
+   * removal among it. The field is omitted if there is no such data.
+   */
+  readonly oneSided?: readonly OneSided[]
 }
 
 /**

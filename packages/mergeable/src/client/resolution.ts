@@ -5,6 +5,8 @@ import {
   type Contradiction,
   mergeWithoutAncestor,
   mergeYielding,
+  type OneSided,
+  oneSidedParts,
   type Superseded,
   supersededEdits,
 } from '../structure/reconcile.js'
@@ -39,18 +41,29 @@ export function deletedOutcome(entry: CopyEntry, remote: Remote): SyncOutcome {
 
 export function restoredOutcome(entry: CopyEntry, remote: Remote): SyncOutcome {
   const theirs = baseOf(entry, remote)
-  const { contradictions } = recovery(entry.type, entry.state.base, theirs)
+  const { contradictions, oneSided } = recovery(entry.type, entry.state.base, theirs)
   entry.theirs = { ...remote, isRestored: true, reported: contradictions }
-  return { restored: { theirs: entry.type.view(theirs.value), conflicts: contradictions } }
+  return {
+    restored: {
+      theirs: entry.type.view(theirs.value),
+      conflicts: contradictions,
+      ...(oneSided.length > 0 && { oneSided }),
+    },
+  }
 }
 
 /** Merges a base that the store has lost into the store's value. */
-function recovery(type: MergeType, lost: Base, theirs: Base): ReturnType<typeof mergeWithoutAncestor> {
+function recovery(
+  type: MergeType,
+  lost: Base,
+  theirs: Base,
+): ReturnType<typeof mergeWithoutAncestor> & { readonly oneSided: readonly OneSided[] } {
   // If the copy has seen the store's version before, nobody has written since the restore.
   const stamp = theirs.revision?.stamp
   if (stamp !== undefined && lost.stamps?.includes(stamp) === true)
-    return { ancestor: theirs.value, merged: lost.value, contradictions: [] }
-  return mergeWithoutAncestor(type, theirs.value, lost.value)
+    return { ancestor: theirs.value, merged: lost.value, contradictions: [], oneSided: [] }
+  const oneSided = theirs.version === 0 ? [] : oneSidedParts(type, theirs.value, lost.value)
+  return { ...mergeWithoutAncestor(type, theirs.value, lost.value), oneSided }
 }
 
 /** Returns the state after `resolve`. A conflicting edit that no outcome has reported is listed as superseded. */
@@ -76,10 +89,18 @@ export function resolved(entry: CopyEntry, remote: NonNullable<CopyEntry['theirs
     const next = rebaseOn(theirs)
     return { ...next, superseded: combined(next.superseded, unreported) }
   }
-  const { ancestor, merged } = recovery(type, state.base, theirs)
+  const { ancestor, merged, oneSided } = recovery(type, state.base, theirs)
   const recovered = derived(type, theirs, merged)
   const next = rebaseOn({ ...recovered, version: undefined })
-  const superseded = combined(next.superseded, supersededEdits(type, ancestor, state.base.value, merged), unreported)
+  const returned = oneSided
+    .filter(({ onlyIn }) => onlyIn === 'store')
+    .map(({ path, value }): Superseded => ({ path, reason: 'restored', mine: { removed: value } }))
+  const superseded = combined(
+    next.superseded,
+    supersededEdits(type, ancestor, state.base.value, merged),
+    returned,
+    unreported,
+  )
   if (recovered.weight === 0) return { base: theirs, links: next.links, superseded }
   return { base: theirs, links: [recovered, ...next.links], recovered, superseded }
 }

@@ -6,7 +6,7 @@ import type { Json } from '../elements/element.js'
 import type { MergeType } from '../merge-type.js'
 import { diff, isNested, NO_CHANGE, patched, type PatchLimits } from './patch.js'
 import { promoted } from './reconcile.js'
-import { patchText, touchedJson } from './stored-text.js'
+import { type IndexedText, patchText, touchedJson } from './stored-text.js'
 
 /**
  * The input of `mergePatch`.
@@ -15,8 +15,8 @@ import { patchText, touchedJson } from './stored-text.js'
 export interface PatchMerge {
   readonly type: MergeType
   /** The stored texts of the common ancestor and of the store's value. */
-  readonly ancestor: string
-  readonly current: string
+  readonly ancestor: IndexedText
+  readonly current: IndexedText
   /** The parsed patch from the ancestor to the client's value. */
   readonly patch: Json
   /** Whether the client has never seen a value of the key, so that its writes count as the newest. */
@@ -29,8 +29,8 @@ export interface PatchMerge {
  * @internal
  */
 export interface PatchResult {
-  /** The stored text of the merged value. */
-  readonly text: string
+  /** The delta from the store's text to the text of the merged value. */
+  readonly splice: Delta
   /** The patch from the store's value to the merged one. */
   readonly forward: string
   /** The delta from the merged text back to the store's text. */
@@ -59,8 +59,8 @@ export function mergePatch({ type, ancestor, current, patch, isFirst, limits }: 
   const forward = diff(type, present, merged)
   return {
     ...(forward === NO_CHANGE
-      ? { text: current, reverse: [[0, current.length]] }
-      : patchText(current, JSON.parse(forward) as Json)),
+      ? { splice: [[0, current.length]], reverse: [[0, current.length]] }
+      : patchText(type, current, JSON.parse(forward) as Json)),
     forward,
     correction: diff(type, incoming, merged),
     isComplete: isAlone || !isNested(patch),

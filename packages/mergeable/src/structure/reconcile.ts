@@ -14,8 +14,10 @@ export interface Superseded {
   /**
    * `overwritten`: a concurrent write has won. `deleted`: the key, element or vertex was deleted
    * concurrently. `reordered`: a concurrent move has won. `conflict`: `resolve` took the store's side.
+   * `restored`: `resolve` after a restore has kept data that only the store had. If this copy had removed that data, the
+   * removal is undone. `mine` is then `{ removed: data }`.
    */
-  readonly reason: 'overwritten' | 'deleted' | 'reordered' | 'conflict'
+  readonly reason: 'overwritten' | 'deleted' | 'reordered' | 'conflict' | 'restored'
   /** The view of this copy's value at that location as JSON, or the element that the edit was about. */
   readonly mine: Json
 }
@@ -30,6 +32,15 @@ export interface Contradiction {
   readonly theirs: Json | undefined
   /** For a text, the words that conflict. `resolve` takes the store's side only in these regions. */
   readonly regions?: readonly { readonly base: string; readonly mine: string; readonly theirs: string }[]
+}
+
+/** Data that only one side has after a restore. That side has added it, or the other side has removed it. */
+export interface OneSided {
+  /** The location in the value: field names, keys and element ids, outermost first. */
+  readonly path: readonly (string | number)[]
+  readonly onlyIn: 'store' | 'copy'
+  /** The view of the data as JSON. For a set, a list or a shared text, it has only the elements that the other side lacks. */
+  readonly value: Json
 }
 
 /** Lists the changes from `base` to `mine` that are not in `merged`. */
@@ -196,4 +207,25 @@ export function mergeWithoutAncestor(
   const ancestor = ancestorOf(type, theirs, mine, [])
   const { merged, contradictions } = mergeYielding(type, ancestor, theirs, mine)
   return { ancestor, merged, contradictions: [...undecided, ...contradictions] }
+}
+
+/** Lists the keys, elements and characters that only one of two values has. Each can be a removal that their union undoes. */
+export function oneSidedParts(type: MergeType, theirs: unknown, mine: unknown): OneSided[] {
+  const found: OneSided[] = []
+  const visit = (at: MergeType, t: unknown, m: unknown, path: Path): void => {
+    const report = (onlyIn: OneSided['onlyIn'], part: unknown): void =>
+      void found.push({ path, onlyIn, value: jsonOfView(at.view(part), () => at.toJson(part)) })
+    if (m === undefined) return report('store', t)
+    if (t === undefined) return report('copy', m)
+    const { container, subtract } = traitsOf(at)
+    container?.compare(t, m, (step, a, b) => visit(container.typeAt(step)!, a, b, [...path, step]))
+    if (container !== undefined) return
+    // Any other difference in a type without `subtract` is listed as a conflict.
+    const onlyInStore = subtract === undefined ? at.empty : subtract(t, m)
+    const onlyInCopy = subtract === undefined ? (at.equals(t, at.empty) ? m : at.empty) : subtract(m, t)
+    if (!at.equals(onlyInStore, at.empty)) report('store', onlyInStore)
+    if (!at.equals(onlyInCopy, at.empty)) report('copy', onlyInCopy)
+  }
+  visit(type, theirs, mine, [])
+  return found
 }

@@ -1,70 +1,67 @@
 // Reads and changes parts of a stored value directly in its canonical text, so that a store parses only
-// the members that a patch touches. The text is trusted: it has no white space, and its keys are sorted.
+// the members that a patch touches.
 import { applyDelta, type Delta, deltaOf } from '../delta.js'
 import type { Json } from '../elements/element.js'
-import { compareTexts, textOf } from '../elements/order.js'
+import { textOf } from '../elements/order.js'
 import type { MergeType } from '../merge-type.js'
+import type { Chars } from './chars.js'
+import { MemberIndex } from './member-index.js'
+import { COMMA, membersOf, type Range } from './members.js'
 import { isNested, isRemoval, MAX_LITERAL_CHARS } from './patch.js'
 import { keyedContainerOf } from './traits.js'
 
-const QUOTE = 0x22
-const COMMA = 0x2c
-const BACKSLASH = 0x5c
-const OPEN_BRACKET = 0x5b
-const CLOSE_BRACKET = 0x5d
-const OPEN_BRACE = 0x7b
-const CLOSE_BRACE = 0x7d
-
-/** A range of the text: [start, end). */
-interface Range {
-  readonly start: number
-  readonly end: number
-}
-
-/** A member of an object, from its key to the end of its value. A missing one is the empty range where it would be. */
-interface Member extends Range {
-  readonly key: string
-  /** The start of the value, or undefined if the member is missing. */
-  readonly valueAt: number | undefined
+/**
+ * A stored text, with the index of its members if it has one.
+ * @internal
+ */
+export interface IndexedText extends Chars {
+  readonly index?: MemberIndex
 }
 
 /** Returns the JSON of a value with only those members of its maps and records that the patch names. */
-export function touchedJson(type: MergeType, text: string, patch: Json, start = 0, end = text.length): Json {
-  const container = keyedContainerOf(type)
-  if (container === undefined || !isNested(patch)) return JSON.parse(text.slice(start, end)) as Json
-  const found: [string, Json][] = []
-  for (const { key, valueAt, end: valueEnd } of membersOf(text, start, Object.keys(patch))) {
-    if (valueAt !== undefined)
-      found.push([key, touchedJson(container.typeAt(key)!, text, patch[key]!, valueAt, valueEnd)])
+export function touchedJson(type: MergeType, text: IndexedText, patch: Json): Json {
+  const read = (at: MergeType, part: Json, { start, end }: Range, index = new MemberIndex()): Json => {
+    const container = keyedContainerOf(at)
+    if (container === undefined || !isNested(part)) return JSON.parse(text.slice(start, end)) as Json
+    const found: [string, Json][] = []
+    for (const { key, valueAt, end: valueEnd } of membersOf({ text, container, at: start, index }, Object.keys(part))) {
+      if (valueAt === undefined) continue
+      const range = { start: valueAt, end: valueEnd }
+      found.push([key, read(container.typeAt(key)!, part[key]!, range, index.children.get(key))])
+    }
+    return Object.fromEntries(found)
   }
-  return Object.fromEntries(found)
+  return read(type, patch, { start: 0, end: text.length }, text.index)
 }
 
-/**
- * Applies a patch that `diff` has made for the value with this text. Returns the new text, and the
- * delta that turns it back into the old one.
- */
-export function patchText(text: string, patch: Json): { readonly text: string; readonly reverse: Delta } {
+/** The deltas from an old text to a new one, and back. */
+interface Splices {
+  readonly splice: Delta
+  readonly reverse: Delta
+}
+
+/** Applies a patch that `diff` has made for the value with this text. */
+export function patchText(type: MergeType, text: IndexedText, patch: Json): Splices {
   const writer = new TextWriter(text)
-  writer.write(patch, { start: 0, end: text.length })
+  writer.write(type, patch, { start: 0, end: text.length }, text.index)
   return writer.finish()
 }
 
-/** Builds a new text from an old one by replacing ranges in ascending order. */
+/** Describes a new text by replacing ranges of an old one in ascending order. */
 class TextWriter {
-  readonly #old: string
-  readonly #pieces: string[] = []
+  readonly #old: Chars
+  readonly #splice: Delta[number][] = []
   readonly #reverse: Delta[number][] = []
   /** The old text is consumed up to here. */
   #consumed = 0
   /** The length of the new text so far. */
   #length = 0
 
-  constructor(old: string) {
+  constructor(old: Chars) {
     this.#old = old
   }
 
-  write(patch: Json, range: Range): void {
+  write(type: MergeType, patch: Json, range: Range, index = new MemberIndex()): void {
     if (!isNested(patch)) return this.#replace(range, this.#textOf(patch, range))
     // Whether a member precedes the current position in the new object, and so a comma must.
     let isAfterMember = false
@@ -78,7 +75,9 @@ class TextWriter {
       isAfterMember = true
       at = end
     }
-    for (const { key, start, end, valueAt } of membersOf(this.#old, range.start, Object.keys(patch))) {
+    const container = keyedContainerOf(type)!
+    const object = { text: this.#old, container, at: range.start, index }
+    for (const { key, start, end, valueAt } of membersOf(object, Object.keys(patch))) {
       const part = patch[key]!
       keepUntil(start)
       if (isRemoval(part)) this.#replace({ start, end }, '')
@@ -87,16 +86,16 @@ class TextWriter {
         isAfterMember = true
       } else {
         keepUntil(valueAt)
-        this.write(part, { start: valueAt, end })
+        this.write(container.typeAt(key)!, part, { start: valueAt, end }, index.children.get(key))
       }
       at = end
     }
     keepUntil(range.end - 1)
   }
 
-  finish(): { readonly text: string; readonly reverse: Delta } {
+  finish(): Splices {
     this.#copyUntil(this.#old.length)
-    return { text: this.#pieces.join(''), reverse: this.#reverse }
+    return { splice: this.#splice, reverse: this.#reverse }
   }
 
   #textOf(patch: Json, { start, end }: Range): string {
@@ -109,7 +108,7 @@ class TextWriter {
     const old = this.#old.slice(start, end)
     for (const part of deltaOf(next, old, MAX_LITERAL_CHARS) ?? (old === '' ? [] : [old]))
       this.#reverse.push(typeof part === 'string' ? part : [this.#length + part[0], part[1]])
-    this.#pieces.push(next)
+    this.#splice.push(next)
     this.#length += next.length
     this.#consumed = end
   }
@@ -117,61 +116,9 @@ class TextWriter {
   #copyUntil(end: number): void {
     const length = end - this.#consumed
     if (length === 0) return
-    this.#pieces.push(this.#old.slice(this.#consumed, end))
+    this.#splice.push([this.#consumed, length])
     this.#reverse.push([this.#length, length])
     this.#length += length
     this.#consumed = end
   }
-}
-
-/**
- * Locates the members with these keys in the object that begins at `objectAt`, in key order. The range
- * of a member includes the comma before it.
- */
-function membersOf(text: string, objectAt: number, keys: readonly string[]): readonly Member[] {
-  const wanted = keys.toSorted(compareTexts)
-  const found: Member[] = []
-  for (let start = objectAt + 1; found.length < wanted.length;) {
-    if (text.charCodeAt(start) === CLOSE_BRACE) {
-      found.push({ key: wanted[found.length]!, start, end: start, valueAt: undefined })
-      continue
-    }
-    const keyAt = text.charCodeAt(start) === COMMA ? start + 1 : start
-    const keyEnd = stringEnd(text, keyAt)
-    const raw = text.slice(keyAt + 1, keyEnd - 1)
-    const key = raw.includes('\\') ? (JSON.parse(`"${raw}"`) as string) : raw
-    const end = valueEnd(text, keyEnd + 1)
-    while (found.length < wanted.length && compareTexts(wanted[found.length]!, key) < 0)
-      found.push({ key: wanted[found.length]!, start, end: start, valueAt: undefined })
-    if (wanted[found.length] === key) found.push({ key, start, end, valueAt: keyEnd + 1 })
-    start = end
-  }
-  return found
-}
-
-/** The position after the value of an object's member that begins at `start`. */
-function valueEnd(text: string, start: number): number {
-  let depth = 0
-  let at = start
-  while (at < text.length) {
-    const code = text.charCodeAt(at)
-    if (code === QUOTE) {
-      at = stringEnd(text, at)
-      continue
-    }
-    if (code === OPEN_BRACE || code === OPEN_BRACKET) depth++
-    else if (code === CLOSE_BRACE || code === CLOSE_BRACKET ? depth-- === 0 : code === COMMA && depth === 0) return at
-    at++
-  }
-  throw new Error('a stored value is not canonical JSON')
-}
-
-/** The position after the string that begins at `start`. */
-function stringEnd(text: string, start: number): number {
-  for (let at = start + 1; at < text.length; at++) {
-    const code = text.charCodeAt(at)
-    if (code === QUOTE) return at + 1
-    if (code === BACKSLASH) at++
-  }
-  throw new Error('a stored value is not canonical JSON')
 }

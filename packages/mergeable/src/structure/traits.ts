@@ -48,6 +48,8 @@ export interface Traits<V = unknown> {
    * union. Returns undefined if the values do not reveal it.
    */
   intersect?(a: V, b: V): V | undefined
+  /** Returns the content of `value` that `other` lacks. A type with `intersect` must have it. */
+  subtract?(value: V, other: V): V
   /** Returns a value with the view of `wanted` that reuses the element ids of `value` where it can. */
   realign?(value: V, wanted: V, stamps: Stamps): V
 }

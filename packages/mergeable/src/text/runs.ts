@@ -50,11 +50,20 @@ export function mergeRuns(lca: Runs, current: Runs, incoming: Runs): Runs {
 
 /** Returns the characters that both texts have, in the order of the first. */
 export function intersectRuns(a: Runs, b: Runs): Runs {
+  return filteredRuns(a, b, true)
+}
+
+/** Returns the characters of the first text that the second lacks. */
+export function subtractRuns(a: Runs, b: Runs): Runs {
+  return filteredRuns(a, b, false)
+}
+
+function filteredRuns(a: Runs, b: Runs, isInBoth: boolean): Runs {
   const [left, right] = segmentsOf([a, b]) as [Runs, Runs]
   const inRight = new Set(right)
-  const common: TextRun[] = []
-  for (const segment of left) if (inRight.has(segment)) appendRun(common, segment)
-  return common
+  const kept: TextRun[] = []
+  for (const segment of left) if (inRight.has(segment) === isInBoth) appendRun(kept, segment)
+  return kept
 }
 
 /**

@@ -3,7 +3,7 @@
 // because a three-way merge has the common ancestor.
 import { invalid, within } from '../errors.js'
 import { arrayOf, type Editing, mergeType, type MergeType, type Stamps } from '../merge-type.js'
-import { appendRun, intersectRuns, mergeRuns, type TextRun } from './runs.js'
+import { appendRun, intersectRuns, mergeRuns, subtractRuns, type TextRun } from './runs.js'
 import { snapped, type Splice, splicesBetween, widened } from './splices.js'
 import { checkedText, type TextDraft } from './text.js'
 
@@ -38,6 +38,7 @@ export function sharedText(): MergeType<readonly TextRun[], string, TextDraft> {
     {
       text: (runs) => JSON.stringify(runs),
       intersect: intersectRuns,
+      subtract: subtractRuns,
       realign(runs, wanted, stamps) {
         const editor = new RunEditor(runs, stamps)
         editor.draft.set(stringOf(wanted))

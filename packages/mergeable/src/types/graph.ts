@@ -84,6 +84,7 @@ export function graph(): MergeType<GraphValue, GraphValue, GraphDraft> {
     },
     {
       intersect: (a, b) => ({ vertices: intersection(a.vertices, b.vertices), edges: intersection(a.edges, b.edges) }),
+      subtract: (a, b) => ({ vertices: difference(a.vertices, b.vertices), edges: difference(a.edges, b.edges) }),
       losses(base, mine, merged, report) {
         for (const edge of difference(difference(mine.edges, base.edges), merged.edges)) report('deleted', edge)
       },

@@ -4,7 +4,7 @@ import { isSame } from '../elements/order.js'
 import { invalid, within } from '../errors.js'
 import { arrayOf, mergeType, type MergeType } from '../merge-type.js'
 import { ElementBuffer } from './element-buffer.js'
-import { intersection, sameElements } from './relation.js'
+import { difference, intersection, sameElements } from './relation.js'
 import { mergeSequences, positionsOf } from './sequence.js'
 
 type Sequence = readonly Element[]
@@ -121,6 +121,6 @@ function sequence<Draft>(name: string, draft: (editor: SequenceEditor) => Draft)
         }
       },
     },
-    { order: (value) => value, intersect: intersection },
+    { order: (value) => value, intersect: intersection, subtract: difference },
   )
 }

@@ -100,7 +100,7 @@ export function relationType<View, Draft>({
         return { draft: draft(editor, stamps), result: () => editor.now }
       },
     },
-    { intersect: intersection, losses },
+    { intersect: intersection, subtract: difference, losses },
   )
 }
 

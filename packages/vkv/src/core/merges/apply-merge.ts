@@ -13,6 +13,7 @@ import { judgeLegacy } from './judge-legacy.js'
 import { type Accepted, answering, type Case, type Context, type Verdict } from './judging.js'
 import { MIN_PAST_BYTES } from './merge-table.js'
 import type { MergeRegistry } from './registry.js'
+import { encoded, Utf8Text } from './utf8-text.js'
 
 /** The budget of one operation, in the steps that `spend` counts. Other requests wait while it is used. */
 const MAX_STEPS = 100_000_000
@@ -24,6 +25,8 @@ const FIRST_MIN_PAST_BYTES = 4_096
 export class Merges {
   readonly #store: KeyStore
   readonly #context: Context
+  /** The texts of large values by their buffers, which never change. A text lives as long as its buffer. */
+  readonly #texts = new WeakMap<Uint8Array, Utf8Text>()
 
   constructor(store: KeyStore, registry: MergeRegistry, bytes: BytesPort) {
     this.#store = store
@@ -92,21 +95,39 @@ export class Merges {
     const handle = keys.find(key, 0, key.length)
     const info = merges.find(key, 0, key.length)
     let text = info === undefined ? '' : undefined
+    let value: Utf8Text | undefined
+    // Reading is charged when it happens, so that a request for many long values ends within its budget. The charge is the
+    // same whether or not the text is cached.
+    const read = (): number => {
+      const found = keys.find(key, 0, key.length)
+      if (!registry.isLegacy && (text ?? value) === undefined) spend(keys.valueLengthOf(found))
+      return found
+    }
+    const textAt = (found: number): Utf8Text => this.#textAt(found)
     return {
       edit,
       key,
       index,
       info,
       version: handle === 0 ? 0 : keys.versionOf(handle),
-      // Decoding is charged when it happens, so that a request for many long values ends within its budget.
       get text() {
         if (text !== undefined) return text
-        const value = keys.valueOf(keys.find(key, 0, key.length))
-        if (!registry.isLegacy) spend(value.length)
-        return (text = bytes.utf8(value, 0, value.length))
+        const stored = keys.valueOf(read())
+        return (text = bytes.utf8(stored, 0, stored.length))
+      },
+      get value() {
+        return (value ??= textAt(read()))
       },
       decode: (start, end) => bytes.utf8(b, start, end),
     }
+  }
+
+  #textAt(handle: number): Utf8Text {
+    const { keys } = this.#store
+    const large = keys.largeOf(handle)
+    const text = (large && this.#texts.get(large)) ?? Utf8Text.of(this.#context.bytes, keys.valueOf(handle))
+    if (large !== undefined) this.#texts.set(large, text)
+    return text
   }
 
   #stampOf({ key, version }: Case): number | undefined {
@@ -119,12 +140,17 @@ export class Merges {
     const { registry, table, bytes } = this.#context
     const { key, index, version } = at
     const before = registry.isLegacy && version !== 0 ? { version, text: at.text } : undefined
-    const value = new Uint8Array(bytes.utf8Length(text))
-    bytes.writeUtf8(value, text, 0)
+    const value = typeof text === 'string' ? encoded(bytes, text) : text.bytes
     this.#store.putMerged(index, key, 0, key.length, value, changes)
+    if (typeof text !== 'string') {
+      const { keys } = this.#store
+      const large = keys.largeOf(keys.find(key, 0, key.length))
+      if (large !== undefined) this.#texts.set(large, text.over(large))
+    }
     const info = { ...rest, born: at.info?.born ?? index, past: at.info?.past ?? [] }
     if (!registry.isLegacy) return table.written(index, key, info, version, step, value)
-    table.writtenLegacy(index, key, info, before, text, registry.isBrief ? MIN_PAST_BYTES : FIRST_MIN_PAST_BYTES)
+    const minPastBytes = registry.isBrief ? MIN_PAST_BYTES : FIRST_MIN_PAST_BYTES
+    table.writtenLegacy(index, key, info, before, text.slice(0, text.length), minPastBytes)
     return undefined
   }
 }

@@ -3,13 +3,16 @@
 import {
   applyDelta,
   convert,
+  DeltaChars,
   deltaOf,
   diff,
   hasSameFields,
+  MemberIndex,
   mergePatch,
   spend,
   storedText,
   unionOf,
+  type IndexedText,
   type Json,
   type MergeAnswer,
   type MergeType,
@@ -27,6 +30,7 @@ import {
   wasDeleted,
 } from './judging.js'
 import type { VersionStep } from './merge-table.js'
+import type { Utf8Text } from './utf8-text.js'
 
 /** The longest name that the union of a key's types can have, in bytes. */
 const MAX_UNION_BYTES = 0xffff
@@ -64,7 +68,7 @@ export function judgeEdit(context: Context, at: Case): Verdict {
   const types = { client, stored, union: hasSameFields(union, stored) ? stored : union }
   const ancestor = hasStamp(context, at) ? ancestorOf(context, at, types) : undefined
   if (ancestor === undefined) return { needLca: true }
-  return edit.isPatch ? judgePatch(context, at, types, ancestor) : judgeValue(context, at, types, ancestor)
+  return edit.isPatch ? judgePatch(context, at, types, ancestor) : judgeValue(context, at, types, whole(ancestor))
 }
 
 /** After a restore, the ancestor's version number can belong to a different value. */
@@ -74,16 +78,23 @@ function hasStamp({ table }: Context, { edit: { stamp, lcaVersion }, key, versio
 }
 
 /** Returns the ancestor's text in the client's type, or undefined if it is no longer kept. */
-function ancestorOf({ table }: Context, at: Case, { client, stored }: Types): string | undefined {
-  const { edit, version, text } = at
+function ancestorOf(context: Context, at: Case, { client, stored }: Types): IndexedText | undefined {
+  const { edit, version } = at
   if (edit.lcaVersion === 0) return storedText(client, client.empty)
   if (edit.lcaVersion < 0) return storedText(client, valueOf(client, at.decode(edit.lcaStart, edit.lcaEnd)))
-  const found = edit.lcaVersion === version ? text : table.textAt(at.key, at.info!, edit.lcaVersion, text, at.index)
-  return found === undefined ? undefined : converted(stored, client, found)
+  const found = edit.lcaVersion === version ? at.value : olderText(context, at)
+  return found === undefined || hasSameFields(stored, client) ? found : converted(stored, client, whole(found))
 }
 
-function judgePatch(context: Context, at: Case, types: Types, ancestor: string): Verdict {
-  const current = currentOf(at, types)
+function olderText({ table }: Context, at: Case): IndexedText | undefined {
+  const back = table.deltaTo(at.key, at.info!, at.edit.lcaVersion, at.index)
+  if (back === undefined) return undefined
+  const { value } = at
+  return new DeltaChars(value, back.delta, back.isSpliced ? value.index.moved(back.delta) : new MemberIndex())
+}
+
+function judgePatch(context: Context, at: Case, types: Types, ancestor: IndexedText): Verdict {
+  const current = at.version !== 0 && types.union === types.stored ? at.value : currentOf(at, types)
   const patch = jsonOf(at.decode(at.edit.incomingStart, at.edit.incomingEnd))
   const isFirst = at.edit.lcaVersion === 0
   const result = mergePatch({ type: types.union, ancestor, current, patch, isFirst, limits: LIMITS })
@@ -95,7 +106,8 @@ function judgePatch(context: Context, at: Case, types: Types, ancestor: string):
     : correction === '{}'
       ? {}
       : { patch: correction }
-  return accept(context, at, types.union, result.text, types.union === types.stored ? result : undefined, details)
+  const text = typeof current === 'string' ? applyDelta(current, result.splice) : current.spliced(result.splice)
+  return accept(context, at, types.union, text, types.union === types.stored ? result : undefined, details)
 }
 
 /** Evaluates an edit that has the whole value, or its delta. The answer is in the client's type. */
@@ -130,7 +142,8 @@ function judgeValue(context: Context, at: Case, types: Types, ancestor: string):
     limits: LIMITS,
   })
   if (result === undefined) return { write: undefined, details: detailsOf(current) }
-  return accept(context, at, union, result.text, union === types.stored ? result : undefined, detailsOf(result.text))
+  const text = applyDelta(current, result.splice)
+  return accept(context, at, union, text, union === types.stored ? result : undefined, detailsOf(text))
 }
 
 /** Checks the limits and the key's rule. */
@@ -138,14 +151,14 @@ function accept(
   context: Context,
   at: Case,
   type: MergeType,
-  text: string,
+  text: string | Utf8Text,
   step: VersionStep | undefined,
   details: Accepted['details'],
   view = (each: string): unknown => type.view(valueOf(type, each)),
 ): Verdict {
   const { bytes } = context
-  if (bytes.utf8Length(text) > MAX_MERGED_BYTES || bytes.utf8Length(type.name) > MAX_UNION_BYTES)
-    return { tooLarge: true }
+  const length = typeof text === 'string' ? bytes.utf8Length(text) : text.bytes.length
+  if (length > MAX_MERGED_BYTES || bytes.utf8Length(type.name) > MAX_UNION_BYTES) return { tooLarge: true }
   const refused = refusalOf(context, at, text, view)
   if (refused !== undefined) return { refused }
   return { write: { type: type.name, typeVersion: at.edit.typeVersion, rule: ruleOf(at), text, step }, details }
@@ -154,6 +167,10 @@ function accept(
 /** The key's text in the union type. */
 function currentOf({ version, text }: Case, { stored, union }: Types): string {
   return version === 0 ? storedText(union, union.empty) : converted(stored, union, text)
+}
+
+function whole(text: IndexedText): string {
+  return text.slice(0, text.length)
 }
 
 function converted(from: MergeType, to: MergeType, text: string): string {

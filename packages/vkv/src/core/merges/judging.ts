@@ -1,12 +1,13 @@
 // The inputs, results and checks that the current and the legacy evaluation of an edit share. An
 // evaluation changes nothing and never throws on a user's data, because it runs at every replica on an
 // entry that is already durable.
-import { MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
+import { type Chars, MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { ParsedEdit } from '../wire/merge-operations.js'
 import type { SentAnswer } from '../wire/merge-reply.js'
 import type { KeyInfo, MergeTable, VersionStep } from './merge-table.js'
 import type { MergeRegistry } from './registry.js'
+import type { Utf8Text } from './utf8-text.js'
 
 /** An edit together with the state that it is evaluated against. */
 export interface Case {
@@ -18,6 +19,8 @@ export interface Case {
   readonly version: Index
   /** The key's stored text. It is empty unless the key has a mergeable value. */
   readonly text: string
+  /** The same text for reading in parts. The key must have a mergeable value. */
+  readonly value: Utf8Text
   /** Undefined if the key is missing or has an ordinary value. */
   readonly info: KeyInfo | undefined
   /** Decodes a range of the operation. */
@@ -34,7 +37,8 @@ export interface Context {
 export interface Accepted {
   /** Undefined if the edit leaves the key as it is. */
   readonly write:
-    (Omit<KeyInfo, 'past' | 'born'> & { readonly text: string; readonly step?: VersionStep | undefined }) | undefined
+    | (Omit<KeyInfo, 'past' | 'born'> & { readonly text: string | Utf8Text; readonly step?: VersionStep | undefined })
+    | undefined
   /** The fields of the answer that describe the merged value. */
   readonly details: Pick<Extract<SentAnswer, { ok: true }>, 'value' | 'long' | 'delta' | 'patch' | 'partial'>
 }
@@ -79,7 +83,7 @@ export function ruleOf({ edit, info, decode }: Case): string {
 export function refusalOf(
   { registry }: Context,
   at: Case,
-  next: string,
+  next: Chars,
   view: (text: string) => unknown,
 ): string | undefined {
   const name = ruleOf(at)
@@ -87,7 +91,11 @@ export function refusalOf(
   const rule = registry.ruleOf(name)
   if (rule === undefined) return `the store has no rule ${name}`
   const key = at.decode(at.edit.keyStart, at.edit.keyEnd)
-  const why: unknown = rule.judge({ key, value: view(next), before: at.version === 0 ? undefined : view(at.text) })
+  const why: unknown = rule.judge({
+    key,
+    value: view(next.slice(0, next.length)),
+    before: at.version === 0 ? undefined : view(at.text),
+  })
   return why === undefined ? undefined : String(why).slice(0, MAX_REFUSAL_CHARS)
 }
 

@@ -9,7 +9,7 @@
 // A delta turns the next version's text into this one's, and a patch does the opposite. Forms 0 and 1
 // are those of vkv/4 to vkv/6. Retention depends only on the log: on counts, indexes and lengths.
 import { KEPT_ENTRIES, KEPT_VERSIONS, readU32, readU53, Writer, type BytesPort, type Index } from '@coppice/protocol'
-import { applyDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
+import { applyDelta, composeDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
 import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
@@ -105,15 +105,29 @@ export class MergeTable {
   }
 
   /** Rebuilds the text of an older version from the present text. Returns undefined if it is not kept at `index`. */
-  textAt(key: Uint8Array, { past }: KeyInfo, version: Index, present: string, index: Index): string | undefined {
+  textAt(key: Uint8Array, info: KeyInfo, version: Index, present: string, index: Index): string | undefined {
+    const back = this.deltaTo(key, info, version, index)
+    return back && applyDelta(present, back.delta)
+  }
+
+  /**
+   * Returns the delta from the present text to that of an older version, or undefined if that is not kept at `index`.
+   * `isSpliced` is true if all versions since then were written as patches.
+   */
+  deltaTo(
+    key: Uint8Array,
+    { past }: KeyInfo,
+    version: Index,
+    index: Index,
+  ): { readonly delta: Delta; readonly isSpliced: boolean } | undefined {
     const from = past.findIndex((each) => each.version === version)
     if (from < 0 || index - past[from]!.id >= KEPT_ENTRIES) return undefined
-    const deltas = past.slice(from).map(({ id }): Delta => {
-      const v = this.past.valueOf(this.#findPast(id, key))
+    const records = past.slice(from).map(({ id }) => this.past.valueOf(this.#findPast(id, key)))
+    const deltas = records.map((v): Delta => {
       const stored = this.#bytes.utf8(v, 1, v[0] === FORM_BOTH ? v.indexOf(NEWLINE) : v.length)
       return v[0] === FORM_TEXT ? [stored] : (JSON.parse(stored) as Delta)
     })
-    return applyDeltas(present, deltas.reverse())
+    return { delta: composeDeltas(deltas.reverse()), isSpliced: records.every((v) => v[0] === FORM_BOTH) }
   }
 
   /** Returns the patches from version `since` to the present one, or undefined if not all are kept. */
@@ -167,9 +181,12 @@ export class MergeTable {
     const trail = before === 0 ? [] : this.trailOf(key, before).slice(-Math.max(MIN_STAMPS - 1, past.length))
     const w = this.#record
     w.reset()
-    w.u32(trail.at(-1)?.stamp ?? 0)
+    const previous = trail.at(-1)?.stamp ?? 0
+    w.u32(previous)
     w.u53(index)
-    w.u32(this.#bytes.crc32(value, 0, value.length) >>> 0)
+    // The previous stamp and the patch determine the value, so a long value need not be read.
+    if (previous !== 0 && step !== undefined) this.#writeText(w, step.forward)
+    else w.u32(this.#bytes.crc32(value, 0, value.length) >>> 0)
     const stamp = this.#bytes.crc32(w.buffer, 0, w.length) >>> 0
     w.reset()
     for (const each of [...trail, { version: index, stamp }]) {

@@ -1,0 +1,50 @@
+// A sparse index of the members of the maps and records in a stored text, which lets a search skip most of that text.
+// The index is a cache: searches fill it, and their results do not depend on its content.
+import { type Delta, firstAbove } from '../delta.js'
+
+/** The least distance between two marks of one object, in characters. */
+export const MARK_SPACING = 2_048
+
+/**
+ * The index of one object.
+ * @internal
+ */
+export class MemberIndex {
+  /** The positions at which the keys of some members begin, ascending. */
+  readonly marks: number[] = []
+  /** The indexes of long members that are maps or records themselves. */
+  readonly children = new Map<string, MemberIndex>()
+
+  /** Marks the key at `keyAt`, unless an earlier mark or the start of the object is near. */
+  note(keyAt: number, objectAt: number): void {
+    const next = firstAbove(this.marks, keyAt)
+    if (keyAt - (this.marks[next - 1] ?? objectAt) >= MARK_SPACING) this.marks.splice(next, 0, keyAt)
+  }
+
+  /**
+   * Returns the index of the text that `delta` makes of the indexed one. The delta must come from `patchText`, or be a
+   * composition of such deltas, because those never copy the key of a member to another object.
+   */
+  moved(delta: Delta): MemberIndex {
+    const pieces: { readonly from: number; readonly end: number; readonly shift: number }[] = []
+    let length = 0
+    for (const part of delta) {
+      if (typeof part !== 'string') pieces.push({ from: part[0], end: part[0] + part[1], shift: length - part[0] })
+      length += typeof part === 'string' ? part.length : part[1]
+    }
+    const starts = pieces.sort((a, b) => a.from - b.from).map(({ from }) => from)
+    const move = ({ marks, children }: MemberIndex): MemberIndex => {
+      const result = new MemberIndex()
+      for (const at of marks) {
+        const piece = pieces[firstAbove(starts, at) - 1]
+        if (piece !== undefined && at < piece.end) result.marks.push(at + piece.shift)
+      }
+      for (const [key, child] of children) {
+        const next = move(child)
+        if (next.marks.length > 0 || next.children.size > 0) result.children.set(key, next)
+      }
+      return result
+    }
+    return move(this)
+  }
+}
