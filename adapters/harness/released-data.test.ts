@@ -37,6 +37,12 @@ describe('data of the last release', () => {
     expect(await unprefixed.get('page:1')).toBe(undefined)
   })
 
+  test('keyv 6, whose namespace the release did not store', async () => {
+    const on = (options = {}) => new Keyv6({ store: new KeyvCoppice(db), ...options })
+    expect(await on().get('order 7')).toEqual({ paid: true })
+    expect(await on({ namespace: 'users' }).get('order 7')).toBe(undefined)
+  })
+
   test('unstorage', async () => {
     const storage = createStorage({ driver: coppiceDriver({ url: db }) })
     expect(await storage.getKeys()).toEqual(['file.bin', 'user:ada'])
