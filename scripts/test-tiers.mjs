@@ -32,9 +32,7 @@ const EXTENDED = [
   'helm',
   'help-examples',
   'host-loss',
-  'installs',
   'released-programs',
-  'runtimes',
   's3-backups',
 ].map((name) => `process/${name}.`)
 

@@ -5,7 +5,8 @@ import { gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext } from 'vitest'
 import { packClient } from '../../scripts/pack-client.mjs'
-import { ForeignProject } from './support/foreign-project.js'
+import { writeForwardingEntries } from '../../scripts/package/entries.mjs'
+import { ForeignProject, REPOSITORY } from './support/foreign-project.js'
 import { Machine } from './support/machine.js'
 import { freeAddress } from './support/ports.js'
 import { nodeOf, toolOf } from './support/runtimes.js'
@@ -48,7 +49,8 @@ async function init(host: Machine): Promise<{ url: string; token: string }> {
 }
 
 beforeAll(async () => {
-  const { filename } = await packClient(project.dir)
+  // Packing replaces the entry points of the clone, through which later tests import `coppice`.
+  const { filename } = await packClient(project.dir).finally(() => writeForwardingEntries(join(REPOSITORY, 'dist')))
   await project.npm(['init', '-y'])
   await project.npm(['install', '--prefer-offline', `coppice@file:./${filename}`])
   project.write('client.mjs', CLIENT)
