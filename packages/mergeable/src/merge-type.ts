@@ -11,6 +11,11 @@ export interface Stamps {
   readonly by: string
   /** Returns a string that no copy has used before. */
   fresh(): string
+  /**
+   * Derives the id of a new list element from its view. A migration uses it to give one element the same id in every value.
+   * @internal
+   */
+  idOf?(view: unknown): string
 }
 
 /** An edit in progress. */
@@ -61,6 +66,11 @@ export function mergeType<V, View, Draft>(
       if (definition.equals(lca, current)) return incoming
       if (definition.equals(lca, incoming)) return current
       return definition.merge(lca, current, incoming)
+    },
+    view(value) {
+      const view = definition.view(value)
+      // An application that sorts its view must not change the value.
+      return view === (value as unknown) && Array.isArray(view) ? (view.slice() as View) : view
     },
   }
   setTraits(type, traits)

@@ -2,6 +2,7 @@
 import {
   counter,
   latest,
+  list,
   listOf,
   map,
   type MergeType,
@@ -129,7 +130,7 @@ test('migrate_twoDevicesWithOfflineEdits_theStoreIsMigratedOnce_andBothEditsArri
   expect(await second.sync()).toEqual({ merged: { cents: 3_300, notes: 'zero one 2 three four', tags: ['a', 'b'] } })
 
   cem.edit((t) => t.euros.add(1))
-  expect([await cem.sync(), cem.view.euros]).toEqual([{ typeMismatch: AFTER.name }, 4])
+  expect([await cem.sync(), cem.view.euros]).toEqual([{ typeMismatch: expect.stringContaining('cents:counter') }, 4])
 })
 
 test('migrate_newDevice_migratesTheStoresValue', async () => {
@@ -137,6 +138,47 @@ test('migrate_newDevice_migratesTheStoresValue', async () => {
   const copy = await migrating(new Device(store))
   copy.edit((t) => t.cents.add(5))
   expect(await copy.sync()).toEqual({ merged: { cents: 105, notes: 'old', tags: [] } })
+})
+
+test('migrate_fieldsThatTheMigratingVersionLacks_keepTheirData', async () => {
+  const { store } = await twoCopies(record({ n: counter(), note: text() }), (t) => t.note.set('precious'))
+  const open = async (type: MergeType) =>
+    (await new Device(store).open()).open('key', type as MergeType<unknown, unknown, { n: { add(x: number): void } }>, {
+      typeVersion: 2,
+      migrate: () => undefined,
+    })
+  const without = await open(record({ n: set() }))
+  without.edit((t) => t.n.add(1))
+  expect(await without.sync()).toEqual({ merged: { n: [1] } })
+  expect(await (await open(record({ n: set(), note: text() }))).sync()).toEqual({
+    merged: { n: [1], note: 'precious' },
+  })
+})
+
+test('migrate_listToListOf_keepsTheInsertionsAndDeletionsOfBothDevices', async () => {
+  const { devices, ada, bob } = await twoCopies(list(), (l) => ['w', 'x', 'y'].forEach((each) => l.insert(each)))
+  ada.edit((l) => (l.delete('w'), l.insert('A')))
+  await ada.sync()
+  bob.edit((l) => (l.delete('y'), l.insert('B', 0)))
+  await bob.saved()
+  const upgraded = await (
+    await devices[1]!.open()
+  ).open('key', listOf(latest()), {
+    typeVersion: 2,
+    migrate: (old: string[], draft) => old.forEach((each) => draft.insert((element) => element.set(each))),
+  })
+  expect(await upgraded.sync()).toEqual({ merged: ['B', 'x', 'A'] })
+})
+
+test('sync_byAVersionThatLacksAField_listsTheLostEditOfThatField', async () => {
+  const [old, next] = [map(record({ n: counter() })), map(record({ n: counter(), essay: text() }))]
+  const { devices, ada, bob } = await twoCopies(next, (m) => m.at('a').n.add(1))
+  ada.edit((m) => m.delete('a'))
+  await ada.sync()
+  bob.edit((m) => m.at('a').essay.set('essay'))
+  await bob.saved()
+  const { superseded } = await (await (await devices[1]!.open()).open('key', old)).sync()
+  expect(superseded).toEqual([{ path: ['a'], reason: 'deleted', mine: { n: 1, essay: 'essay' } }])
 })
 
 test('open_incompatibleType_orAMigrationThatThrows_changesNothing', async () => {

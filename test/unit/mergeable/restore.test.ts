@@ -82,7 +82,8 @@ test.each([1, 2, 40])('sync_othersHaveWritten%iTimesSince_versionNumbersDoNotHid
   const total = 1 + 10 * writes
   expect((await ada.sync()).restored?.conflicts).toMatchObject([{ path: ['total'], mine: 2, theirs: total }])
   ada.resolve()
-  const { merged } = await ada.sync()
+  const { merged, superseded } = await ada.sync()
+  expect(superseded).toContainEqual({ path: ['total'], reason: 'conflict', mine: 2 })
   expect(merged?.orders).toHaveLength(2 + writes)
   expect(merged?.total).toBe(total + 1_000)
   expect(merged?.notes.match(/monday|tuesday/g)).toEqual(['monday', 'tuesday'])
@@ -148,6 +149,20 @@ test('resolve_ancestorIsUnknown_listsEveryRemovalThatComesBack', async () => {
     merged: other.view,
     superseded: onlyInStore.map(({ path, value }) => ({ path, reason: 'restored', mine: { removed: value } })),
   })
+})
+
+test('sync_registerWrittenBeforeAndAfterTheRestore_listsBothValues', async () => {
+  const { store, ada, bob } = await twoCopies(latest(), (t) => t.set('first'))
+  const restore = store.backup()
+  ada.edit((t) => t.set('lost'))
+  await ada.sync()
+  restore()
+  bob.edit((t) => t.set('after'))
+  await bob.sync()
+  expect((await ada.sync()).restored?.oneSided).toEqual([
+    { path: [], onlyIn: 'store', value: 'after' },
+    { path: [], onlyIn: 'copy', value: 'lost' },
+  ])
 })
 
 test('sync_restoreIsOlderThanAllStamps_isNoticedByTheClusterId', async () => {

@@ -1,10 +1,11 @@
 // The mutable record of one working copy in memory, and the conversion of its state when its type gains
 // fields or is migrated to a new type version.
+import { textOf } from '../elements/order.js'
 import { edit, type MergeType, type Stamps } from '../merge-type.js'
 import type { StoredType } from '../operation.js'
 import { parseType } from '../parse.js'
 import { convert } from '../structure/evolve.js'
-import { type Contradiction, realigned } from '../structure/reconcile.js'
+import { type Contradiction, jsonOfView, realigned } from '../structure/reconcile.js'
 import { traitsOf } from '../structure/traits.js'
 import {
   type Base,
@@ -52,6 +53,8 @@ export interface CopyEntry {
   state: CopyState
   /** Whether the application has opened the copy. */
   isOpen: boolean
+  /** Set while the function of an edit runs. */
+  isEditing?: boolean
   migrate?: Migrate | undefined
   /** The store's value when a sync or a pull last failed to merge, and the conflicts that it reported. */
   theirs?: (Remote & { readonly reported: readonly Contradiction[] }) | undefined
@@ -75,9 +78,24 @@ export function carried(from: Schema, to: Schema, migrate: Migrate | undefined, 
   if (from.typeVersion === to.typeVersion) return converted
   // Deterministic stamps give every device the same result for the same value.
   let tokens = 0
-  const stamps: Stamps = { by: '', fresh: () => `v${to.typeVersion}:${(++tokens).toString(36)}` }
+  const stamps: Stamps = {
+    by: '',
+    fresh: () => `v${to.typeVersion}:${(++tokens).toString(36)}`,
+    idOf: (view) => `v${to.typeVersion}:${hashOf(textOf(jsonOfView(view, () => null)))}`,
+  }
   const old = { type: from.type.name, typeVersion: from.typeVersion }
   return edit(to.type, converted, stamps, (draft) => migrate!(from.type.view(value) as never, draft, old))
+}
+
+/** Two 32-bit multiplicative hashes of a text, with different multipliers. */
+function hashOf(text: string): string {
+  return [0x0100_0193, 0x5bd1_e995]
+    .map((multiplier) => {
+      let hash = 0x811c_9dc5
+      for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ text.charCodeAt(i), multiplier)
+      return (hash >>> 0).toString(36)
+    })
+    .join('-')
 }
 
 /** Returns the store's value in the entry's present type, which `open` can have changed since it was read. */

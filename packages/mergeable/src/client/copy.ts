@@ -1,8 +1,8 @@
 // One working copy, as the application uses it.
-import { edit } from '../merge-type.js'
 import { CopiesError } from './copies-error.js'
 import { baseOf, type CopyEntry } from './copy-entry.js'
 import { appended, type CopyState, derived, isPlain, joinedHead, latestOf, plainHead, settled } from './copy-state.js'
+import { guardedEdit } from './guarded-edit.js'
 import type { CallOptions, CallSignal } from './merge-store.js'
 import type { SyncOutcome } from './outcomes.js'
 import { resolved } from './resolution.js'
@@ -61,7 +61,7 @@ export class Copy<View = unknown, Draft = unknown> {
     return this.#entry.state.base.isLost === true
   }
 
-  /** Changes the copy. If `change` throws, nothing has changed. */
+  /** Changes the copy. `change` must be synchronous and call the methods of the draft. If it throws, nothing has changed. */
   edit(change: (draft: Draft) => void): void {
     const { state } = this.#entry
     const next = this.#edited(state, change)
@@ -146,11 +146,7 @@ export class Copy<View = unknown, Draft = unknown> {
   #edited(state: CopyState, change: (draft: Draft) => void): CopyState {
     const { type } = this.#entry
     const before = latestOf(state)
-    const link = derived(
-      type,
-      before,
-      edit(type, before.value, this.#host.state.stamps, change as (draft: unknown) => void),
-    )
+    const link = derived(type, before, guardedEdit(this.#entry, before.value, this.#host.state.stamps, change))
     return link.weight === 0 ? state : appended(state, link)
   }
 

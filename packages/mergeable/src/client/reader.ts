@@ -3,7 +3,7 @@
 import { MergeError } from '../errors.js'
 import type { MergeType } from '../merge-type.js'
 import type { ChangesSince, Revision, StoredChanges, StoredValue } from '../operation.js'
-import { convert, hasSameFields, unionOf } from '../structure/evolve.js'
+import { convert, hasSameFields, migratedType, unionOf } from '../structure/evolve.js'
 import { applyPatch } from '../structure/patch.js'
 import { codeOf } from './copies-error.js'
 import { carried, type CopyEntry, type Remote, schemaOf, storedTypeOf } from './copy-entry.js'
@@ -66,7 +66,9 @@ export class Reader {
     const type = this.#parse(entry, stored.type)
     if (type === undefined) return stored.type
     const next =
-      stored.typeVersion === entry.kind.typeVersion ? this.#current(entry, type, stored) : migrated(entry, type, stored)
+      stored.typeVersion === entry.kind.typeVersion
+        ? this.#current(entry, type, stored)
+        : migrated(this.#state, entry, type, stored)
     if (typeof next !== 'object') return next
     // These two checks also work with a store that has no stamps.
     const { base } = entry.state
@@ -120,14 +122,18 @@ export class Reader {
 
 /** Reads a value of another type version, by the application's migration. */
 function migrated(
+  state: WorkspaceState,
   entry: CopyEntry,
   type: MergeType,
   stored: StoredValue | StoredChanges,
 ): Omit<Base, 'version'> | string | undefined {
   const { typeVersion } = stored
   if (entry.migrate === undefined || typeVersion > entry.kind.typeVersion) return stored.type
+  if ('changes' in stored) return stored.changes.length === 0 ? entry.state.base : undefined
+  // The migration replaces the store's value, so it must carry along the fields that this application does not have.
+  const union = migratedType(type, entry.type)
+  if (!hasSameFields(union, entry.type)) state.retype(entry, { type: union, typeVersion: entry.kind.typeVersion })
   const { base } = entry.state
-  if ('changes' in stored) return stored.changes.length === 0 ? base : undefined
   const value = carried({ type, typeVersion }, schemaOf(entry), entry.migrate, type.fromJson(JSON.parse(stored.value)))
   const storedAs = { type: stored.type, typeVersion }
   return { ...sized(entry.type, sharing(entry.type, base.value, value)), storedAs, isMigrated: true }

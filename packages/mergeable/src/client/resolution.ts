@@ -89,16 +89,17 @@ export function resolved(entry: CopyEntry, remote: NonNullable<CopyEntry['theirs
     const next = rebaseOn(theirs)
     return { ...next, superseded: combined(next.superseded, unreported) }
   }
-  const { ancestor, merged, oneSided } = recovery(type, state.base, theirs)
+  const { ancestor, merged, contradictions, oneSided } = recovery(type, state.base, theirs)
   const recovered = derived(type, theirs, merged)
   const next = rebaseOn({ ...recovered, version: undefined })
-  const returned = oneSided
+  const returned = (oneSided.length === 0 ? [] : oneSidedParts(type, merged, state.base.value))
     .filter(({ onlyIn }) => onlyIn === 'store')
     .map(({ path, value }): Superseded => ({ path, reason: 'restored', mine: { removed: value } }))
   const superseded = combined(
     next.superseded,
     supersededEdits(type, ancestor, state.base.value, merged),
     returned,
+    contradictions.map(({ path, mine = null }): Superseded => ({ path, reason: 'conflict', mine })),
     unreported,
   )
   if (recovered.weight === 0) return { base: theirs, links: next.links, superseded }

@@ -2,11 +2,12 @@
 // store accepts it atomically if nothing that it has read has changed. Otherwise it is rolled back, and
 // the application's `onConflict` compensates for it in another transaction.
 import type { Json } from '../elements/element.js'
-import { edit, type MergeType } from '../merge-type.js'
+import type { MergeType } from '../merge-type.js'
 import { CopiesError } from './copies-error.js'
 import { baseOf, type CopyEntry, type Remote, schemaOf } from './copy-entry.js'
 import { appended, type CopyState, derived, latestOf, missing, settled } from './copy-state.js'
 import { type Copy, entryOf } from './copy.js'
+import { guardedEdit } from './guarded-edit.js'
 import { MAX_PENDING_TXNS, MAX_TXN_RUNS } from './limits.js'
 import type { CallOptions } from './merge-store.js'
 import { HELD, type SyncOutcome } from './outcomes.js'
@@ -161,7 +162,7 @@ export class Transactions {
         edit: (copy, change) => {
           const entry = entryOf(copy, this.#state)
           const part = touch(entry)
-          part.value = edit(entry.type, part.value, this.#state.stamps, change as (draft: unknown) => void)
+          part.value = guardedEdit(entry, part.value, this.#state.stamps, change)
         },
       })
       if ([...touched].some(([entry, { seen }]) => entry.state !== seen)) continue
@@ -170,7 +171,7 @@ export class Transactions {
     }
     throw new CopiesError(
       'INVALID_ARGUMENT',
-      `the copies of a transaction were changed ${MAX_TXN_RUNS} times while it ran`,
+      `the copies of a transaction were changed ${MAX_TXN_RUNS} times while it ran; its function must change them only with t.edit`,
     )
   }
 

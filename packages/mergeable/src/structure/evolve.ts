@@ -17,22 +17,41 @@ export function unionOf(
   wanted: MergeType,
   shows: 'wanted' | 'both' = 'both',
 ): MergeType | undefined {
+  return united(stored, wanted, shows)
+}
+
+/** Returns the type to which `stored` migrates: `wanted`, with the record fields that only `stored` has as hidden ones. */
+export function migratedType(stored: MergeType, wanted: MergeType): MergeType {
+  return united(stored, wanted, 'migrated')!
+}
+
+/** Returns the same type with views that show all fields. */
+export function withAllFields(type: MergeType): MergeType {
+  return united(type, type, 'all')!
+}
+
+function united(
+  stored: MergeType,
+  wanted: MergeType,
+  shows: 'wanted' | 'both' | 'all' | 'migrated',
+): MergeType | undefined {
+  const incompatible = shows === 'migrated' ? wanted : undefined
   const [a, b] = [traitsOf(stored).container, traitsOf(wanted).container]
-  if (a === undefined || b === undefined) return stored.name === wanted.name ? wanted : undefined
-  if (a.kind !== b.kind) return undefined
+  if (a === undefined || b === undefined) return stored.name === wanted.name ? wanted : incompatible
+  if (a.kind !== b.kind) return incompatible
   if (a.fields === undefined || b.fields === undefined) {
-    const types = a.types.map((type, i) => b.types[i] && unionOf(type, b.types[i], shows))
-    if (a.types.length !== b.types.length || !types.every((type) => type !== undefined)) return undefined
+    const types = a.types.map((type, i) => b.types[i] && united(type, b.types[i], shows))
+    if (a.types.length !== b.types.length || !types.every((type) => type !== undefined)) return incompatible
     return a.kind === 'tuple' ? tuple(...types) : { map, option, listOf }[a.kind as 'map'](types[0]!)
   }
   const names = [...new Set([...a.fields.all, ...b.fields.all])]
   const types = names.map((name) => {
     const [x, y] = [a.typeAt(name), b.typeAt(name)]
-    return x === undefined || y === undefined ? (x ?? y) : unionOf(x, y, shows)
+    return x === undefined || y === undefined ? (x ?? y) : united(x, y, shows)
   })
   if (!types.every((type) => type !== undefined)) return undefined
-  const visible = [...b.fields.visible, ...(shows === 'wanted' ? [] : a.fields.visible)]
-  return recordOf(names, types, [...new Set(visible)])
+  const visible = [...b.fields.visible, ...(shows === 'both' ? a.fields.visible : [])]
+  return recordOf(names, types, shows === 'all' ? names : [...new Set(visible)])
 }
 
 const canonicalNames = new WeakMap<MergeType, string>()

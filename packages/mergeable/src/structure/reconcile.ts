@@ -5,6 +5,7 @@ import { longestIncreasing } from '../elements/increasing.js'
 import { keyOf } from '../elements/order.js'
 import { MergeError, type Path } from '../errors.js'
 import type { MergeType, Stamps } from '../merge-type.js'
+import { withAllFields } from './evolve.js'
 import { type ReportLoss, type Step, type SupersededReason, traitsOf } from './traits.js'
 
 /** An edit of this copy that is not in the merged value. */
@@ -50,7 +51,8 @@ export function supersededEdits(type: MergeType, base: unknown, mine: unknown, m
     if (after === result || (before !== undefined && at.equals(before, after))) return
     const report = (reason: SupersededReason, view: unknown): void =>
       void found.push({ path, reason, mine: jsonOfView(view, () => at.toJson(after)) })
-    if (result === undefined) return report('deleted', at.view(after))
+    // The lost edit can be in a field that only another version of the application shows.
+    if (result === undefined) return report('deleted', withAllFields(at).view(after))
     const from = before === undefined ? at.empty : before
     const { container, order, losses } = traitsOf(at)
     if (order !== undefined) reportLostMoves(order(from), order(after), order(result), report)
@@ -64,7 +66,7 @@ export function supersededEdits(type: MergeType, base: unknown, mine: unknown, m
 }
 
 /** The view of a custom type need not be JSON; its stored form is reported instead. */
-function jsonOfView(view: unknown, stored: () => Json): Json {
+export function jsonOfView(view: unknown, stored: () => Json): Json {
   try {
     return jsonOf(elementOf(view ?? null))
   } catch (error) {

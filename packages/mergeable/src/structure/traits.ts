@@ -62,6 +62,10 @@ export function setTraits<V>(type: MergeType<V>, traits: Traits<V>): void {
   TRAITS.set(type, traits as Traits)
 }
 
+export function isBuiltIn(type: MergeType): boolean {
+  return TRAITS.has(type)
+}
+
 export function traitsOf<V>(type: Pick<MergeType<V>, 'toJson'>): Traits<V> {
   return (TRAITS.get(type) ?? NONE) as Traits<V>
 }

@@ -66,7 +66,8 @@ export function widened(before: string, splices: readonly Splice[], after: strin
 /** Returns the splices that turn `before` into `after`, ordered by position. */
 export function splicesBetween(before: string, after: string): readonly Splice[] {
   const whole = trimmed(before, { from: 0, to: before.length, text: after })
-  if (whole.from === whole.to || whole.text === '') return whole.from === whole.to && whole.text === '' ? [] : [whole]
+  if (whole.from === whole.to || whole.text === '')
+    return whole.from === whole.to && whole.text === '' ? [] : [aligned(before, whole)]
   const { encode, table } = tokenCodes()
   const decode = (codes: readonly number[]): string => codes.map((code) => table[code]!).join('')
   const splices: Splice[] = []
@@ -87,6 +88,22 @@ export function splicesBetween(before: string, after: string): readonly Splice[]
   const old = encode(words(before.slice(whole.from, whole.to)))
   visit([old, old, encode(words(whole.text))], 0)
   return splices.map((splice) => trimmed(before, splice)).filter(({ from, to, text }) => from < to || text !== '')
+}
+
+/**
+ * Moves an insertion or a deletion of several words back to the start of a word, if that has the same result. Removing
+ * the first line of `two\nthree` thus deletes `two\n` rather than `wo\nt`, and leaves the other word whole.
+ */
+function aligned(value: string, splice: Splice): Splice {
+  const { from, to, text } = splice
+  const piece = text || value.slice(from, to)
+  if (!/\s/.test(piece)) return splice
+  for (let n = 0; n <= piece.length; n++) {
+    if (n === from || /\s/.test(value[from - n - 1]!))
+      return { from: from - n, to: to - n, text: text && value.slice(from - n, from) + text.slice(0, text.length - n) }
+    if (value[from - n - 1] !== piece[piece.length - n - 1]) break
+  }
+  return splice
 }
 
 /** Removes from a splice the characters at either end that it does not change. */

@@ -1,5 +1,6 @@
 // Counters. A merge adds up the changes of both sides.
 import { invalid, MergeError } from '../errors.js'
+import { isLegacy } from '../legacy-rules.js'
 import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
 import { MESSAGES } from '../messages.js'
 
@@ -52,7 +53,11 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
   return mergeType({
     name: 'pncounter',
     empty: { inc: 0, dec: 0 },
-    merge,
+    merge(l, c, i) {
+      // A total falls only if the counter was deleted and created again. If both sides did that, both started from zero.
+      const isReset = ({ inc, dec }: CountsOfBoth): boolean => inc < l.inc || dec < l.dec
+      return merge(isReset(c) && isReset(i) && !isLegacy() ? { inc: 0, dec: 0 } : l, c, i)
+    },
     equals: (a, b) => a.inc === b.inc && a.dec === b.dec,
     view: ({ inc, dec }) => inc - dec,
     toJson: ({ inc, dec }) => ({ inc, dec }),

@@ -138,9 +138,12 @@ class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
   }
 
   #insert(change: (draft: Draft) => void, at: number): string {
-    const id = this.#stamps.fresh()
+    const fresh = this.#stamps.fresh()
     const editing = this.#type.edit(this.#type.empty, this.#stamps)
     change(editing.draft)
+    const derived = this.#stamps.idOf?.(this.#type.view(editing.result()))
+    let id = derived ?? fresh
+    for (let n = 2; derived !== undefined && this.#items.some((item) => item.id === id); n++) id = `${derived}:${n}`
     this.#place(this.#items, { id, value: this.#type.empty }, at)
     this.#editings.set(id, editing)
     return id

@@ -78,7 +78,7 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
     {
       // With the empty ancestor, the register's own rule decides between the two.
       intersect: (a, b) => (order(a, b) === 0 ? a : null),
-      subtract: (a, b) => (b === null ? a : null),
+      subtract: (a, b) => (a !== null && b !== null && isSame(a.value, b.value) ? null : a),
       promote: (theirs, mine) =>
         mine === null || order(mine, theirs) > 0
           ? mine
