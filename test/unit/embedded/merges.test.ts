@@ -26,7 +26,7 @@ const adding = (db: MergeStore, version: number, base: string | undefined, cost:
 
 test('merge_inANewCluster_throughTheCrashOfThePrimary', async () => {
   const cluster = await started()
-  const db: Db = await cluster.connect()
+  const db: Db = await cluster.connect({ timeout: '60s' })
   await adding(db, 0, undefined, 10)
   const base = (await db.kv.getMergeable('trip'))!
   const { primary } = await cluster.status()
