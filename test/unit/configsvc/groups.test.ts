@@ -117,7 +117,7 @@ describe('config servers of an older version', () => {
 describe('the end of a group', () => {
   it('ended_itHasNoServers_andThoseItHad_areNotTakenBack', () => {
     const net = withOther()
-    expect(net.endGroup('other')).toMatchObject({ ok: true, message: 'group other has ended' })
+    expect(net.endGroup('other')).toMatchObject({ ok: true, message: 'group other was removed' })
     net.runFor(3_000)
     expect(other(net)).toMatchObject({ epoch: 0, members: [], servers: [], history: [] })
     const events = net.eventsNamed('strangerRefused').filter(({ group }) => group === 'other')

@@ -42,7 +42,7 @@ async function storeWithFlippedByte(name: string, marker: Buffer): Promise<strin
 test('recover_flippedByteInASnapshotPiece_isRefusedByName', async () => {
   const t = await openStore(await storeWithFlippedByte(STORE_FILE, Buffer.alloc(512, 0x33)))
   const refused = t.recovered()
-  await expect(refused).rejects.toThrow(/piece 0 of 1 of snapshot s is damaged/)
+  await expect(refused).rejects.toThrow(/chunk 0 of 1 of snapshot s is damaged/)
   await expect(refused).rejects.toThrow(new RegExp(`${STORE_FILE}.*remove this data directory`))
 })
 

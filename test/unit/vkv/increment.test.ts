@@ -214,7 +214,7 @@ test('newOperations_inALogOfAnOlderVersion_changeNothing', () => {
     encodePut(bytes('a'), bytes('1'), {}, { keep: true }),
     encodeTxn({ guards: [], comparisons: [], success: [step], failure: [] }),
   ]) {
-    expect(machine.validateOperation(operation, 0, operation.length)).toContain('this needs vkv/6')
+    expect(machine.validateOperation(operation, 0, operation.length)).toContain('this operation needs vkv/6')
     machine.apply(1, 0, operation, 0, operation.length, new Writer(), { change: () => expect.unreachable() })
     expect(machine.keys.count).toBe(0)
   }
