@@ -108,7 +108,7 @@ function page(results, seeds, falls) {
 
 function heading(seeds, falls, runs, failed) {
   const options = [...falls.map((fall) => `--fall '${fall}' `), seeds === 1 ? '' : `--seeds ${seeds} `].join('')
-  return `# The table of deaths
+  return `# Failures during a reconfiguration
 
 Made by \`node scripts/deaths.mjs ${options}--out docs/deaths.md\`: ${runs} simulated runs, ${failed === 0 ? 'none of which broke' : `${failed} of which broke`} an invariant.
 

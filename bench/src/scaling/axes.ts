@@ -90,7 +90,7 @@ const keys: Axis = {
 }
 
 const replicas: Axis = {
-  title: 'Throughput by replicas, all on this machine',
+  title: 'Throughput by replicas, all on one host',
   x: 'replicas',
   points: [1, 2, 3, 5],
   run: (context, points) =>

@@ -70,7 +70,7 @@ export function tableOf({ axis, samples, settings }: AxisResult): string {
   ])
   const { runs, seconds, callers, keys, valueBytes } = settings
   const how =
-    `What is not varied: ${callers} callers, ${whole(keys)} keys, values of ${valueBytes} bytes, three replicas. ` +
+    `Fixed parameters: ${callers} callers, ${whole(keys)} keys, values of ${valueBytes} bytes, three replicas. ` +
     `Medians of ${runs} run${runs === 1 ? '' : 's'} of ${seconds} s.`
   return [markdownTable(headings, rows, 2), '', how].join('\n')
 }
