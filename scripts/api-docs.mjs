@@ -10,14 +10,19 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { basename, join, relative } from 'node:path'
 import { format, resolveConfig } from 'prettier'
 import { Declarations } from './api/declarations.mjs'
-import { codeOf, docOf, isInternal, kindOf, referencesOf } from './api/describe.mjs'
+import { codeOf, docOf, isDeprecated, isInternal, kindOf, referencesOf } from './api/describe.mjs'
 import { publicPackages } from './pack.mjs'
 import { build } from './prepack.mjs'
 import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
 // Entry points that only this repository uses.
-const OWN_ENTRIES = new Set(['@coppice/cli/bench', '@coppice/vkv/etcd', '@coppice/vkv/internal'])
+const OWN_ENTRIES = new Set([
+  '@coppice/cli/bench',
+  '@coppice/lookout/words',
+  '@coppice/vkv/etcd',
+  '@coppice/vkv/internal',
+])
 const GENERATED = '<!-- Written by scripts/api-docs.mjs from the docstrings: npm run docs:api -->'
 const KINDS = [
   ['function', 'Functions'],
@@ -57,7 +62,7 @@ function placesOfAll() {
     for (const { page, entries } of packages) {
       const taken = new Map()
       for (const { specifier, file } of entries) {
-        for (const [name, found] of declarations.exportsOf(file)) {
+        for (const [name, found] of currentExportsOf(file)) {
           if (found === undefined) problems.push(`${specifier}: ${name} is declared nowhere`)
           else if (!places.has(keyOf(found)) && isOf(page, found.file) === own) {
             const slug = name.toLowerCase()
@@ -72,6 +77,12 @@ function placesOfAll() {
   return { places, problems }
 }
 
+/** The exports of an entry point without the deprecated ones, which the changelog lists. */
+function currentExportsOf(file) {
+  const isCurrent = ([, found]) => found === undefined || !isDeprecated(found, declarations.textOf(found.file))
+  return [...declarations.exportsOf(file)].filter(isCurrent)
+}
+
 function keyOf({ file, name }) {
   return `${file}#${name}`
 }
@@ -83,7 +94,7 @@ function pageOf({ name, description, page, entries }) {
   const parts = [`# ${name}`, GENERATED, description]
   for (const { specifier, file, source } of entries) {
     parts.push(`## ${specifier}`, headOf(source))
-    const all = [...declarations.exportsOf(file)].filter(([, found]) => found !== undefined)
+    const all = currentExportsOf(file).filter(([, found]) => found !== undefined)
     const here = ([, found]) => places.get(keyOf(found)).specifier === specifier
     const byKind = KINDS.map(([kind, title]) => [title, all.filter(([, found]) => kindOf(found) === kind)])
     for (const [title, some] of byKind) {
@@ -98,7 +109,7 @@ function pageOf({ name, description, page, entries }) {
 
 function sectionOf(specifier, shown, found, page) {
   const module = declarations.textOf(found.file)
-  if (isInternal(found, module)) return `### ${shown}\n\nOf this repository's own programs; it may change at any time.`
+  if (isInternal(found, module)) return `### ${shown}\n\nThis export is internal, and may change in any release.`
   const doc = docOf(found, module) ?? docOfPair(found, module)
   if (doc === undefined) problems.push(`${specifier}: ${shown} has no docstring (${sourceOf(found.file)})`)
   const code = []
@@ -157,7 +168,8 @@ function overview() {
   return [
     '# API reference',
     GENERATED,
-    '| package | what it is | entries |\n| --- | --- | --- |\n' + rows.join('\n'),
+    'Deprecated names are left out. They still work, and the [changelog](../../CHANGELOG.md#renamed) lists their replacements.',
+    '| package | description | entries |\n| --- | --- | --- |\n' + rows.join('\n'),
   ].join('\n\n')
 }
 

@@ -22,6 +22,12 @@ export function isInternal(found, module) {
 }
 const INTERNAL = '@internal'
 
+/** Whether the export's docstring marks it as deprecated. */
+export function isDeprecated(found, module) {
+  return docOf(found, module)?.includes(DEPRECATED) === true
+}
+const DEPRECATED = '@deprecated'
+
 /** The text of the docstring, or undefined if there is none. */
 export function docOf({ nodes }, { text, comments }) {
   for (const node of nodes) {
@@ -99,10 +105,11 @@ function docBefore(node, text, comments) {
 
 function isHidden(member, text, comments) {
   if (member.accessibility === 'private' || member.key?.type === 'PrivateIdentifier') return true
-  return member.key !== undefined && docBefore(member, text, comments)?.value.includes(INTERNAL) === true
+  const doc = member.key === undefined ? undefined : docBefore(member, text, comments)?.value
+  return doc !== undefined && (doc.includes(INTERNAL) || doc.includes(DEPRECATED))
 }
 
-// The node's text without its private members and their comments.
+// The node's text without its private, internal and deprecated members and their comments.
 function visible(node, { text, comments }) {
   const members = declarationOf(node).body?.body ?? []
   let code = ''

@@ -2,10 +2,11 @@
 // the group knows a token that is derived from its public key, with its own scopes, expiry and revocation.
 import { nodeIdSchema } from '@coppice/protocol'
 import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
 import { z } from 'zod'
 import { askFirst, askServer } from './ask.js'
 import type { Authority } from './authority.js'
-import { answering, Refusal, type Answer } from './http-answers.js'
+import { answering, type Answer } from './http-answers.js'
 import { renewedSchema } from './messages.js'
 import { newRequest } from './request.js'
 
@@ -43,8 +44,8 @@ export async function requestClientCertificate(
 export function clientCertificateAnswer(authority: Authority): Answer {
   return answering(requestSchema, async ({ id, request, lifetimeMs }, peer: CertificateName | undefined) => {
     if (peer === undefined || peer.role === 'client')
-      throw new Refusal(403, 'only an operator on a host of the cluster may ask for a client certificate')
-    if (!authority.ready) throw new Refusal(503, 'this config server does not have the CA yet: ask another one')
+      throw new HttpError(403, 'only an operator on a host of the cluster may ask for a client certificate')
+    if (!authority.ready) throw new HttpError(503, 'this config server does not have the CA yet: ask another one')
     return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
   })
 }

@@ -1,19 +1,8 @@
-// JSON over HTTP, with one handler per path and error messages for refusals.
-import { readBody, type CertificateName } from '@coppice/runtime'
+// The handlers of the CA's JSON endpoints.
+import type { CertificateName } from '@coppice/runtime'
+import { HttpError, jsonEndpoint, sendJson, serve, urlOf } from '@coppice/runtime/server'
 import { z } from 'zod'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
-
-/** Longest request, bytes: a few certificates. */
-const MAX_BODY = 100_000
-
-/** Refuses a request with an HTTP status and a message. */
-export class Refusal extends Error {
-  readonly status: number
-  constructor(status: number, message: string) {
-    super(message)
-    this.status = status
-  }
-}
 
 /** Handles the requests to one path. `peer` is the identity in the caller's certificate. */
 export type Answer = (body: unknown, peer: CertificateName | undefined) => Promise<object>
@@ -25,38 +14,29 @@ export function answering<T extends z.ZodType>(
 ): Answer {
   return (body, peer) => {
     const asked = schema.safeParse(body)
-    if (!asked.success) throw new Refusal(400, z.prettifyError(asked.error))
+    if (!asked.success) throw new HttpError(400, z.prettifyError(asked.error))
     return answer(asked.data, peer)
   }
 }
 
-/** Answers one request by its path. */
+/**
+ * Answers one request by its path.
+ * @deprecated Use the option `routes` of `startReplica`.
+ */
 export async function answerHttp(
   answers: Readonly<Record<string, Answer>>,
   request: IncomingMessage,
   response: ServerResponse,
   peer: CertificateName | undefined,
 ): Promise<void> {
-  let status = 200
-  let said: object
-  try {
-    const answer = Object.hasOwn(answers, request.url ?? '') ? answers[request.url!]! : undefined
-    if (answer === undefined) throw new Refusal(404, 'not found')
-    if (request.method !== 'POST') throw new Refusal(405, 'only POST is allowed')
-    said = await answer(await bodyOf(request), peer)
-  } catch (error) {
-    status = error instanceof Refusal ? error.status : 500
-    said = { error: (error as Error).message }
-  }
-  response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(said)}\n`)
+  const path = request.url ?? ''
+  const url = urlOf(path)
+  if (url === undefined || !Object.hasOwn(answers, path)) return sendJson(response, { error: 'not found' }, 404)
+  const asker = { peer, secure: peer !== undefined, byOwnName: false }
+  await serve(jsonEndpoint(answers[path]!), { request, response, url, asker })
 }
 
-async function bodyOf(request: IncomingMessage): Promise<unknown> {
-  const text = await readBody(request, MAX_BODY)
-  if (text === undefined) throw new Refusal(413, `the request exceeds the limit of ${MAX_BODY} bytes`)
-  try {
-    return JSON.parse(text)
-  } catch {
-    throw new Refusal(400, 'the request is not valid JSON')
-  }
-}
+/** @deprecated Use `HttpError` of `coppice/runtime/server`. */
+export const Refusal: typeof HttpError = HttpError
+/** @deprecated Use `HttpError` of `coppice/runtime/server`. */
+export type Refusal = HttpError

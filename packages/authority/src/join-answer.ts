@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto'
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { tokenHash, type Door } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
 import type { z } from 'zod'
 import type { Authority } from './authority.js'
-import { Refusal } from './http-answers.js'
 import type { joinedSchema, joinSchema } from './messages.js'
 import type { ClusterClient } from './ports.js'
 
@@ -24,7 +24,7 @@ export async function answerJoin(
     .update(servers.map(({ request }) => request).join())
     .digest('hex')
   const { ok, message, ordinal } = await cluster.tokens.use(tokenHash(secret), use)
-  if (!ok) throw new Refusal(403, `${message}; run "coppice invite" on a host of the cluster for a new join line`)
+  if (!ok) throw new HttpError(403, `${message}; run "coppice invite" on a host of the cluster for a new join line`)
   const named = servers.map((each) => ({ ...each, id: newName(each.role, ordinal, state) }))
   return {
     cluster: authority.cluster,

@@ -1,11 +1,11 @@
 // The certificate management of one server process: it renews its own certificate, and handles the requests of other
 // servers.
 import type { CertificateName, Credentials } from '@coppice/runtime'
-import type { OnRequest } from '@coppice/runtime/server'
+import { HttpError, jsonEndpoint, router, type OnRequest } from '@coppice/runtime/server'
 import { Authority } from './authority.js'
 import { CLIENT_CERTIFICATE_PATH, clientCertificateAnswer } from './client-certificate.js'
 import { HandOver } from './hand-over.js'
-import { answerHttp, answering, Refusal, type Answer } from './http-answers.js'
+import { answering, type Answer } from './http-answers.js'
 import { answerJoin } from './join-answer.js'
 import { exchangeSchema, joinSchema, renewNowSchema, renewSchema } from './messages.js'
 import type { ClusterClient } from './ports.js'
@@ -42,14 +42,11 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
   const renewal = new Renewal({ credentials, authority, configServers, host, log })
   const handOver = authority && new HandOver(authority, credentials, configServers)
   const answers = { ...answersOfAll(options, renewal), ...(authority && answersOfConfigServers(options, authority)) }
+  const endpoints = new Map(Object.entries(answers).map(([path, answer]) => [path, jsonEndpoint(answer)]))
   handOver?.start()
   renewal.start()
   return {
-    requests: (request, response, { peer }) => {
-      if (!Object.hasOwn(answers, request.url ?? '')) return false
-      void answerHttp(answers, request, response, peer)
-      return true
-    },
+    requests: router((path) => endpoints.get(path)),
     check: () => renewal.start(),
     close: () => {
       handOver?.close()
@@ -92,13 +89,13 @@ function answersOfConfigServers(
 
 function checkReady(authority: Authority): void {
   if (!authority.ready)
-    throw new Refusal(503, 'this config server has not received the CA yet; ask another config server')
+    throw new HttpError(503, 'this config server has not received the CA yet; ask another config server')
 }
 
 /** A standby config server has such a certificate too, so the register decides who is a config server. */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
-  if (peer?.role !== 'config') throw new Refusal(403, 'only config servers may make this request')
+  if (peer?.role !== 'config') throw new HttpError(403, 'only config servers may make this request')
   const { state } = await cluster.getGroup()
   if (!state.configServers.some(({ id }) => id === peer.id))
-    throw new Refusal(403, `${peer.id} is not one of the config servers`)
+    throw new HttpError(403, `${peer.id} is not one of the config servers`)
 }

@@ -2,10 +2,10 @@
 // possession of its key is what counts.
 import { verify } from 'node:crypto'
 import { nameIn } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
 import type { z } from 'zod'
 import type { Authority } from './authority.js'
 import { certificateOf } from './certificates.js'
-import { Refusal } from './http-answers.js'
 import type { renewedSchema, renewSchema } from './messages.js'
 import { hostsFor } from './request.js'
 
@@ -16,15 +16,15 @@ export async function answerRenew(
   const shown = certificateOf(certificate)
   const name = shown && nameIn(shown)
   if (shown === undefined || name === undefined || name.role === 'client')
-    throw new Refusal(403, 'the certificate is not a server certificate')
+    throw new HttpError(403, 'the certificate is not a server certificate')
   if (name.cluster !== authority.cluster || !authority.hasIssued(shown))
-    throw new Refusal(
+    throw new HttpError(
       403,
       `the certificate of ${name.id} is not from the CA of this cluster; its host must join the cluster`,
     )
   if (authority.leavesOut(name.id))
-    throw new Refusal(403, `${name.id} was excluded when the CA was replaced, so it cannot get a certificate`)
+    throw new HttpError(403, `${name.id} was excluded when the CA was replaced, so it cannot get a certificate`)
   if (!verify('sha256', Buffer.from(request), shown.publicKey, Buffer.from(signature, 'base64')))
-    throw new Refusal(403, `the request is not signed with the key of ${name.id}`)
+    throw new HttpError(403, `the request is not signed with the key of ${name.id}`)
   return { chain: await authority.issue(request, name, await hostsFor(request, shown)), roots: authority.roots }
 }

@@ -10,6 +10,7 @@ import type {
   OnRequest,
   CallerCredentials,
 } from '@coppice/runtime/server'
+import { HttpError, router, statusOf, type Exchange } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -22,7 +23,7 @@ import { EpochTimes } from './history/epoch-times.js'
 import { Sampler } from './history/sampler.js'
 import { fileRoute } from './page/files.js'
 import { pageRoutes } from './page/routes.js'
-import { HTTP2_PATH, sendText, type Call, type Route } from './route.js'
+import { HTTP2_PATH, type Route } from './route.js'
 import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
 import { eventsRoute } from './routes/events.js'
@@ -70,14 +71,10 @@ export class Lookout {
     const events = new EventRing(server.role === 'replica' ? server.group : undefined)
     this.#memory = { events, epochs: new EpochTimes(server.group), sampler: new Sampler(server) }
     const routes = this.#routes()
-    const requests: OnRequest = (request, response, asker) => {
-      const url = urlOf(request.url)
-      const route = url === undefined ? undefined : (routes.get(url.pathname) ?? fileAt(url))
-      if (url === undefined || route === undefined) return false
-      const who = shownBy(request, asker, groupOf(server, url))
-      void this.#answer(route, { request, response, url, who }, asker.byOwnName)
-      return true
-    }
+    const requests = router((path) => {
+      const route = routes.get(path) ?? (path.startsWith('/page/') ? fileRoute : undefined)
+      return route && { methods: [route.method ?? 'GET'], handle: (exchange) => this.#answer(route, exchange) }
+    })
     const http2 = (connection: Http2Connection): boolean => {
       const taking = routes.get(HTTP2_PATH)?.http2?.(connection)
       taking?.catch((error: unknown) => connection.socket.destroy(error as Error))
@@ -182,63 +179,45 @@ export class Lookout {
     this.#audit.record(name === undefined ? entry : { ...entry, actor: { ...entry.actor, name } })
   }
 
-  async #answer(route: Route, call: Call, byOwnName: boolean): Promise<void> {
-    const { request, response, who, url } = call
+  /** Authorises a request, runs its route and audits the outcome. */
+  async #answer(route: Route, { request, response, url, asker }: Exchange): Promise<void> {
     const server = this.#server
-    const { method = 'GET' } = route
+    const who = shownBy(request, asker, groupOf(server, url))
     const actor = actorOf(who, `${request.socket.remoteAddress}:${request.socket.remotePort}`)
     const details: Record<string, unknown> = { path: url.pathname }
-    let isComplete = true
+    const audit = (status: number): void => {
+      const isDenied = status === 401 || status === 403
+      // A 503 is sent before the caller is authorised, and nothing was done.
+      if (!isDenied && (route.audit === undefined || status === 503)) return
+      const outcome = isDenied ? 'denied' : status < 400 ? 'ok' : 'failed'
+      const group = who.group.slice(0, MAX_NAME_CHARS)
+      this.#record({ group, actor, action: route.audit ?? 'request', outcome, details })
+    }
     try {
-      if (request.method !== method) return sendText(response, `this path accepts only ${method}`, 405)
       if (route.for === 'readers') {
-        if (!byOwnName && server.door() !== 'closed') return sendText(response, unknownHost(request.headers.host), 403)
+        if (!asker.byOwnName && server.door() !== 'closed') throw new HttpError(403, unknownHost(request.headers.host))
         const refusal = await refusalOf(who, server)
         if (refusal?.status === 401)
           response.setHeader('www-authenticate', 'Basic realm="Coppice: the password is a token"')
-        if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
+        if (refusal !== undefined) throw new HttpError(refusal.status, refusal.words)
         if (actor.kind === 'token' && server.door() === 'closed')
           this.#clients.visit({ group: who.group, actor, trusts: null })
       }
       const other = groupElsewhere(server, url)
       // The process is alive, whichever group is asked for.
       if (other !== undefined && route !== liveRoute)
-        return sendText(response, `${server.id} does not host group ${other}`, 404)
-      await route.answer({ ...call, auditDetails: details })
+        throw new HttpError(404, `${server.id} does not host group ${other}`)
+      await route.answer({ request, response, url, who, auditDetails: details })
     } catch (error) {
-      isComplete = false
-      if (response.headersSent) response.destroy()
-      else sendText(response, (error as Error).message, 500)
-    } finally {
-      const { statusCode } = response
-      const isDenied = statusCode === 401 || statusCode === 403
-      // A 405 or 503 is sent before the caller is authorised, and nothing was done.
-      if (isDenied || (route.audit !== undefined && statusCode !== 405 && statusCode !== 503)) {
-        const outcome = isDenied ? 'denied' : isComplete && statusCode < 400 ? 'ok' : 'failed'
-        this.#record({
-          group: who.group.slice(0, MAX_NAME_CHARS),
-          actor,
-          action: route.audit ?? 'request',
-          outcome,
-          details,
-        })
-      }
+      audit(statusOf(error))
+      throw error
     }
+    audit(response.statusCode)
   }
 }
 
 /** The name of a group comes from the caller's URL. */
 const MAX_NAME_CHARS = 64
-
-function urlOf(path = ''): URL | undefined {
-  const url = `http://server${path}`
-  // A request for `*` has no path.
-  return path.startsWith('/') && URL.canParse(url) ? new URL(url) : undefined
-}
-
-function fileAt({ pathname }: URL): Route | undefined {
-  return pathname.startsWith('/page/') ? fileRoute : undefined
-}
 
 /** A config server knows all groups; a replica's interface belongs to one. */
 function groupOf({ role, group }: ObservedServer, url: URL): string {

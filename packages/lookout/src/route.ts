@@ -32,16 +32,4 @@ export interface Route {
 /** The path of the route that serves HTTP/2. It is the target of the preface, which no HTTP/1.1 request reaches. */
 export const HTTP2_PATH = '*'
 
-/** Sends a JSON response. */
-export function sendJson(response: ServerResponse, value: object, status = 200): void {
-  response
-    .writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' })
-    .end(`${JSON.stringify(value)}\n`)
-}
-
-/** Sends one line of text as the response. */
-export function sendText(response: ServerResponse, text: string, status = 200): void {
-  response
-    .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' })
-    .end(`${text}\n`)
-}
+export { sendJson, sendText } from '@coppice/runtime/server'

@@ -1,8 +1,9 @@
 // @coppice/simulate: tests a user-defined machine under crashes, partitions, pauses and upgrades, in simulated time.
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { simulateWith, type MachineToSimulate, type Simulated, type SimulateOptions } from '@coppice/sim'
+import type { MachineToSimulate, Simulated, SimulateOptions } from '@coppice/sim'
+import { simulateWith } from '@coppice/sim/internal/engine'
 
-export { FAULTS, SimulationError } from '@coppice/sim'
+export { FAULTS, SimulationError } from '@coppice/sim/internal/engine'
 export type { ClientContext, Fault, MachineToSimulate, Simulated, SimulateOptions } from '@coppice/sim'
 
 /**

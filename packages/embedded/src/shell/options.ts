@@ -63,7 +63,7 @@ export interface EmbeddedLogLine {
   readonly fields: LogFields
 }
 
-/** A failover takes some 300 ms with these; with those of production, half a second. */
+/** Shorter timeouts than in production, so that a failover in a test is quick. */
 export const EMBEDDED_PARAMS: Params = { ...DEFAULT_PARAMS, leaseMs: 150, renewMs: 50, failMs: 200, sealWaitMs: 20 }
 /** The election timing for a single config server, which needs no other votes. */
 export const EMBEDDED_ELECTION: ElectionParams = {

@@ -1,11 +1,11 @@
-// Starts all servers of a cluster in this process and waits until its group runs.
+// Starts all servers of a cluster in this process and waits until its group runs. The replicas host the same state
+// machine and routes as production servers. Their disks, network and lifecycle are replaced, so that tests can inject faults.
 import { hostConfigServer } from '@coppice/configsvc/server'
-import { etcdRoutes } from '@coppice/etcd-api'
 import { CoppiceError, type EventName, type NodeId } from '@coppice/protocol'
 import { hostReplica } from '@coppice/replica/server'
 import { clearTimeout, setTimeout } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
-import { KvMachine } from '@coppice/vkv/core'
+import { storeParts } from '@coppice/server/internal/store'
 import { EmbeddedCluster } from './cluster.js'
 import { disksIn, type Disks } from './disks.js'
 import { Network } from './network.js'
@@ -110,7 +110,7 @@ class Launcher {
   }
 
   async #launchReplica(id: NodeId, { name, machine }: Group): Promise<Process> {
-    const { configServers, storage, listen } = this.#settings
+    const { configServers, storage } = this.#settings
     return hostReplica({
       ...this.#common(id),
       ...(storage === 'memory' ? MEMORY_LOG : {}),
@@ -119,8 +119,7 @@ class Launcher {
       clockErrorMs: ONE_CLOCK_ERROR_MS,
       group: name,
       configServers: this.#named(configServers),
-      machine: machine?.inDevelopment ?? machine ?? ((bytes) => new KvMachine(bytes)),
-      ...(listen && machine === undefined ? { routes: (read, access) => etcdRoutes(access, read) } : {}),
+      ...(machine === undefined ? storeParts({}) : { machine: machine.inDevelopment ?? machine }),
     })
   }
 

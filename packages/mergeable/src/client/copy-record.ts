@@ -38,7 +38,7 @@ interface Format2 extends CopyKind {
   readonly recovered?: Patches | undefined
 }
 
-/** The format of the first releases, with whole texts. It is only read. */
+/** The format of 0.2.0 and earlier, with whole texts. It is only read. */
 interface Format1 extends CopyKind {
   readonly format?: undefined
   readonly base: { readonly text: string; readonly version?: number | undefined }

@@ -1,4 +1,4 @@
-// The names that the first releases used for workspaces.
+// The names that 0.2.0 and earlier used for workspaces.
 import type { OpenWorkspace, OpenWorkspaceOptions } from './open-workspace.js'
 import { Workspace, type WorkspaceOptions } from './workspace.js'
 

@@ -8,7 +8,7 @@ export interface CopyStorage {
   write(records: ReadonlyMap<string, string | undefined>): Promise<void>
   /**
    * Yields the content of every intact record whose name begins with `prefix`. A workspace uses it to
-   * rebuild its list of unsent copies, which the first releases did not keep.
+   * rebuild its list of unsent copies, which 0.2.0 and earlier did not keep.
    */
   scan?(prefix: string): AsyncIterable<string>
   /** Releases the storage for other processes. */

@@ -47,7 +47,7 @@ export interface Opening extends Schema {
   readonly migrate: Migrate | undefined
 }
 
-/** The record keeps the name that it had in the first releases. */
+/** The record keeps the name that it had in 0.2.0 and earlier. */
 const WORKSPACE = 'shelf'
 /** The keys of the copies that have unsent edits, or dropped edits that no sync has reported. */
 const UNSENT = 'unsent'

@@ -28,7 +28,7 @@ export async function openStoredCluster(
   options: Omit<LmdbOptions, 'onFailure'>,
   mark: ClusterMark,
 ): Promise<StoredCluster> {
-  const lock = await lockDataDir(dir, 'coppice restored')
+  const lock = await lockDataDir(dir, 'coppice reset-cluster-id')
   let lmdb: Lmdb | undefined
   const close = async (): Promise<void> => {
     await lmdb?.close()

@@ -1,5 +1,6 @@
 // Selects a group of a process in an HTTP request, with the query parameter `group`.
 import type { GroupName } from '@coppice/protocol'
+import { urlOf } from './url.js'
 
 /** Adds the group to the path. */
 export function pathOfGroup(path: string, group: GroupName): string {
@@ -10,8 +11,5 @@ export function pathOfGroup(path: string, group: GroupName): string {
 
 /** Returns undefined if the path names no group. */
 export function groupInPath(path = ''): GroupName | undefined {
-  const url = `http://server${path}`
-  // The request target `*` is not a path.
-  if (!path.startsWith('/') || !URL.canParse(url)) return undefined
-  return new URL(url).searchParams.get('group') ?? undefined
+  return urlOf(path)?.searchParams.get('group') ?? undefined
 }

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { actorOf, AuditLog } from '@coppice/lookout'
 import type { CertificateName } from '@coppice/runtime'
-import type { Logger } from '@coppice/runtime/server'
+import { urlOf, type Logger } from '@coppice/runtime/server'
 
 const ACTIONS: ReadonlyMap<string, string> = new Map([
   ['/certificate', 'tls.enable'],
@@ -27,13 +27,15 @@ export function certificateAudit(
   trustedCas: () => readonly string[],
 ): Audit {
   const log = new AuditLog(id, dataDir, () => logger)
-  return ({ url = '', socket }, response, peer) => {
-    const action = ACTIONS.get(url) ?? ROUTINE.get(url)
+  return ({ url, socket }, response, peer) => {
+    // The router also ignores the query.
+    const path = urlOf(url)?.pathname ?? ''
+    const action = ACTIONS.get(path) ?? ROUTINE.get(path)
     if (action === undefined) return
     const actor = actorOf({ peer, token: '' }, `${socket.remoteAddress}:${socket.remotePort}`)
     response.once('finish', () => {
       const { statusCode } = response
-      if (statusCode === 200 && ACTIONS.has(url))
+      if (statusCode === 200 && ACTIONS.has(path))
         log.record({ group: 'main', actor, action, outcome: 'ok', details: { cas: trustedCas() } })
       else if (statusCode === 403) log.record({ group: 'main', actor, action, outcome: 'denied' })
     })

@@ -1,27 +1,30 @@
 // The network security of one server: a transport that uses its certificates, their renewal, and changes of the
 // authentication mode at run time.
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import { finished } from 'node:stream/promises'
 import { wordsOfFinding } from '@coppice/lookout/words'
 import type { KeptCertificates } from '@coppice/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { Credentials, type CertificateName, type Transport } from '@coppice/runtime'
 import {
+  HttpError,
+  jsonEndpoint,
   plainTransport,
+  router,
   secureTransport,
+  sendJson,
+  type Endpoint,
   type ListenOptions,
   type Logger,
   type OnRequest,
 } from '@coppice/runtime/server'
+import type { z } from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
-import { certificateSchema, closeSchema, type DoorAnswer } from './messages.js'
+import { authModeOf, certificateSchema, closeSchema, type AuthMode, type DoorAnswer } from './messages.js'
 import { isReachable, openTo } from './open-doors.js'
 import { OwnCluster } from './own-cluster.js'
 import { PendingRequest } from './pending-request.js'
 import { recordExternalCertificates } from './external-certificates.js'
-
-const OWN_PATHS = new Set(['/request', '/certificate', '/close'])
 
 export interface DoorwayOptions {
   readonly id: string
@@ -114,42 +117,67 @@ export class Doorway {
 
   readonly #answer: OnRequest = (request, response, asker) => {
     this.#audit(request, response, asker.peer)
-    // Every "coppice status" requests this, so it is answered without loading the certificate code.
-    if (request.url === '/door') response.end(JSON.stringify(this.#state))
-    else if (OWN_PATHS.has(request.url ?? '')) void this.#answerOwn(request, response, asker.peer)
-    else return this.#kept?.requests(request, response, asker) ?? false
-    return true
+    return this.#ownRequests(request, response, asker) || (this.#kept?.requests(request, response, asker) ?? false)
   }
 
-  async #answerOwn(request: IncomingMessage, response: ServerResponse, peer?: CertificateName): Promise<void> {
-    const { answerHttp, answering, Refusal } = await import('@coppice/authority')
-    let got: Credentials | undefined
-    const answers = {
-      '/request': async () => {
-        if (this.#credentials !== undefined) throw new Refusal(409, `${this.#options.id} already has a certificate`)
-        this.#pending ??= PendingRequest.make(this.#options.dataDir)
-        return { request: (await this.#pending).text }
-      },
-      '/certificate': answering(certificateSchema, async (certificate) => {
-        got = (await this.#pending)?.certified(certificate)
-        this.#pending = undefined
-        return this.#state
-      }),
-      '/close': answering(closeSchema, async () => {
-        if (peer === undefined || peer.role === 'client')
-          throw new Refusal(403, 'this request requires the certificate of a server of this cluster')
-        this.#credentials?.setDoor('closed')
-        return this.#state
-      }),
+  readonly #ownRequests = router((path) => {
+    switch (path) {
+      case '/door':
+        return { methods: ['GET', 'HEAD', 'POST'], handle: ({ response }) => sendJson(response, this.#state) }
+      case '/request':
+        return jsonEndpoint(() => this.#requestCertificate())
+      case '/certificate':
+        return this.#certificateEndpoint()
+      case '/close':
+        return validating(closeSchema, async (_, peer) => this.#enforce(peer))
+      default:
+        return undefined
     }
-    await answerHttp(answers, request, response, peer)
-    // Wait for the response, because its connection belongs to the old listener.
-    await finished(response).catch(() => undefined)
-    if (got !== undefined) await this.#use(got)
+  })
+
+  async #requestCertificate(): Promise<object> {
+    if (this.#credentials !== undefined) throw new HttpError(409, `${this.#options.id} already has a certificate`)
+    this.#pending ??= PendingRequest.make(this.#options.dataDir)
+    return { request: (await this.#pending).text }
   }
 
-  get #state(): DoorAnswer {
-    const { door = 'open', rootFingerprints = [] } = this.#credentials ?? {}
-    return { id: this.#options.id, door, ca: [...rootFingerprints] }
+  /** Creates the endpoint for one request that installs the server's first certificate. */
+  #certificateEndpoint(): Endpoint {
+    let installed: Credentials | undefined
+    const endpoint = validating(certificateSchema, async (certificate) => {
+      installed = (await this.#pending)?.certified(certificate)
+      this.#pending = undefined
+      return this.#state
+    })
+    return {
+      ...endpoint,
+      handle: async (exchange) => {
+        await endpoint.handle(exchange)
+        // Wait for the response, because its connection belongs to the old listener.
+        await finished(exchange.response).catch(() => undefined)
+        // The caller has its response, so a failure to switch the listener is left to end the process.
+        if (installed !== undefined) void this.#use(installed)
+      },
+    }
   }
+
+  #enforce(peer: CertificateName | undefined): DoorAnswer {
+    if (peer === undefined || peer.role === 'client')
+      throw new HttpError(403, 'this request requires the certificate of a server of this cluster')
+    this.#credentials?.setDoor('closed')
+    return this.#state
+  }
+
+  get #state(): DoorAnswer & { readonly authMode: AuthMode } {
+    const { door = 'open', rootFingerprints = [] } = this.#credentials ?? {}
+    return { id: this.#options.id, authMode: authModeOf(door), door, ca: [...rootFingerprints] }
+  }
+}
+
+/** Creates a JSON endpoint that validates its requests. The certificate code is loaded with the first request. */
+function validating<T extends z.ZodType>(
+  schema: T,
+  answer: (body: z.infer<T>, peer: CertificateName | undefined) => Promise<object>,
+): Endpoint {
+  return jsonEndpoint(async (body, peer) => (await import('@coppice/authority')).answering(schema, answer)(body, peer))
 }

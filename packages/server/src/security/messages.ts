@@ -14,6 +14,15 @@ export const doorSchema = z.object({
 /** A server's authentication mode and trusted CAs. */
 export type DoorAnswer = z.infer<typeof doorSchema>
 
+const AUTH_MODES = { open: 'disabled', both: 'permissive', closed: 'strict' } as const
+/** An authentication mode, as the field `authMode` names it. */
+export type AuthMode = (typeof AUTH_MODES)[DoorAnswer['door']]
+
+/** Translates the deprecated field `door`, which released servers and commands still use. */
+export function authModeOf(door: DoorAnswer['door']): AuthMode {
+  return AUTH_MODES[door]
+}
+
 /** /request returns the certificate signing request of an unsecured server. */
 export const requestSchema = z.object({ request: pem })
 

@@ -1,4 +1,4 @@
-// A running cluster of three with a clerk, for the stories.
+// A running cluster of three with a clerk, for the scenarios.
 import { DEFAULT_PARAMS, type Params } from '@coppice/protocol'
 import { Cluster } from './cluster.js'
 import { Controller } from './controller.js'
@@ -15,6 +15,7 @@ export function startCluster(
     ids?: string[]
     members?: string[]
     seed?: number
+    makeMachine?: Cluster['makeMachine']
     snapshotEveryBytes?: number
     changeLogBytes?: number
     leases?: boolean
@@ -28,6 +29,7 @@ export function startCluster(
   const c = new Cluster([], o.seed ?? 1)
   if (o.snapshotEveryBytes !== undefined) c.snapshotEveryBytes = o.snapshotEveryBytes
   if (o.changeLogBytes !== undefined) c.changeLogBytes = o.changeLogBytes
+  if (o.makeMachine !== undefined) c.makeMachine = o.makeMachine
   c.newestLogFormat = o.newestLogFormat
   if (o.configSpeaks !== undefined) c.speaks.set('c1', o.configSpeaks)
   for (const id of ids) c.add(id)

@@ -11,7 +11,7 @@ import {
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
 import { askServer, ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
-import { doorFindings, type DoorAnswer } from '@coppice/server/internal/security'
+import { doorFindings, authModeOf, type AuthMode, type DoorAnswer } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { httpWayTo } from '../../base/ask-http.js'
 import { clusterOptionsOf } from '../../base/command-line.js'
@@ -53,6 +53,8 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   /** The state machine version that the server's group uses, or null if not reported. */
   readonly machine: string | null
   /** The server's authentication mode, or null if it does not respond. */
+  readonly authMode: AuthMode | null
+  /** The deprecated form of `authMode`. */
   readonly door: DoorAnswer['door'] | null
   /** The number of the server's clients that a secured cluster would reject. */
   readonly lacking: number
@@ -195,6 +197,7 @@ async function ownOf(settings: Settings): Promise<Own> {
 async function ask(admin: AdminClient, group: string, known: KnownServer, own: Own): Promise<Line> {
   const { id, address, kind, zone } = known
   const [answer, door] = await Promise.all([askServer(admin, kind, address), doorAt(address, own.trust, own.reach)])
+  const authMode = door === null ? null : authModeOf(door)
   if ('silence' in answer) {
     const unknown = {
       pid: null,
@@ -208,6 +211,7 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
       memory: null,
       fullIn: {},
       machine: null,
+      authMode,
       door,
       lacking: 0,
     }
@@ -232,6 +236,7 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
     memory: answer.memory ?? null,
     fullIn: answer.fullIn ?? {},
     machine: answer.machine ?? null,
+    authMode,
     door,
     lacking: Math.max((answer.lacking ?? 0) - own.lacking, 0),
     note: remark,

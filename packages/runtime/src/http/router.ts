@@ -1,0 +1,106 @@
+// The dispatcher of all HTTP endpoints on a server's port: it finds the endpoint of a path, checks the method, and turns
+// an error into a response.
+import type { IncomingMessage, ServerResponse } from '../process/node-types.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+import { readBody } from './body.js'
+import type { Asker, OnRequest } from './request.js'
+import { sendJson, sendText } from './responses.js'
+import { urlOf } from './url.js'
+
+/** The largest request that a JSON endpoint accepts. It has space for a few certificates. */
+const MAX_JSON_BYTES = 100_000
+
+/** An error that rejects an HTTP request with a status and a message. */
+export class HttpError extends Error {
+  readonly status: number
+  constructor(status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+}
+
+/**
+ * A request and its response.
+ * @internal
+ */
+export interface Exchange {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly url: URL
+  readonly asker: Asker
+}
+
+/**
+ * The handler of one path.
+ * @internal
+ */
+export interface Endpoint {
+  /** Any other method gets status 405. */
+  readonly methods: readonly string[]
+  /** A thrown HttpError is sent with its status, and any other error with status 500. */
+  handle(exchange: Exchange): void | Promise<void>
+  /** Default: the message as plain text. */
+  readonly sendError?: (response: ServerResponse, message: string, status: number) => void
+}
+
+/**
+ * Returns a request handler for the endpoints that `find` returns. It leaves other paths to the next handler.
+ * @internal
+ */
+export function router(find: (path: string) => Endpoint | undefined): OnRequest {
+  return (request, response, asker) => {
+    const url = urlOf(request.url)
+    const endpoint = url === undefined ? undefined : find(url.pathname)
+    if (url === undefined || endpoint === undefined) return false
+    void serve(endpoint, { request, response, url, asker })
+    return true
+  }
+}
+
+/**
+ * Runs an endpoint for one request. It never rejects.
+ * @internal
+ */
+export async function serve(endpoint: Endpoint, exchange: Exchange): Promise<void> {
+  const { methods, sendError = sendText } = endpoint
+  const { request, response } = exchange
+  try {
+    if (!methods.includes(request.method ?? ''))
+      throw new HttpError(405, `this path accepts only ${methods.join(' and ')}`)
+    await endpoint.handle(exchange)
+  } catch (error) {
+    // A truncated response must not look complete.
+    if (response.headersSent) response.destroy()
+    else sendError(response, error instanceof Error ? error.message : String(error), statusOf(error))
+  }
+}
+
+/**
+ * The status with which an error is sent.
+ * @internal
+ */
+export function statusOf(error: unknown): number {
+  return error instanceof HttpError ? error.status : 500
+}
+
+/**
+ * Creates an endpoint that takes JSON by POST and responds with JSON. Errors are sent as `{ "error": message }`.
+ * @internal
+ */
+export function jsonEndpoint(answer: (body: unknown, peer: CertificateName | undefined) => Promise<object>): Endpoint {
+  return {
+    methods: ['POST'],
+    handle: async ({ request, response, asker }) => sendJson(response, await answer(await jsonOf(request), asker.peer)),
+    sendError: (response, error, status) => sendJson(response, { error }, status),
+  }
+}
+
+async function jsonOf(request: IncomingMessage): Promise<unknown> {
+  const text = await readBody(request, MAX_JSON_BYTES)
+  if (text === undefined) throw new HttpError(413, `the request exceeds the limit of ${MAX_JSON_BYTES} bytes`)
+  try {
+    return JSON.parse(text)
+  } catch {
+    throw new HttpError(400, 'the request is not valid JSON')
+  }
+}
