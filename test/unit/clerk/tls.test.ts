@@ -43,3 +43,17 @@ test.each(['fingerprint', 'pem'] as const)('connectAdmin_ca_byIts_%s_isBelieved_
   admin.close()
   expect(await asked).toMatchObject({ code: 'CLOSED' })
 })
+
+test('connectAdmin_concurrentFirstConnections_allTrustThePinnedCa', async () => {
+  const ca = await TestCa.create()
+  const start = async (id: string) =>
+    startReplicaWire(id, { transport: secureTransport(await ca.credentials(`one/replica/${id}`)) })
+  const servers = await Promise.all(['a', 'b', 'c'].map(start))
+  const admin = connectAdmin([servers[0]!.address], { ca: ca.fingerprint })
+  const failures = servers.map(({ address }) => errorOf(admin.status(address, 'replica')))
+  const arrivals = Promise.all(servers.map(({ clients }) => clients.next()))
+  expect(await Promise.race([arrivals, ...failures])).toMatchObject(
+    servers.map(() => ({ message: { kind: 'status' } })),
+  )
+  admin.close()
+})

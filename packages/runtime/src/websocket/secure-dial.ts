@@ -139,7 +139,11 @@ function beliefIn(trust: Trust): () => Belief {
     return () => ({ context })
   }
   const pinned = new PinnedCas(trust.ca)
-  return () => ({ context: pinned.context, learn: (socket) => pinned.learn(socket) })
+  return () => {
+    const { context } = pinned
+    // Another connection may have learned the CA while this one was in its handshake.
+    return { context, learn: (socket) => pinned.learn(socket) || pinned.context !== context }
+  }
 }
 
 function beliefOf({ context, name, door }: Credentials): Belief {
