@@ -117,7 +117,7 @@ test('another_cluster_at_all_addresses_ends_calls_and_watches', async () => {
   await clerk.close()
 })
 
-test('unknown_group_is_named_when_the_call_times_out', async () => {
+test('group_is_named_when_the_call_times_out_but_not_called_unknown_without_a_leader', async () => {
   const cluster = new FakeCluster()
   for (const address of cluster.configAddresses) {
     cluster.network.servers.set(address, {
@@ -130,7 +130,7 @@ test('unknown_group_is_named_when_the_call_times_out', async () => {
   }
   const clerk = cluster.newClerk({ group: 'other' })
   const error = await cluster.time.until(errorOf(clerk.submit(bytesOf('a'), { timeoutMs: 500 })))
-  expect(error.message).toContain('does not know group other yet')
+  expect(error.message).toContain('cannot answer for group other now')
   expect(cluster.heard.length).toBe(0)
   await clerk.close()
 })

@@ -21,6 +21,7 @@ import type {
   ReplicaToClient,
   TokenChange,
 } from '@coppice/protocol'
+import { noGroupMessage } from '../no-group.js'
 import { AdminCall, type AdminCallHost, type AdminCallOptions, type Silence } from './admin-call.js'
 import { refusedCall } from '../calls/failures.js'
 import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
@@ -130,7 +131,7 @@ export class AdminClient {
     return this.#askConfig(call, TIMEOUT_MS, question, (answer) => {
       if (answer.kind !== 'config') return undefined
       const { leader, configuration } = answer
-      if (configuration === null) return { tryLeader: leader, said: `does not know group ${group} yet` }
+      if (configuration === null) return { tryLeader: leader, said: noGroupMessage(group, leader) }
       this.#told(configuration.epoch)
       return { value: configuration }
     })
@@ -175,7 +176,7 @@ export class AdminClient {
     const view = await this.#askConfig(call, TIMEOUT_MS, question, (answer, address): Taken<GroupView> | undefined => {
       if (answer.kind !== 'groupAnswer') return undefined
       const { leader, state } = answer
-      if (state === null) return { tryLeader: leader, said: `does not know group ${group} yet` }
+      if (state === null) return { tryLeader: leader, said: noGroupMessage(group, leader) }
       this.#learn(state)
       askedAt = address
       return { value: { leader, state } }

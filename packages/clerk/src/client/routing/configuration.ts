@@ -14,6 +14,7 @@ import type {
   NodeId,
   Random,
 } from '@coppice/protocol'
+import { noGroupMessage } from '../no-group.js'
 import { lastingRefusal } from './refusal.js'
 
 /** The time to wait for one server before trying the next, in ms. A late reply is still accepted. */
@@ -185,7 +186,7 @@ export class ConfigurationFinder {
     server.refused = undefined
     server.lacksGroup = configuration === null && leader !== ''
     if (configuration === null) {
-      server.said = `does not know group ${this.#ports.group} yet`
+      server.said = noGroupMessage(this.#ports.group, leader)
       this.#fruitlessAnswer(server, leader)
       return
     }
