@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { EpochSummary } from '@coppice/protocol'
+import type { GroupView } from '@coppice/clerk'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
@@ -16,7 +17,7 @@ import { startDemo } from '../../dev/demo.js'
 import { layoutConflict, newLayout, refuseTakenPorts } from '../../dev/layout.js'
 import type { LayoutOptions } from '../../dev/layout.js'
 import { Supervisor } from '../../dev/supervisor.js'
-import { groupsNow } from '../../groups/ask-groups.js'
+import { allGroups } from '../../groups/ask-groups.js'
 
 const FORM_TIMEOUT_MS = 60_000
 const POLL_MS = 500
@@ -118,10 +119,10 @@ async function runDev(command: Command): Promise<void> {
     throw new ExitError(EXIT.error, (error as Error).message)
   }
   if (!ending.begun) {
-    void watchEpochs(addresses, settings.group, watcher.signal, (first) => {
+    void watchEpochs(addresses, settings.group, watcher.signal, (first, view) => {
       announce(settings.output === 'json', layout, dataDir, settings.dataGiven ? settings.data : undefined, first)
       // The list of groups is informational, so a failure to fetch it is ignored.
-      void noteGroups({ ...settings, config: addresses }).catch(() => undefined)
+      void noteGroups({ ...settings, config: addresses }, view).catch(() => undefined)
       if (flags.demo === true) demo = startDemo(addresses)
     })
   }
@@ -159,7 +160,7 @@ async function watchEpochs(
   addresses: readonly string[],
   group: string,
   signal: AbortSignal,
-  onFirst: (epoch: EpochSummary | undefined) => void,
+  onFirst: (epoch: EpochSummary | undefined, view: GroupView) => void,
 ): Promise<void> {
   const { connectAdmin } = await import('@coppice/clerk')
   const admin = connectAdmin(addresses, { group, timeout: 2_000 })
@@ -176,7 +177,7 @@ async function watchEpochs(
       // The write pause of an epoch is recorded a moment after it starts.
       waited = epoch >= 0 && news.at(-1)?.writePauseMs === null && !waited
       if (!waited) {
-        if (epoch < 0) onFirst(news.at(-1))
+        if (epoch < 0) onFirst(news.at(-1), view!)
         else for (const each of news) note(epochLine(each))
         epoch = state.epoch
       }
@@ -190,8 +191,9 @@ async function watchEpochs(
 }
 
 /** Prints the groups that were created in earlier runs. */
-async function noteGroups(settings: Settings): Promise<void> {
-  const groups = await groupsNow(settings, FORM_TIMEOUT_MS)
+/** Makes a single request, because retries would keep the process alive after its servers have stopped. */
+async function noteGroups(settings: Settings, view: GroupView): Promise<void> {
+  const groups = await allGroups(settings, view)
   if (groups.size > 1) note(`groups: ${[...groups.keys()].join(', ')}`)
 }
 
