@@ -36,10 +36,11 @@ const { values: flags } = parseArgs({
 })
 const [rounds, mib, limitSeconds] = [flags.rounds, flags.mib, flags.limit].map(Number)
 assert.ok([rounds, mib, limitSeconds].every(Number.isInteger), '--rounds, --mib and --limit take whole numbers')
+assert.ok(rounds >= 1, '--rounds must be at least 1')
 const GROUPS = ['main', 'orders', 'ledger']
 const MACHINES = fileURLToPath(new URL('drill', import.meta.url))
 const BULK_VALUE_BYTES = 64 * 1024
-const WAIT_TIMEOUT_MS = 600_000
+const WAIT_TIMEOUT_MS = 300_000
 const CANNOT_RUN = 77
 
 if (flags.weed === undefined) {
@@ -61,18 +62,20 @@ const dir = mkdtempSync(join(tmpdir(), 'coppice-drill-'))
 const s3 = await startSeaweed(flags.weed, join(dir, 's3'))
 process.once('exit', () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }))
 const places = await createNetwork(5, s3)
-const newHost = (place) => new Host(place, dir, s3.env)
+const logDir = mkdtempSync(join(tmpdir(), 'coppice-drill-logs-'))
+const newHost = (place) => new Host(place, dir, logDir, s3.env)
 let hosts = []
+let groupCount = 1
 const fail = (error) => {
-  for (const { place, log } of hosts) console.error(`--- ${place.address}\n${log}`)
   console.error(error)
+  console.error(`The logs of the hosts are in ${logDir}.`)
   process.exit(1)
 }
 process.once('uncaughtException', fail)
 
-async function until(what, isDone) {
+async function until(what, isDone, lastSeen = () => '') {
   for (const deadline = performance.now() + WAIT_TIMEOUT_MS; !(await isDone()); await sleep(500))
-    assert.ok(performance.now() < deadline, `timed out waiting for ${what}`)
+    assert.ok(performance.now() < deadline, `timed out waiting for ${what} ${lastSeen()}`)
 }
 
 /** Two new hosts join with one command each. Resolves when every group has three members again. */
@@ -85,19 +88,24 @@ async function grow(first, line, free, machines) {
 }
 
 function untilWhole() {
-  return until('three members in every group, and three config servers', async () => {
-    // The command fails while the config servers are being changed or elect a leader.
-    const groups = await hosts[0].coppice('group', 'ls').catch(() => undefined)
-    if (groups?.every(({ serving, hasPrimary }) => serving === 3 && hasPrimary === 1) !== true) return false
-    const { processes = [] } = await hosts[0].coppice('status').catch(() => ({}))
-    return processes.filter(({ role }) => role === 'leader' || role === 'configsvc').length === 3
-  })
+  let seen
+  const isWhole = async () => {
+    // The request fails while the config servers are being changed or elect a leader.
+    seen = await hosts[0].redundancy().catch((error) => ({ error: error.message }))
+    const groups = Object.values(seen.groups ?? {})
+    const areWhole = groups.every(({ serving, hasPrimary }) => serving === 3 && hasPrimary === 1)
+    return seen.configServers === 3 && groups.length === groupCount && areWhole
+  }
+  return until('three members in every group, and three config servers', isWhole, () => JSON.stringify(seen))
 }
 
 function untilAllWrite() {
   const before = writers.map(({ acknowledged }) => acknowledged.length)
   return until('new writes', () => writers.every(({ acknowledged }, i) => acknowledged.length > before[i]))
 }
+
+/** The seconds until three copies, for each run of a step. */
+const durations = { recovery: [], restore: [] }
 
 /** Times a step until every group has three copies and every application writes again. */
 async function timed(name, step) {
@@ -110,7 +118,7 @@ async function timed(name, step) {
   })
   const whole = seconds()
   console.log(`  ${name}: applications write after ${serving.toFixed(1)} s, three copies after ${whole.toFixed(1)} s`)
-  assert.ok(limitSeconds === 0 || whole <= limitSeconds, `the ${name} took more than ${limitSeconds} s`)
+  durations[name].push(whole)
 }
 
 let fence = 0
@@ -186,6 +194,7 @@ const founded = await hosts[0].start(['init', '--listen', places[0].address, '--
 await grow(hosts[0], founded.join, places.slice(1, 3), MACHINES)
 await hosts[0].coppice('group', 'create', 'orders')
 await hosts[0].coppice('group', 'create', 'ledger', '--machine', 'ledger.mjs')
+groupCount = GROUPS.length
 const { url } = await hosts[0].coppice('invite')
 const keyFile = join(dir, 'backup.key')
 const { recipient } = await hosts[0].coppice('backup', 'keygen', keyFile)
@@ -221,5 +230,13 @@ for (let round = 1; round <= rounds; round++) {
 await Promise.all(writers.map((writer) => writer.stop()))
 for (const { group, acknowledged, reconnects } of writers)
   console.log(`${group}: ${acknowledged.length} acknowledged writes verified, ${reconnects} reconnects`)
+console.log('No acknowledged write is missing, and every returning host was fenced.')
+for (const [name, seconds] of Object.entries(durations)) {
+  const sorted = seconds.toSorted((a, b) => a - b)
+  console.log(`${name}: median ${sorted[sorted.length >> 1].toFixed(1)} s, longest ${sorted.at(-1).toFixed(1)} s`)
+}
+const longest = Math.max(...Object.values(durations).flat())
+assert.ok(limitSeconds === 0 || longest <= limitSeconds, `a step took more than ${limitSeconds} s`)
+rmSync(logDir, { recursive: true })
 console.log(`The drill passed ${rounds} rounds with ${mib} MiB.`)
 process.exit(0)

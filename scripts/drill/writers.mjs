@@ -67,7 +67,7 @@ export class Writer {
       for (; !this.#stopped; await sleep(WRITE_EVERY_MS)) await this.#write(db, ++n).catch(passTransient)
     }
     while (!this.#stopped)
-      await this.connected(writeOn, '3s').catch((error) =>
+      await this.connected(writeOn, '10s').catch((error) =>
         error.code === 'WRONG_CLUSTER' ? this.reconnects++ : passTransient(error),
       )
   }
