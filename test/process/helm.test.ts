@@ -10,7 +10,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { endOf } from './support/command.js'
 import { Network } from './support/network.js'
 import { Pod } from './support/pods.js'
-import { findTool } from './support/tools.js'
+import { findTool, TOOLS_PATH } from './support/tools.js'
 import { until } from './support/wait.js'
 
 const CHART = fileURLToPath(new URL('../../deploy/helm/coppice', import.meta.url))
@@ -21,6 +21,7 @@ const network = hasTools ? Network.create(4) : undefined
 const dir = mkdtempSync(join(tmpdir(), 'coppice-helm-'))
 const env = {
   ...process.env,
+  PATH: TOOLS_PATH,
   KUBECONFIG: join(dir, 'kubeconfig'),
   KUBECACHEDIR: join(dir, 'cache'),
   NO_PROXY: '*',

@@ -173,7 +173,7 @@ describe.skipIf(network === undefined)('examples', () => {
 
   test.each(examplesIn('stopped'))('%s', (line, rule) => {
     const where = sandbox(3)
-    const copy = { recursive: true, filter: (path: string) => !/LOCK/.test(path) }
+    const copy = { recursive: true, filter: (path: string) => !/LOCK|lock\.held/.test(path) }
     cpSync(hostData, where.dataDir, copy)
     if (line.includes('./coppice-data')) cpSync(devData, join(where.cwd, 'coppice-data'), copy)
     // Nobody is at a terminal to confirm a recovery, which then runs the host's servers.

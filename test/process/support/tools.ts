@@ -1,10 +1,14 @@
 // Finds the external programs that some tests use as their oracle. scripts/install-ops-tools.sh installs them.
 import { existsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 
-/** The path of a program on PATH. When it is missing, this says so, and the caller skips its test. */
+/** The PATH, followed by the directory of the installed programs. */
+export const TOOLS_PATH = [process.env['PATH'] ?? '', join(tmpdir(), 'coppice-ops-tools', 'bin')].join(delimiter)
+
+/** The path of a program on TOOLS_PATH. When it is missing, this says so, and the caller skips its test. */
 export function findTool(name: string): string | undefined {
-  const paths = (process.env['PATH'] ?? '').split(delimiter).map((dir) => join(dir, name))
+  const paths = TOOLS_PATH.split(delimiter).map((dir) => join(dir, name))
   const found = paths.find((path) => existsSync(path))
   if (found === undefined) process.stdout.write(`  ${name} is not installed, so the tests that need it are skipped\n`)
   return found
