@@ -3,11 +3,12 @@ import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runCommand, type Ran } from './support/command.js'
 import { Machine } from './support/machine.js'
 import { freeAddress } from './support/ports.js'
 import { httpsGet } from './support/prometheus.js'
+import { COMMAND, ServerProcess } from './support/server-process.js'
 import { runShell, shellEnv } from './support/shell.js'
 import { findTool } from './support/tools.js'
 import { until } from './support/wait.js'
@@ -15,10 +16,10 @@ import { until } from './support/wait.js'
 const SCRIPT = process.platform === 'linux' ? findTool('script') : undefined
 const host = new Machine([])
 let printed: { url: string; token: string; appToken: string }
-let [replica, ca] = ['', '']
+let [listen, replica, ca] = ['', '', '']
 
 beforeAll(async () => {
-  const listen = await freeAddress()
+  listen = await freeAddress()
   replica = listen.replace(/\d+$/, (port) => String(Number(port) + 10))
   printed = JSON.parse(await host.start(['init', '--listen', listen, '-o', 'json']))
   await operator('group', 'create', 'orders')
@@ -52,6 +53,17 @@ test('init_printsAnApplicationTokenWithoutAdminRights', async () => {
   expect((await withToken(printed.appToken, 'affinity', 'auto')).code).toBe(7)
   expect((await withToken(printed.token, 'affinity', 'auto')).code).toBe(0)
   expect(Date.parse((await lastUses())['application'])).toBeLessThanOrEqual(Date.now())
+})
+
+test('doctor_ofASingleHost_warnsOfTheOnlyCopy_andFailsOnlyWithStrict', async () => {
+  const { code, out } = await host.coppice(['doctor', '-o', 'json'])
+  const findings: { isAdvice: boolean }[] = JSON.parse(out).findings
+  expect(findings).toContainEqual(
+    expect.objectContaining({ cause: 'r1 holds the only copy of the data', isAdvice: true }),
+  )
+  // A busy test machine may add failures, such as stalls.
+  expect(code).toBe(findings.every(({ isAdvice }) => isAdvice) ? 0 : 4)
+  expect((await host.coppice(['doctor', '--strict'])).code).toBe(4)
 })
 
 test('metricsToken_readsMetricsOfAllGroups_andNoData', async () => {
@@ -186,4 +198,21 @@ test('dropOld_withForce_ignoresSuchClients', async () => {
   await operator('certs', 'rotate-ca')
   await operator('certs', 'rotate-ca', '--drop-old', '--force')
   await old.close()
+})
+
+test('configServer_whileNoMemberCanVerifyTokens_servesNoPageToAnyToken', async () => {
+  const currentCa = await operator('certs', 'ca')
+  await host.stop()
+  const dataDir = join(host.dataDir, 'c1')
+  const args = ['server', 'configsvc', '--id', 'c1', '--listen', listen, '--peers', `c1=${listen}`, '--data', dataDir]
+  const server = new ServerProcess({ id: 'c1', kind: 'config', address: listen, dataDir }, [COMMAND, ...args])
+  onTestFinished(async () => void (await server.kill()))
+  await server.start()
+  const requests = ['/metrics', '/events', '/stats', '/summary', '/history'].flatMap((path) =>
+    ['cop_mistyped', printed.token].map(async (token) => [
+      path,
+      (await httpsGet(listen, path, currentCa, token)).status,
+    ]),
+  )
+  for (const [path, status] of await Promise.all(requests)) expect([path, status]).toEqual([path, 503])
 })

@@ -173,6 +173,12 @@ test('lostMajority_losesNothing_andTheDeadHostsAreFencedOff', LONG, async () => 
 
   for (const ran of await Promise.all(dead.map(({ dataDir }) => runCommand(['run', '--data', dataDir]))))
     expect(ran).toMatchObject({ code: 4, err: expect.stringContaining('is fenced') })
+  const onFenced = (...args: string[]) => runCommand([...args, '--data', dead[0]!.dataDir], { cwd: dir })
+  expect(JSON.parse((await onFenced('doctor', '-o', 'json')).out)).toMatchObject({ findings: [{ name: 'fenced' }] })
+  expect(await onFenced('join', '--listen', addresses.get('10.0.0.1')!, '--from', 'join-line')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('is fenced'),
+  })
   expect(await asApplication((anew) => anew.kv.get('last'))).toBe('acknowledged')
   expect((await asApplication((anew) => anew.kv.put('last', 'again'))).version).toBeGreaterThan(version)
   expect((await on('10.0.0.5', '--group billing kv get total')).trim()).toBe('7')
@@ -180,7 +186,12 @@ test('lostMajority_losesNothing_andTheDeadHostsAreFencedOff', LONG, async () => 
 })
 
 test('lostCluster_isRestored_withItsUrlAndToken', LONG, async () => {
-  await lose('10.0.0.2', '10.0.0.5', '10.0.0.6')
+  const [{ dataDir }] = (await lose('10.0.0.2', '10.0.0.5', '10.0.0.6')) as [Host]
+  await until('advice to start or to recover this host', async () => {
+    const { out } = await runCommand(['doctor', '--data', dataDir])
+    if (!/(coppice run|systemctl start).*coppice recover --data \//.test(out)) throw new Error(out)
+    return true
+  })
   await runAll(runbook('A lost cluster'))
   await untilWhole('10.0.0.1')
   expect(await asApplication((db) => db.kv.getMany(['orders/1', 'last']))).toEqual(['paid', undefined])

@@ -179,7 +179,7 @@ test('lostMajority_isSaidToBeStopped_andNoCommandIsOfferedThatNeedsAQuorum', asy
     'group main is stopped',
     'group orders is stopped',
   ])
-  expect(found[0]!.next).toContain('coppice recover --data DIR')
+  expect(found[0]!.next).toContain(`coppice recover --data ${first.dataDir}`)
   expect(found.flatMap(({ commands }) => commands)).toEqual([])
   expect((await first.coppice(['status', '--check'])).code).toBe(5)
   expect((await first.coppice(['host', 'remove', 'r4', 'r5'])).code).toBe(5)

@@ -87,6 +87,14 @@ test('allIsWell_nothingIsFound', () => {
   expect(findingsOf(cluster(), 'server')).toEqual([])
 })
 
+test.each(['dev', 'run', 'server'] as const)('groupOfOneMember_isAdvice_under %s', (by) => {
+  const single = cluster(
+    { r2: { status: { role: 'spare' } }, r3: { status: { role: 'spare' } } },
+    { members: ['r1'], wanted: 1 },
+  )
+  expect(findingsOf(single, by)).toMatchObject([{ name: 'redundancy', isAdvice: true }])
+})
+
 const registered = (id: string, address: string) => {
   return { name: 'serverRegistered', fields: { id, address }, agoMs: 900 } as const
 }

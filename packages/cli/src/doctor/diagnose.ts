@@ -142,6 +142,10 @@ async function ofPort(silent: Silent, pid: number | undefined): Promise<Diagnosi
   switch (await probe(address)) {
     case 'open':
       if (how === 'closed') return ofRefusal(silent)
+      if (pid !== undefined) {
+        const words = `its process ${pid} is running but does not respond in time`
+        return { name: 'stands-still', words, next: 'Check the load of this host (top), and the log of the server' }
+      }
       return {
         name: 'stands-still',
         words:

@@ -38,6 +38,9 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
   const dev = isDev(settings) ? devCluster(settings) : undefined
   add('config', state?.configServers ?? [])
   add('config', dev?.configServers ?? [])
+  // Without the register, only the host's file can name the config servers, and so relate them to local processes.
+  if (state === undefined && settings.config === undefined)
+    add('config', readMachine(settings.data)?.configServers ?? [])
   add(
     'config',
     configAddresses(settings).map((address) => ({ id: UNKNOWN, address })),

@@ -6,6 +6,7 @@ import {
   bringBack,
   byRemedy,
   commandOf,
+  isStillThere,
   manually,
   removeHosts,
   run,
@@ -50,7 +51,10 @@ export function configServerFindings(
         name: NAME,
         cause: `the config service is stopped: ${countWords(count, 'config server')}, and a quorum is ${needed}. ${missingWords(count, seen)}`,
         effect: `No failed member is replaced, no membership change is possible, and no lease is renewed${still}`,
-        ...together(bringBack(gone, needed - up.length, 'configsvc', context, seen), recovery(context, groups)),
+        ...together(
+          bringBack(gone, needed - up.length, 'configsvc', context, seen),
+          recovery(gone, seen, context, groups),
+        ),
       },
     ]
   }
@@ -66,11 +70,19 @@ export function configServerFindings(
 }
 
 /** The remedy when a quorum of the config servers will never return. */
-function recovery({ by }: Context, groups: readonly GroupHealth[]): Remedy | undefined {
-  if (by === 'dev') return undefined
+function recovery(
+  gone: readonly string[],
+  seen: readonly ServerSummary[],
+  { by, options }: Context,
+  groups: readonly GroupHealth[],
+): Remedy | undefined {
+  if (by === 'dev' || (gone.length > 0 && gone.every((id) => isStillThere(id, seen)))) return undefined
   const survivors = groups[0]?.members.up ?? []
   const host = survivors.length === 0 ? 'one surviving host' : `the host of ${survivors[0]}`
-  const command = by === 'run' ? 'coppice recover --data DIR' : 'coppice recover CONFIG_DIR REPLICA_DIR'
+  const command =
+    by === 'run'
+      ? `coppice recover ${options.startsWith('--data ') ? options : '--data DIR'}`
+      : 'coppice recover CONFIG_DIR REPLICA_DIR'
   return manually(
     `If they are lost for good, and not merely cut off from here, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
       'If no host survives, start a new cluster from a backup file: coppice init --listen HOST --restore FILE',
@@ -78,12 +90,14 @@ function recovery({ by }: Context, groups: readonly GroupHealth[]): Remedy | und
 }
 
 /** A config service that is configured with too few servers to survive a failure. */
-export function configRedundancyFindings({ ids, up }: Count, context: Context): Finding[] {
+export function configRedundancyFindings({ ids, up }: Count, replicasUp: number, context: Context): Finding[] {
   if (ids.length > 2 || up.length < ids.length || context.by === 'dev') return []
   const remedy =
-    context.by === 'run'
-      ? run('Bring the cluster to three hosts with "coppice join", using the line from', commandOf(context, 'invite'))
-      : manually('Start another config server with --join, and add it: coppice configsvc add ID=HOST:PORT')
+    context.by !== 'run'
+      ? manually('Start another config server with --join, and add it: coppice configsvc add ID=HOST:PORT')
+      : replicasUp >= 3
+        ? manually('Wait: the hosts that have joined add their config servers automatically')
+        : run('Bring the cluster to three hosts with "coppice join", using the line from', commandOf(context, 'invite'))
   return [
     {
       name: 'redundancy',
@@ -133,7 +147,7 @@ export function unknownGroup(all: readonly ServerSummary[], context: Context): F
   if (silent.length === 0) return [ELECTION]
   if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
     const moved = manually('If they run at other addresses now, start all of them with --peers ID=HOST:PORT,…')
-    const remedy = together(restart, moved, recovery(context, []))
+    const remedy = together(restart, moved, recovery(silent, seen, context, []))
     return found(
       `the config service has no leader, because it lacks a quorum. ${missing}`,
       WITHOUT_CONFIG_SERVICE,
@@ -149,6 +163,6 @@ export function unknownGroup(all: readonly ServerSummary[], context: Context): F
   return found(
     `no config server answers, so the state of the cluster is unknown${reasonsOf(silent, seen)}`,
     `Either this host is cut off from them, or they are down. ${WITHOUT_CONFIG_SERVICE}`,
-    restart,
+    together(restart, context.by === 'run' ? recovery(silent, seen, context, []) : undefined),
   )
 }

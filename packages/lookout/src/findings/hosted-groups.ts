@@ -16,9 +16,12 @@ export function hostedGroupFindings({ servers }: InspectedCluster, context: Cont
         cause: `${listOf(lacking)} ${lacking.length === 1 ? 'does' : 'do'} not host group ${group}`,
         effect: `${lacking.length === 1 ? 'It' : 'They'} cannot replace a member of that group`,
         groups: [group],
+        isAdvice: true,
         ...(machine === undefined
           ? run('Extend the group', command)
-          : manually(`Put ${machine} into the --machines directory there, and then run: ${command}`)),
+          : manually(
+              `Put ${machine} into the --machines directory there, or restart with --machines DIR if it has none. Then run: ${command}`,
+            )),
       },
     ]
   })

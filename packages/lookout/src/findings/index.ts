@@ -65,6 +65,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     each,
     eligible: groups.find(({ group }) => group === each.state?.group)?.eligible ?? [],
   }))
+  const replicasUp = looked.servers.filter(({ kind, status }) => kind === 'replica' && status !== undefined).length
   const found = [
     ...statusFindings(assessment),
     ...nameFindings(looked),
@@ -77,7 +78,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...clockFindings(looked),
     ...versionFindings(looked),
     ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
-    ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, context)),
+    ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, replicasUp, context)),
   ]
   const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
   return [

@@ -37,7 +37,7 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
           ? 'stops accepting writes if one more fails'
           : 'tolerates fewer failures'
     if (eligible.length > 0 && context.hasQuorum) {
-      const effect = `It ${risk} until ${listOf(eligible)} has copied the state`
+      const effect = `It ${risk} until ${haveCopied(eligible)}`
       return [{ name: NAME, cause: `group ${group} ${has}`, effect, next: 'Wait: the spare is added automatically' }]
     }
     if (spares.gone.length > 0) return failed(spares.gone, NAME, `Group ${group} ${has} and ${risk}`)
@@ -51,12 +51,16 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
   return failed(spares.gone, 'spares', effect).map((finding) => ({ ...finding, isAdvice: true }))
 }
 
+function haveCopied(spares: readonly string[]): string {
+  return `${listOf(spares)} ${spares.length === 1 ? 'has' : 'have'} copied the state`
+}
+
 function addReplica(context: Context): ReturnType<typeof run> {
   if (context.by !== 'run' || !context.hasQuorum) return manually('Start one more replica')
   return run('Add a host with "coppice join", using the line from', commandOf(context, 'invite'))
 }
 
-/** A group that is configured to keep a single copy of its data. */
+/** A group that is configured to keep a single copy of its data. This is advice, because nothing has failed. */
 export function singleCopyFindings(health: GroupHealth, context: Context): Finding[] {
   const { group, members, wanted, eligible } = health
   if (wanted > 1 || members.up.length !== 1 || members.ids.length !== 1) return []
@@ -72,7 +76,7 @@ export function singleCopyFindings(health: GroupHealth, context: Context): Findi
       effect: `Group ${group} has one member, so it loses its data if that disk fails`,
       groups: [group],
       ...remedy,
-      ...(context.by === 'dev' ? { isAdvice: true } : {}),
+      isAdvice: true,
     },
   ]
 }
@@ -96,7 +100,7 @@ function stopped({ group, members, eligible, seen }: GroupHealth, needed: number
     up.length === 0 && gone.length === 0
       ? 'No member has its data any more'
       : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes`
-  const cure = isCuredBySpares ? `. The group resumes automatically when ${listOf(eligible)} has copied the state` : ''
+  const cure = isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : ''
   // The remedy for a member without its data is given in a finding of its own.
   const giveUp = up.length === 0 || empty.length > 0 ? undefined : removeHosts(gone, context, seen)
   const without =

@@ -89,13 +89,22 @@ export function bringBack(
 /** Diagnoses of a server whose process still exists, or is about to: removing its host would be wrong or refused. */
 const STILL_THERE = new Set(['paused', 'blocked', 'starting', 'refuses', 'isolated', 'group-stopped'])
 
+const diagnosisOf = (id: NodeId, seen: readonly ServerSummary[]): string =>
+  seen.find((each) => each.id === id)?.diagnosis?.name ?? ''
+
+/** Whether a server that does not answer still has a process, so that its host is not lost. */
+export function isStillThere(id: NodeId, seen: readonly ServerSummary[]): boolean {
+  const name = diagnosisOf(id, seen)
+  return STILL_THERE.has(name) || name === 'stands-still'
+}
+
 /** How to give up on failed servers; undefined when that is impossible or makes no sense. */
 export function removeHosts(
   gone: readonly NodeId[],
   context: Context,
   seen: readonly ServerSummary[],
 ): Remedy | undefined {
-  const isLost = (id: NodeId): boolean => !STILL_THERE.has(seen.find((each) => each.id === id)?.diagnosis?.name ?? '')
+  const isLost = (id: NodeId): boolean => !STILL_THERE.has(diagnosisOf(id, seen))
   if (!context.hasQuorum || context.by === 'dev' || gone.length === 0 || !gone.every(isLost)) return undefined
   const command = commandOf(context, `host remove ${gone.join(' ')}`)
   return run(

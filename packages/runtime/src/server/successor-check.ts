@@ -39,7 +39,7 @@ export class SuccessorCheck {
     if (theirs === undefined || !supersedes(theirs, clusterId())) return
     const reason =
       `its cluster ${clusterId()} was replaced by ${theirs} at ${address}, through a restore or a recovery. ` +
-      'Move the data of this host away, and join it to the new cluster as a new host'
+      'Move the whole data directory of this host away, and then join it to the new cluster as a new host'
     try {
       setFence(dataDir, reason)
       halt(fenceOf(dataDir)!)

@@ -1,8 +1,9 @@
 // The data directory of a host, locked by the one command that sets it up or runs it.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { fenceOf } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
-import { MACHINE_FILE, readMachine } from './machine-file.js'
+import { MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-file.js'
 
 /** Every server that ever ran has one in its directory. */
 const LOCK_FILE = 'LOCK'
@@ -18,10 +19,17 @@ export async function withDirectory(dataDir: string, what: string, work: () => P
   }
 }
 
+/** The reason why the servers of a host may not start, or undefined. */
+export function fenceOfHost(dataDir: string, machine: Machine): string | undefined {
+  return serverDirs(dataDir, machine).map(fenceOf).find(Boolean)
+}
+
 /** A host can be set up only once. */
 export function refuseSecondSetup(dataDir: string): void {
   const machine = readMachine(dataDir)
   if (machine === undefined) return
+  const fence = fenceOfHost(dataDir, machine)
+  if (fence !== undefined) throw new ExitError(EXIT.conditionNotMet, `this host is already set up, and ${fence}`)
   const { configServer, replica } = machine
   throw new ExitError(
     EXIT.conditionNotMet,

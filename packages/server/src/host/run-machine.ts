@@ -1,12 +1,12 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
-import { fenceOf } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
-import { serverDirs, type Machine } from './machine-file.js'
+import { fenceOfHost } from './directory.js'
+import type { Machine } from './machine-file.js'
 import { MachineServers } from './servers.js'
 import { HostReconciler } from './reconciler.js'
 
@@ -59,10 +59,6 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
   if (!ending.begun) reconciler.start()
   await ending.done
   refuseFencedHost(dataDir, machine)
-}
-
-function fenceOfHost(dataDir: string, machine: Machine): string | undefined {
-  return serverDirs(dataDir, machine).map(fenceOf).find(Boolean)
 }
 
 function refuseFencedHost(dataDir: string, machine: Machine): void {

@@ -6,6 +6,7 @@ import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
 import { onOneLine, paint, print, printJson } from '../../base/output.js'
 import { admission } from '../../doctor/admission.js'
+import { fenceFindings } from '../../doctor/fences.js'
 import { startedBy } from '../../doctor/known-servers.js'
 import { lookAround, type View } from '../../doctor/look.js'
 
@@ -13,24 +14,29 @@ export function addDoctor(program: Command): void {
   program
     .command('doctor')
     .description('find problems in all groups, and print their causes and the next command to run')
+    .option('--strict', 'also exit with 4 for advice, such as a group that is configured with a single member')
     .addHelpText(
       'after',
       `
 It queries every server, and also works when most of them are down. On a host of the cluster, give it the servers' --data directory, and it also
-inspects their processes and disks. The exit code is 0 when nothing is wrong, and 4 otherwise.
+inspects their processes and disks. The exit code is 4 when something has failed, and 0 when there is no finding or only advice.
 
 Examples:
   coppice doctor
   coppice doctor --data /var/lib/coppice
   coppice doctor -o json | jq -r '.findings[].next'`,
     )
-    .action(async (_flags, command: Command) => {
+    .action(async ({ strict }: { strict?: true }, command: Command) => {
       const settings = settingsFor(command)
       const view = { ...(await lookAround(settings)), options: clusterOptionsOf(command) }
-      const findings = [...findingsOf(view, startedBy(settings)), ...(await admission(settings, view))]
+      // A fenced host is not part of the cluster that answers, so no advice about that cluster applies here.
+      const fences = fenceFindings(view.here)
+      const findings =
+        fences.length > 0 ? fences : [...findingsOf(view, startedBy(settings)), ...(await admission(settings, view))]
       if (settings.output === 'json') printJson(asJson(view, findings))
       else show(view, findings)
-      process.exitCode = findings.some(({ isAdvice }) => isAdvice !== true) ? EXIT.conditionNotMet : EXIT.ok
+      const fails = findings.some(({ isAdvice }) => strict === true || isAdvice !== true)
+      process.exitCode = fails ? EXIT.conditionNotMet : EXIT.ok
     })
 }
 
