@@ -1,6 +1,7 @@
 // The HTTP interface that every server offers on its regular port.
 export { Lookout, type LookoutOptions } from './lookout.js'
 export type { HappenedEvent } from './event-ring.js'
+export type { LoggedEvent } from './event-words.js'
 export { isServer, type HttpRefusal } from './who-asks.js'
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export { actorOf } from './audit/audit-entry.js'
@@ -18,3 +19,4 @@ export type {
   ServerToLookAt,
 } from './observed-server.js'
 export type { ReplicaVitals } from './findings/inspection.js'
+export type { StartedBy } from './findings/server-summary.js'
