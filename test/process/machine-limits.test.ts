@@ -15,6 +15,10 @@ type Any = any // oxlint-disable-line typescript/no-explicit-any
 
 const MODULE = `import { command, defineMachine, query } from '@coppice/machine'
 const forever = () => { for (;;); }
+const { cpuUsage } = process
+const cpuMs = () => cpuUsage().user / 1000
+const compute = (ms) => { for (const end = cpuMs() + ms; cpuMs() < end; ); }
+const hoard = (next) => { for (const all = []; ; ) all.push(next()) }
 const recurse = (n) => recurse(n + 1) + 1
 export const app = defineMachine({
   name: 'app',
@@ -25,19 +29,34 @@ export const app = defineMachine({
     loop: command((s) => { s.count = -1; forever() }),
     overflow: command((s) => { s.count = -1; recurse(0) }),
     reject: command((s) => { s.count = -1; Promise.reject(new Error('lost')) }),
-    allocate: command((s) => { s.count = -1; for (const all = []; ; ) all.push(new Array(100_000).fill(0.5)) }),
+    allocate: command((s) => { s.count = -1; hoard(() => new Array(100_000).fill(0.5)) }),
+    allocateLater: command(() => { compute(300); hoard(() => ({ n: [0.5] })) }),
+    buffers: command(() => hoard(() => Buffer.alloc(1_000_000, 1))),
+    from: command(() => Array.from({ length: 2e9 }).length),
+    fill: command(() => { try { new Array(2e9).fill(0) } catch {} }),
+    repeat: command(() => '€'.repeat(4e8).indexOf('x')),
+    double: command(() => { for (let all = [0.5]; ; ) all = all.concat(all) }),
+    slow: command((s) => { compute(500); return ++s.count }),
+    stall: command((s) => { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500); return ++s.count }),
+    identity: command((s) => { const page = {}; s.pages.push(page); s.found = (s.found ?? 0) + s.pages.includes(page); return s.pages.includes(page) }),
+    notData: command((s) => void (s.pages = [() => 1])),
     grow: command((s) => void s.pages.push(new Array(1_000_000).fill(0.5))),
     shrink: command((s) => void (s.pages = [])),
   },
   queries: { total: query((s) => s.count), stare: query(forever) },
 })`
 
+const withReplayLimit = (limit: string) => [
+  '--import',
+  `data:text/javascript,process.env.COPPICE_REPLAY_TIME_LIMIT="${limit}"`,
+]
+
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 })
 
-/** A config server and `size` replicas. `start` restarts them all with the given command. */
+/** A config server and `size` replicas. `start` restarts them all with the given command, and `restart` one of them. */
 async function newGroup(size: number) {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-limits-'))
   cleanups.push(() => rmSync(dir, { recursive: true, force: true }))
@@ -49,44 +68,36 @@ async function newGroup(size: number) {
   const addresses: string[] = []
   for (const _ of ids) addresses.push(await freeAddress())
   const config = addresses[0]!
-  let servers: ServerProcess[] = []
+  const servers: ServerProcess[] = []
   const kill = () => Promise.all(servers.map((server) => server.kill()))
   cleanups.push(kill)
+  const restart = async (i: number, ...command: string[]): Promise<ServerProcess> => {
+    await servers[i]?.stop()
+    const [id, address] = [ids[i]!, addresses[i]!]
+    const where = { id, kind: i === 0 ? 'config' : 'replica', address, dataDir: join(dir, id) } as const
+    const role =
+      i === 0
+        ? ['configsvc', '--peers', `c1=${config}`, '--wanted', `${size}`]
+        : ['replica', '--config', config, '--machine', module]
+    const flags = ['--id', id, '--listen', address, '--data', where.dataDir]
+    const server = (servers[i] = new ServerProcess(where, [...command, 'server', ...role, ...flags]))
+    await server.start()
+    return server
+  }
   const start = async (...command: string[]): Promise<ServerProcess[]> => {
     await kill()
-    servers = ids.map((id, i) => {
-      const where = {
-        id,
-        kind: i === 0 ? 'config' : 'replica',
-        address: addresses[i]!,
-        dataDir: join(dir, id),
-      } as const
-      const role =
-        i === 0
-          ? ['configsvc', '--peers', `c1=${config}`, '--wanted', `${size}`]
-          : ['replica', '--config', config, '--machine', module]
-      return new ServerProcess(where, [
-        ...command,
-        'server',
-        ...role,
-        '--id',
-        id,
-        '--listen',
-        where.address,
-        '--data',
-        where.dataDir,
-      ])
-    })
-    await Promise.all(servers.map((server) => server.start()))
-    return servers
+    return Promise.all(ids.map((_, i) => restart(i, ...command)))
   }
+  const released = (): string => join(unpackPackages(join(dir, 'released'), '7b201c16'), '@coppice/cli/bin/coppice.js')
+  const equalStates = () =>
+    until('equal states', async () => (await runCommand(['verify', '--config', config])).code === 0)
   const callsOf = async (): Promise<{ calls: Any; close(): Promise<void> }> => {
     const { app } = (await import(/* @vite-ignore */ pathToFileURL(module).href)) as Any
     const db = await connect(`coppice://${config}`, { timeout: '100s' })
     cleanups.push(() => db.close())
     return { calls: db.machine(app), close: () => db.close() }
   }
-  return { dir, config, start, callsOf }
+  return { config, start, restart, released, equalStates, callsOf }
 }
 
 test('runawayCalls_underLoad_failByName_andNoOtherCallFails', async () => {
@@ -110,7 +121,44 @@ test('runawayCalls_underLoad_failByName_andNoOtherCallFails', async () => {
   expect(servers.filter(({ isRunning }) => !isRunning)).toEqual([])
   await group.start(COMMAND)
   expect(await calls.count()).toBe(count + 1)
-  await until('equal states', async () => (await runCommand(['verify', '--config', group.config])).code === 0)
+  await group.equalStates()
+})
+
+test('allocations_beyondTheHeap_failByName_andTheProcessContinues', async () => {
+  const group = await newGroup(1)
+  const [, replica] = await group.start('--max-old-space-size=256', COMMAND)
+  const { calls } = await group.callsOf()
+  for (const name of ['allocateLater', 'buffers', 'from', 'fill', 'repeat', 'double'])
+    await expect(calls[name]()).rejects.toMatchObject({ name: 'LimitError', message: expect.stringContaining(name) })
+  expect(await calls.count()).toBe(1)
+  // The watchdog borrows SIGINT, and must give it back.
+  replica!.signal('SIGINT')
+  expect(await replica!.ending).toEqual({ code: 0, signal: null })
+})
+
+test('slowCommand_thatOutlastsTheFailureTimeout_runsOnce_andReplays', async () => {
+  const group = await newGroup(3)
+  await group.start(COMMAND)
+  const { calls } = await group.callsOf()
+  expect(await calls.stall()).toBe(1)
+  expect(await calls.count()).toBe(2)
+  await group.equalStates()
+})
+
+test('rollingUpgrade_keepsTheOldBehaviorAndEqualStates_untilAllMembersAreUpgraded', async () => {
+  const group = await newGroup(2)
+  const released = group.released()
+  await group.start(released)
+  const { calls } = await group.callsOf()
+  for (const i of [0, 1, 2]) {
+    expect(await calls.identity()).toBe(false)
+    await expect(calls.notData()).rejects.toThrow('pages[0]: a function is no data')
+    await group.equalStates()
+    await group.restart(i, COMMAND)
+  }
+  await until('the corrected behavior', async () => (await calls.identity()) === true)
+  await group.equalStates()
+  await expect(group.restart(2, released)).rejects.toThrow('log/5')
 })
 
 test('state_thatWouldFillTheHeap_stopsGrowing_andCanShrink', async () => {
@@ -128,11 +176,11 @@ test('state_thatWouldFillTheHeap_stopsGrowing_andCanShrink', async () => {
 
 test('logThatAReleaseHasPoisoned_isNamedByDoctor_andSkippedByOneCommand', async () => {
   const group = await newGroup(2)
-  await group.start(join(unpackPackages(join(group.dir, 'released'), '7b201c16'), '@coppice/cli/bin/coppice.js'))
+  await group.start(group.released())
   const before = await group.callsOf()
   await before.calls.count()
   await expect(before.calls.loop(undefined, { timeout: '5s' })).rejects.toMatchObject({ outcome: 'unknown' })
-  await group.start('--import', 'data:text/javascript,process.env.COPPICE_REPLAY_TIME_LIMIT="1s"', COMMAND)
+  await group.start(...withReplayLimit('1s'), COMMAND)
   const [, index] = await until('a finding', async () => {
     const { out } = await runCommand(['doctor', '--config', group.config])
     return /log entry (\d+) \(command loop\)[^]*coppice .*skip \1/.exec(out) ?? undefined
@@ -142,7 +190,19 @@ test('logThatAReleaseHasPoisoned_isNamedByDoctor_andSkippedByOneCommand', async 
   expect((await runCommand(['skip', '1', '--config', group.config])).err).toContain('not blocked by log entry 1')
   expect(await runCommand(['skip', index!, '--config', group.config])).toMatchObject({ code: 0 })
   expect(await calls.count()).toBe(2)
-  await until('equal states', async () => (await runCommand(['verify', '--config', group.config])).code === 0)
+  await group.equalStates()
+})
+
+test('slowEntryOfARelease_thatExceedsTheReplayLimit_replaysWithAHigherOne', async () => {
+  const group = await newGroup(1)
+  await group.start(group.released())
+  expect(await (await group.callsOf()).calls.slow()).toBe(1)
+  const [, replica] = await group.start(...withReplayLimit('100ms'), COMMAND)
+  await until('the switch', () => replica!.events.some(({ event }) => event === 'versionSwitched'))
+  const { calls } = await group.callsOf()
+  await expect(calls.count()).rejects.toThrow('(command slow)')
+  await group.start(COMMAND)
+  expect(await calls.count()).toBe(2)
 })
 
 test('entriesOfOldLogFormats_replayAsTheReleaseRanThem', async () => {

@@ -61,8 +61,9 @@ export function defineMachine<
   const Queries extends Readonly<Record<string, { look: object }>> = Readonly<Record<never, AnyQuery>>,
   Names extends string = string,
   Previous = unknown,
+  Version extends number = number,
 >(
-  definition: Definition<State, Commands, Queries, NoInfer<InferredUpgrade<Previous, State>>> & Inferred<State, Names>,
+  definition: Definition<State, Commands, Queries> & Inferred<State, Names> & InferredUpgrade<Version, Previous, State>,
   previous?: AnyMachine & { readonly stateType?: Previous },
 ): Machine<Commands, Queries, Widened<State>> {
   const newest = definition as unknown as AnyDefinition
@@ -124,7 +125,7 @@ export function query(...args: unknown[]): unknown {
 
 /** Returns what is wrong with a definition, or undefined. */
 function validateDefinition(
-  { name, version, initial, commands, queries = {}, timeLimit }: AnyDefinition,
+  { name, version, initial, commands, queries = {}, timeLimit, aliases }: AnyDefinition,
   previous: AnyDefinition | undefined,
 ): string | undefined {
   if (typeof name !== 'string' || !isName(name))
@@ -135,6 +136,8 @@ function validateDefinition(
   if (typeof initial !== 'function') return `${name}: initial must be a function that returns the initial state`
   if (timeLimit !== undefined && positiveDuration(timeLimit) === undefined)
     return `${name}: timeLimit must be a duration such as 500 or '2s', not ${JSON.stringify(timeLimit)}`
+  if (aliases !== undefined && aliases !== 'reject' && aliases !== 'copy')
+    return `${name}: aliases must be 'reject' or 'copy', not ${JSON.stringify(aliases)}`
   for (const key of [...Object.keys(commands), ...Object.keys(queries)])
     if (key.startsWith('$') || key === 'watch')
       return `${name}: a command or query cannot be named ${key}, because "watch" and names that start with $ are reserved`

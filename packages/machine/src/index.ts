@@ -16,7 +16,7 @@ export type {
   Upgrade,
 } from './core/definition.js'
 export { command, defineMachine, query, type AnyMachine, type Connected, type Machine } from './define.js'
-export type { Inferred, InferredUpgrade, Synchronous, Widened } from './inference.js'
+export type { Inferred, InferredUpgrade, Same, Synchronous, Upgrading, Widened } from './inference.js'
 export { ForbiddenError } from './shell/forbidden.js'
 export { guardCapturedFunctions } from './shell/guard.js'
 export { hostVersions } from './shell/host.js'

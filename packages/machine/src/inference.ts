@@ -13,18 +13,20 @@ export type Synchronous<Output> = Output &
       : { error: 'a command or query cannot be async: use context.emit() for asynchronous work' })
 
 /**
- * The state as commands see it. `[]`, `{}` or `null` in `initial` says nothing about later values, so the type of such
+ * The state as commands see it. `[]`, `{}`, `new Set()` or `null` in `initial` says nothing about later values, so the type of such
  * a property becomes `any` unless `initial` has a return type.
  */
 export type Widened<State> = [State] extends [null | undefined]
   ? Any
   : [State] extends [never[]]
     ? Any[]
-    : [State] extends [Record<string, unknown>]
-      ? [keyof State] extends [never]
-        ? Record<string, Any>
-        : { [Name in keyof State]: Widened<State[Name]> }
-      : State
+    : Same<State, Set<unknown>> extends true
+      ? Set<Any>
+      : [State] extends [Record<string, unknown>]
+        ? [keyof State] extends [never]
+          ? Record<string, Any>
+          : { [Name in keyof State]: Widened<State[Name]> }
+        : State
 
 /**
  * Gives unannotated commands and queries the state's type, and gives timers the names of the commands. The second
@@ -37,9 +39,39 @@ export interface Inferred<State, Names extends string> {
   readonly queries?: Readonly<Record<string, Query<NoInfer<Widened<State>>, Any, unknown> | { look: object }>>
 }
 
+/** True if two types are identical. Mutual assignability would also hold between `any` and every type. */
+export type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
+
 /**
- * An upgrade step. Its argument has the state type of the previous version if that is passed to `defineMachine`, and
- * of the new version otherwise. All other properties are `any`. A step can also declare its argument's type.
+ * The state during an upgrade. A property has its type if that is the same before and after the upgrade. The step may
+ * convert, add or delete all other properties, so they are `any`.
  */
-export type InferredUpgrade<Previous, State> =
-  ((before: Widened<unknown extends Previous ? State : Previous> & Record<string, Any>) => unknown) | CallableFunction
+export type Upgrading<Before, After> =
+  Same<Before, After> extends true
+    ? 0 extends 1 & Before
+      ? Any
+      : Before & Record<string, Any>
+    : [Before, After] extends [Iterable<unknown>, unknown] | [unknown, Iterable<unknown>]
+      ? Any
+      : unknown extends Before
+        ? Any
+        : {
+            [Name in keyof Before | keyof After]: Name extends keyof Before & keyof After
+              ? Same<Before[Name], After[Name]> extends true
+                ? Before[Name]
+                : Any
+              : Any
+          } & Record<string, Any>
+
+/**
+ * Types the argument of the step to `Version`, if the previous version is passed to `defineMachine`. The states of
+ * other steps are unknown. A step can also declare its argument's type.
+ */
+export interface InferredUpgrade<Version extends number, Previous, State> {
+  readonly version: Version
+  readonly upgrade?: NoInfer<
+    number extends Version
+      ? unknown
+      : { readonly [To in Version]?: ((state: Upgrading<Previous, Widened<State>>) => unknown) | CallableFunction }
+  >
+}

@@ -1,10 +1,12 @@
 // PROTOCOL 5 R7 under faults: the primary's aborts are arbitrary, and all replicas must follow them.
 import { command, defineMachine, query } from '@coppice/machine'
-import { SeededRandom } from '@coppice/protocol'
+import { SeededRandom, Writer } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
 import { simulate } from '@coppice/simulate'
 import { expect, test } from 'vitest'
 import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
 import type { Watchdog } from '../../../packages/machine/src/core/ports.js'
+import { encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
 import { guard } from '../../../packages/machine/src/shell/guard.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
@@ -70,4 +72,26 @@ test('mutant_thatIgnoresAborts_isFound', async () => {
   await expect(simulate(mutant, { seeds: 1, faults: [], clients: 1, workload })).rejects.toMatchObject({
     name: 'SimulationError',
   })
+})
+
+test.each([
+  [3, 1, undefined],
+  [Infinity, 0, 2],
+])('replay_thatOverflowsTheStack%dTimes_isRepeatedOrBlocks_butIsNeverDropped', (overflows, count, blockedAt) => {
+  const recurse = (n: number): number => recurse(n + 1) + 1
+  let runs = 0
+  const { versions } = defineMachine({
+    name: 'deep',
+    version: 1,
+    initial: () => ({ count: 0 }),
+    commands: { add: command((s) => (s.count += runs++ < overflows ? recurse(0) : 1)) },
+  })
+  const watchdog = { now: () => 100 * runs, overruns: new Map() } as Watchdog
+  const machine = new DefinedMachine(versions, { bytes: nodeBytes, guard, watchdog, report() {}, isDevelopment: false })
+  machine.supervision.enable(true)
+  machine.supervision.replay([])
+  for (const [i, op] of [encodeSetClock(1, 1), encodeCall('add', undefined, 1, nodeBytes)].entries())
+    machine.apply(i + 1, 0, op, 0, op.length, new Writer(), { change() {} })
+  expect(machine.poisonedEntry?.index).toBe(blockedAt)
+  machine.look((state) => expect(state).toEqual({ count }))
 })

@@ -8,6 +8,8 @@ import { z } from 'zod'
 const order = z.object({ item: z.string(), count: z.number().default(1) })
 const remind = (context: Context): string => context.after('1s', 'anything')
 
+const countOf = (state: { sold: number; notes: string[] }): number => state.notes.length
+
 const first = defineMachine({
   name: 'shop',
   version: 1,
@@ -51,17 +53,43 @@ defineMachine(
   {
     name: 'shop',
     version: 2,
-    initial: () => ({ total: 0 }),
-    commands: {},
+    initial: () => ({ stock: new Map<string, number>(), sold: '', total: 0, tags: new Set() }),
+    commands: { shout: command((s) => [...s.tags].map((tag) => tag.toUpperCase())) },
     upgrade: {
-      2: (before) => {
-        expectTypeOf(before.sold).toEqualTypeOf<number>()
-        return { total: before.sold }
+      2: (s) => {
+        expectTypeOf(s.stock).toEqualTypeOf<Map<string, number>>()
+        // Release 0.2.0 compiled all of these.
+        s.total = s.sold * 2
+        s.sold = s.sold.toFixed(2)
+        s['temporary'] = countOf(s)
+        delete s.notes
       },
     },
   },
   first,
 )
+
+defineMachine(
+  {
+    name: 'shop',
+    version: 3,
+    initial: () => ({ stock: new Map<string, number>() }),
+    commands: {},
+    upgrade: {
+      2: (s) => void (s.stock = new Map(s.stock.split(',').entries())),
+      3: (s: { stock: Map<string, number>; other: string }) => ({ stock: s.stock }),
+    },
+  },
+  first,
+)
+
+defineMachine({
+  name: 'tags',
+  version: 2,
+  initial: () => ({ tags: ['new'] }),
+  commands: {},
+  upgrade: { 2: (s) => void (s.tags = s.tags.split(',')) },
+})
 
 // @ts-expect-error A command cannot be async.
 command(async () => undefined)

@@ -1,10 +1,11 @@
 // One run of user code in a transaction. The run either yields a commit or fails; it never changes the state itself.
 import { Writer } from '@coppice/protocol'
+import type { AnyDefinition } from './definition.js'
 import { failureOf, legacyFailureOf, textOf } from './failure.js'
 import { LegacyDraft } from './legacy/draft.js'
 import type { MachinePorts } from './ports.js'
 import type { Root } from './root.js'
-import { Commit } from './state/commit.js'
+import { Commit, type AliasRule } from './state/commit.js'
 import type { Transaction } from './state/transaction.js'
 import type { Outcome, Task, TaskScope } from './supervisor.js'
 import { failedReply } from './wire.js'
@@ -26,11 +27,18 @@ export function openRoot(transaction: Transaction, { isLegacy }: TaskScope): { r
   return { root: legacy.wrap(transaction.root.view) as Root, legacy }
 }
 
+export const aliasRuleOf = (aliases: AnyDefinition['aliases']): AliasRule => aliases ?? 'report'
+
 /** Validates the transaction's changes. Returns undefined if there are none. */
-export function commitOf(transaction: Transaction, scope: TaskScope, legacy?: LegacyDraft): Commit | undefined {
+export function commitOf(
+  transaction: Transaction,
+  scope: TaskScope,
+  { aliases }: AnyDefinition,
+  legacy?: LegacyDraft,
+): Commit | undefined {
   scope.stage = 'storing'
   legacy?.finish()
-  const commit = new Commit(transaction, !scope.isLegacy)
+  const commit = new Commit(transaction, !scope.isLegacy, scope.isLegacy ? 'copy' : aliasRuleOf(aliases))
   return transaction.root.isDirty ? commit : undefined
 }
 
@@ -53,7 +61,12 @@ export function failed(
   }
   const subject = index === undefined ? name : `${name}, entry ${index}`
   const report = isMistake ? `${subject}: ${textOf(thrown, 'stack') ?? failure.message}` : undefined
-  return { reply: failedReply(failure, bytes), isLocal, report }
+  return {
+    reply: failedReply(failure, bytes),
+    isLocal,
+    mayHaveOverflowed: isLocal && failure.name === 'RangeError',
+    report,
+  }
 }
 
 /** Most replies fit. A typed array of up to 64 bytes is allocated on the heap, which is much faster. */

@@ -14,6 +14,7 @@ import {
 import { copyOf } from './data/copy.js'
 import { describe, StateError, stateError, type Data } from './data/data.js'
 import { encodeData } from './data/encode.js'
+import { formerly, LEGACY } from './data/legacy-messages.js'
 import type { LegacyDraft } from './legacy/draft.js'
 import type { Effect, Outbox } from './outbox.js'
 import type { Position } from './run-command.js'
@@ -36,7 +37,7 @@ export interface Context<Names extends string = string> {
   random(): number
   /** Returns a string that is unique within the group. */
   id(): string
-  /** Runs a command after `delay`, even across restarts and failovers. Returns the timer's id for `cancel`. */
+  /** Runs a command after `delay`, which may be 0, even across restarts and failovers. Returns the timer's id for `cancel`. */
   after<Name extends string>(delay: Duration, command: CommandName<Name, Names>, input?: Data): string
   /** Runs a command once per `period`, starting one period from now. Returns the timer's id for `cancel`. */
   every<Name extends string>(period: Duration, command: CommandName<Name, Names>, input?: Data): string
@@ -121,17 +122,31 @@ export class CommandContext implements Context {
 
   emit(name: string, payload?: Data): void {
     checkTopic(name)
-    if (name.startsWith('$')) throw new StateError(`an effect cannot be named ${name}: names with $ are reserved`)
+    if (name.startsWith('$'))
+      throw formerly(
+        new StateError(`an effect cannot be named ${name}: names with $ are reserved`),
+        LEGACY.effectName(name),
+      )
     const copy = this.#capture(payload, `the payload of ${name}`)
     this.addEffect(this.id(), { name, payload: copy, tries: 0, notBefore: this.now })
   }
 
   call(group: string, command: string, input?: Data, { then }: { readonly then?: string } = {}): void {
-    if (!isName(group)) throw new StateError(`${JSON.stringify(group)} is not a valid group name`)
+    if (!isName(group))
+      throw formerly(
+        new StateError(`${JSON.stringify(group)} is not a valid group name`),
+        LEGACY.groupName(JSON.stringify(group)),
+      )
     if (typeof command !== 'string')
-      throw new StateError(`a call to ${group} needs a command name, not ${describe(command)}`)
+      throw formerly(
+        new StateError(`a call to ${group} needs a command name, not ${describe(command)}`),
+        LEGACY.commandName(group, describe(command)),
+      )
     if (then !== undefined && !this.#timers.hasCommand(then))
-      throw new StateError(`a call of ${command} in ${group}: there is no command ${then} to receive the reply`)
+      throw formerly(
+        new StateError(`a call of ${command} in ${group}: there is no command ${then} to receive the reply`),
+        LEGACY.noThen(command, group, then),
+      )
     this.addCall({ group, command, input, ...(then === undefined ? {} : { then }) })
   }
 
@@ -162,7 +177,10 @@ export class CommandContext implements Context {
       encodeData(this.#legacy === undefined ? value : this.#legacy.copy(value, topic), out, this.#port, topic)
       bytes += out.length
       if (bytes > MAX_VALUE_BYTES)
-        throw stateError('TOO_LARGE', `a command can publish ${MAX_VALUE_BYTES} bytes, and ${topic} exceeds that`)
+        throw formerly(
+          stateError('TOO_LARGE', `a command can publish ${MAX_VALUE_BYTES} bytes, and ${topic} exceeds that`),
+          LEGACY.published(MAX_VALUE_BYTES, topic),
+        )
       return { stream, topic, payload: out.view() }
     })
   }
@@ -174,10 +192,17 @@ export class CommandContext implements Context {
 }
 
 function checkTopic(topic: unknown): void {
-  if (typeof topic !== 'string') throw new StateError(`a topic must be a string, not ${describe(topic)}`)
+  if (typeof topic !== 'string')
+    throw formerly(
+      new StateError(`a topic must be a string, not ${describe(topic)}`),
+      LEGACY.topicType(describe(topic)),
+    )
   const problem = problemOfText(topic)
   if (problem !== undefined)
-    throw new StateError(`${JSON.stringify(topic.slice(0, 100))} is not a valid topic: ${problem}`)
+    throw formerly(
+      new StateError(`${JSON.stringify(topic.slice(0, 100))} is not a valid topic: ${problem}`),
+      LEGACY.topic(topic),
+    )
   // A character takes at most four bytes.
   if (topic.length > MAX_TOPIC_BYTES / 4)
     throw new StateError(`a topic of ${topic.length} characters is above the limit of ${MAX_TOPIC_BYTES / 4}`)

@@ -47,7 +47,6 @@ export interface Definition<
   State,
   Commands extends Readonly<Record<string, { run: object }>>,
   Queries extends Readonly<Record<string, { look: object }>>,
-  Step = Upgrade,
 > {
   /** Identifies the machine in a cluster. Letters, digits, `-`, `_` and `.` are allowed. */
   readonly name: string
@@ -63,12 +62,17 @@ export interface Definition<
    * Upgrade steps by the version that they lead to. A step changes the previous version's state in place, or returns
    * a new state. It runs at the same log entry on every replica.
    */
-  readonly upgrade?: Readonly<Record<number, Step>>
+  readonly upgrade?: Readonly<Record<number, Upgrade>>
   /**
-   * How long one command or query may run before it is aborted. An upgrade gets four times as long. The replica does
-   * nothing else meanwhile, so a longer limit needs a longer failure timeout. Default: '1s'.
+   * How long one command or query may run before it is aborted. An upgrade gets twice as long. The replica does
+   * nothing else meanwhile, so a long call can cause a failover. Default: '3s'.
    */
   readonly timeLimit?: Duration
+  /**
+   * The treatment of a command that stores one object in two places of the state. With 'reject', the command fails with
+   * NOT_DATA. With 'copy', later commands see two independent objects. The default is to copy and log a warning.
+   */
+  readonly aliases?: 'reject' | 'copy'
 }
 
 /** An upgrade step from a state of any type. */
@@ -81,7 +85,7 @@ export type AnyDefinition = Definition<
   Readonly<Record<string, AnyQuery>>
 >
 
-const DEFAULT_TIME_LIMIT_MS = 1_000
+const DEFAULT_TIME_LIMIT_MS = 3_000
 
 export const timeLimitOf = ({ timeLimit }: AnyDefinition): Millis =>
   (timeLimit === undefined ? undefined : positiveDuration(timeLimit)) ?? DEFAULT_TIME_LIMIT_MS

@@ -3,6 +3,7 @@ import { assert, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { ChangeSink, TimerRun } from '@coppice/replica'
 import { copyOf } from './data/copy.js'
 import type { Data } from './data/data.js'
+import { upgradedSchema, withDefaults } from './defaults.js'
 import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
 import { RecentEntryHashes } from './entry-hashes.js'
 import { OUTBOX_COMMANDS, type Effect } from './outbox.js'
@@ -97,13 +98,18 @@ export class Entries {
     for (let part = 0; part < TIMERS_PER_TICK; part++) {
       const [at, id] = this.timers.next(this.#holder.root.timers) ?? [Infinity, '']
       if (at > elapsedMs) break
-      const { command: name, input, everyMs } = this.#holder.root.timers.get(id)!
+      const { command: name, input, everyMs, isRaw } = this.#holder.root.timers.get(id)!
       // A timer ends if an upgrade has removed its command.
       const command = namedIn(this.#versions.definition.commands, name)
       this.#reschedule(id, everyMs === 0 || command === undefined ? undefined : at + everyMs)
       this.lastChange = index
       if (command === undefined) continue
-      const invocation = { name, command, input: () => copyOf(input), retryKey: () => `timer ${id} at ${at}` }
+      const invocation = {
+        name,
+        command: isRaw ? checkedCommand(this.#versions.definition, name) : command,
+        input: () => copyOf(input),
+        retryKey: () => `timer ${id} at ${at}`,
+      }
       const bytes = this.#run(invocation, { index, part, nonce: part + 1, elapsedMs }, changes)
       const reply = decodeReply(bytes, this.#ports.bytes)
       runs.push({ command: name, failure: reply.kind === 'failed' ? `${reply.name}: ${reply.message}` : undefined })
@@ -141,11 +147,12 @@ export class Entries {
     const isRaw = call.name.startsWith(RAW_INPUT)
     const name = isRaw ? call.name.slice(RAW_INPUT.length) : call.name
     const parsedByClient = isRaw ? undefined : (namedIn(OUTBOX_COMMANDS, name) ?? namedIn(definition.commands, name))
+    const schema = this.#supervisor.isLegacy ? undefined : upgradedSchema(definition, parsedByClient)
     let uses = 0
     return {
       name,
       command: parsedByClient ?? checkedCommand(definition, name),
-      input: () => (uses++ === 0 ? call : decodeCall(bytes, port)).input,
+      input: () => withDefaults(schema, (uses++ === 0 ? call : decodeCall(bytes, port)).input),
       retryKey: () => `${name} ${call.nonce} ${port.crc32(bytes, 0, bytes.length)}`,
     }
   }

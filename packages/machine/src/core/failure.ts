@@ -3,6 +3,7 @@ import { MAX_STORED_REPLY_BYTES, Writer, type BytesPort } from '@coppice/protoco
 import { copyOf } from './data/copy.js'
 import { describe, isObject, putOwn, type Data } from './data/data.js'
 import { Encoder } from './data/encode.js'
+import { legacyMessageOf } from './data/legacy-messages.js'
 
 /** An error as it is sent to the caller. */
 export interface Failure {
@@ -36,7 +37,7 @@ export function legacyFailureOf(thrown: unknown): Failure {
   const hidden = `it has failed with a ${name}: the replicas' logs say more`
   return {
     name,
-    message: HIDDEN_IN_LEGACY.has(name) ? hidden : (textOf(error, 'message') ?? ''),
+    message: HIDDEN_IN_LEGACY.has(name) ? hidden : (legacyMessageOf(error) ?? textOf(error, 'message') ?? ''),
     code: textOf(error, 'code'),
   }
 }

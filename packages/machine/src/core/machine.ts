@@ -11,6 +11,7 @@ import type {
   Supervision,
   TimerRun,
 } from '@coppice/replica'
+import { aliasRuleOf } from './attempt.js'
 import { copyOf } from './data/copy.js'
 import type { AnyDefinition } from './definition.js'
 import { Entries } from './entries.js'
@@ -216,13 +217,14 @@ export class DefinedMachine implements StateMachine {
     return hashing.value
   }
 
-  #initialize({ initial, version }: AnyDefinition): void {
+  #initialize({ initial, version, aliases }: AnyDefinition): void {
     const { isLegacy } = this.#supervisor
-    this.#ports.guard({ name: 'initial', isLegacy, hasCreatedPromise: false }, () => {
+    const commit = this.#ports.guard({ name: 'initial', isLegacy, hasCreatedPromise: false }, () => {
       const state = isLegacy ? copyOf(initial(), 'initial') : initial()
       const fresh: Root = { version, state, timers: new Map(), outbox: newOutbox(), clock: undefined }
-      this.#holder.update((root) => Object.assign(root, fresh))
+      return this.#holder.update((root) => Object.assign(root, fresh), aliasRuleOf(aliases))
     })
+    if (commit.alias !== undefined) this.#ports.onAlias?.('initial', commit.alias)
   }
 
   #enableSupervision(isEnabled: boolean, index?: Index): void {

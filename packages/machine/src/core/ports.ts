@@ -9,6 +9,8 @@ export interface GuardScope {
   readonly isLegacy: boolean
   /** Set by the guard when user code creates a promise. */
   hasCreatedPromise: boolean
+  /** The error of the first forbidden call. It fails the command even if user code catches it. */
+  forbidden?: Error | undefined
 }
 
 /** Runs user code with clocks, randomness, timers and the network disabled. */
@@ -37,10 +39,10 @@ export interface Watchdog {
   now(): Millis
   /** Returns true if the heap is too full for the state to grow. */
   isHeapFull(): boolean
-  /** The time limit for entries that no primary has run under a limit, which are those before log format 5. */
-  readonly legacyLimitMs: Millis
+  /** The operator's time limit for entries before log format 5, which no primary has run under a limit. */
+  readonly legacyLimitMs: Millis | undefined
   /** Recent overruns by request. The map outlives a reload, so a retried request does not stall the process again. */
-  readonly overruns: Map<string, Overrun>
+  readonly overruns: Map<string, { readonly overrun: Overrun; readonly expiresAt: Millis }>
 }
 
 export interface MachinePorts {
@@ -50,6 +52,10 @@ export interface MachinePorts {
   readonly watchdog: Watchdog | undefined
   /** Logs a programming error in a command, with its stack trace. */
   readonly report: (message: string) => void
+  /** Called when a command has stored an object below `path` that the state also contains elsewhere. */
+  readonly onAlias?: ((command: string, path: string) => void) | undefined
+  /** Overrides the number of drafts that a command keeps, so that tests reach it with small states. */
+  readonly maxDrafts?: number
   /** Development mode: runs every command twice, and reloads the state from a snapshot at random points. */
   readonly isDevelopment: boolean
 }

@@ -3,7 +3,7 @@ import type { Index, Millis } from '@coppice/protocol'
 import type { Outbox } from './outbox.js'
 import type { ReceivedCalls } from './received-calls.js'
 import type { StateBuild } from './state/build.js'
-import { Commit } from './state/commit.js'
+import { Commit, type AliasRule } from './state/commit.js'
 import { ObjectBuilder } from './state/stored.js'
 import { Transaction } from './state/transaction.js'
 import type { StateWalk } from './state/walk.js'
@@ -20,7 +20,7 @@ export interface Root {
   clock: Millis | undefined
   /** Absent until another group has called this one. */
   received?: ReceivedCalls
-  /** Commands from before log format 5 that have exceeded a limit, by index, until an operator skips them. */
+  /** Commands that have exceeded a limit in a replay, by index, until an operator skips them. */
   poisoned?: Map<Index, string>
 }
 
@@ -30,6 +30,8 @@ export class RootHolder {
   root = new ObjectBuilder(0, true).finish() as Root
   /** True if the application's state may contain byte arrays, which cannot be frozen. */
   hasBytes = false
+  /** The commands that have needed a forgotten draft. Their transactions keep all drafts, which changes no outcome. */
+  readonly revisiting = new Set<string>()
   readonly #walks = new Set<StateWalk>()
 
   readonly install = (commit: Commit): void => {
@@ -39,11 +41,13 @@ export class RootHolder {
   }
 
   /** Makes an internal change, which runs no user code. */
-  update(change: (root: Root) => void): void {
+  update(change: (root: Root) => void, aliasRule?: AliasRule): Commit {
     const transaction = new Transaction(this.root)
     change(transaction.root.view as Root)
-    this.install(new Commit(transaction, false))
+    const commit = new Commit(transaction, false, aliasRule)
+    this.install(commit)
     transaction.close()
+    return commit
   }
 
   /** Registers a walk until the returned function is called. */

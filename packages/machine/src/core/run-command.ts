@@ -5,13 +5,16 @@ import { CommandContext } from './context.js'
 import { namedIn, timeLimitOf, type AnyCommand, type AnyDefinition } from './definition.js'
 import { OUTBOX_COMMANDS } from './outbox.js'
 import type { MachinePorts } from './ports.js'
-import { checkNoPromise, checkSynchronous } from './promises.js'
+import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from './root.js'
 import { runTwice } from './run-twice.js'
 import { Transaction } from './state/transaction.js'
 import type { Outcome, Task, TaskScope } from './supervisor.js'
 import { Timers } from './timers.js'
 import { encodeDone } from './wire.js'
+
+/** See `Transaction.maxDrafts`. */
+const MAX_DRAFTS = 1_000
 
 /** The position of a command in the log. One entry can run several commands, such as timers. */
 export interface Position {
@@ -66,10 +69,15 @@ export class CommandTask implements Task {
     const { root } = this.#holder
     if (this.#ports.isDevelopment)
       return runTwice(this.name, root, (transaction) => this.#run(transaction, scope), this.#ports.bytes)
+    const { revisiting } = this.#holder
+    const { maxDrafts = MAX_DRAFTS } = this.#ports
     const transaction = new Transaction(root)
+    if (!scope.isLegacy && !revisiting.has(this.name)) transaction.maxDrafts = maxDrafts
     const outcome = this.#run(transaction, scope)
     transaction.close()
-    return outcome
+    if (!transaction.needsAllDrafts) return outcome
+    revisiting.add(this.name)
+    return this.attempt(scope)
   }
 
   #run(transaction: Transaction, scope: TaskScope): Outcome {
@@ -78,7 +86,7 @@ export class CommandTask implements Task {
     const { elapsedMs } = this.#position
     const { bytes } = this.#ports
     const { root, legacy } = openRoot(transaction, scope)
-    const timers = new Timers(root, elapsedMs, commands)
+    const timers = new Timers(root, elapsedMs, commands, scope.isLegacy)
     const now = (this.#holder.root.clock ?? 0) + elapsedMs
     const context = new CommandContext(this.#position, now, timers, root, bytes, legacy)
     scope.stage = 'running'
@@ -88,9 +96,9 @@ export class CommandTask implements Task {
       checkSynchronous(name, command.run)
       encodeDone(command.run(isBuiltIn ? root.outbox : root.state, input(), context), reply, bytes, isBuiltIn)
       if (invariant !== undefined && (!isBuiltIn || scope.isLegacy)) checkInvariant(invariant, root.state, scope)
-      checkNoPromise(scope)
+      checkDeterministic(scope)
       const published = context.finish()
-      const commit = commitOf(transaction, scope, legacy)
+      const commit = commitOf(transaction, scope, this.#definition, legacy)
       for (const { topic, payload } of published) {
         transaction.checksum.add(topic)
         transaction.checksum.word(bytes.crc32(payload, 0, payload.length))

@@ -1,10 +1,11 @@
 // A query as a task. It reads the frozen state directly, which is as fast as plain JavaScript.
 import type { Millis } from '@coppice/protocol'
 import { failed, newReply } from './attempt.js'
+import { upgradedSchema, withDefaults } from './defaults.js'
 import { namedIn, parsingQuery, timeLimitOf, type AnyDefinition } from './definition.js'
 import { OUTBOX_QUERIES } from './outbox.js'
 import type { MachinePorts } from './ports.js'
-import { checkNoPromise, checkSynchronous } from './promises.js'
+import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { Root, RootHolder } from './root.js'
 import { Transaction } from './state/transaction.js'
 import type { Outcome, Task, TaskScope } from './supervisor.js'
@@ -31,11 +32,11 @@ export function queryTask(
     checkSynchronous(name, query.look)
     const result = (isRaw ? parsingQuery(name, query) : query).look(
       builtIn === undefined ? root.state : root.outbox,
-      input,
+      withDefaults(isRaw ? undefined : upgradedSchema(definition, query), input),
       { now },
     )
     encodeDone(result, reply, ports.bytes, builtIn !== undefined)
-    checkNoPromise(scope)
+    checkDeterministic(scope)
     return { reply: reply.view() }
   }
 
@@ -61,6 +62,7 @@ export function queryTask(
     }
   }
 
-  const task = { name, index: undefined, part: 0, limitMs: timeLimitOf(definition), retryKey: () => name, attempt }
+  const retryKey = (): string => `query ${name} ${ports.bytes.crc32(request, 0, request.length)}`
+  const task = { name, index: undefined, part: 0, limitMs: timeLimitOf(definition), retryKey, attempt }
   return task
 }

@@ -22,7 +22,9 @@ export interface Outcome {
   readonly report?: string | undefined
   /** True if another replica might not fail in the same way, so that the failure must be logged as an abort. */
   readonly isLocal?: boolean
-  /** True for an entry before log format 5 that has exceeded a limit. No primary has decided about it. */
+  /** True if the engine has thrown a RangeError, as it does for a stack overflow. */
+  readonly mayHaveOverflowed?: boolean
+  /** True for an entry that has exceeded a limit here, although no primary has aborted it. */
   readonly isPoisoned?: boolean
 }
 
@@ -46,6 +48,15 @@ export interface Task {
 
 /** Starting the watchdog costs as much as dozens of commands, so tasks share it while less than this time has passed. */
 const BATCH_MS = 5
+const DEFAULT_LEGACY_LIMIT_MS = 10_000
+/** As arguments, these take a tenth of the stack, so that other replicas have more room for a command than the primary. */
+const STACK_RESERVE: readonly number[] = Array.from({ length: 12_000 }, () => 0)
+const OVERFLOW_RETRY_MS = 3_000
+/**
+ * A client resends a query to other replicas while it gets no reply, so a runaway query would stall them in turn forever.
+ * An equal query therefore fails at once for this multiple of the time limit.
+ */
+const QUERY_MEMORY_FACTOR = 5
 const MAX_REMEMBERED_OVERRUNS = 256
 
 export class Supervisor {
@@ -110,11 +121,12 @@ export class Supervisor {
       do {
         const task = (tasks[done] ??= taskAt(done))
         if (task === undefined) return
-        const known = watchdog?.overruns.size && !isQuery ? watchdog.overruns.get(task.retryKey()) : undefined
+        const known = watchdog?.overruns.size ? recall(watchdog, task) : undefined
         scope.name = task.name
         scope.hasCreatedPromise = false
+        scope.forbidden = undefined
         scope.stage = 'running'
-        const outcome = known === undefined ? task.attempt(scope) : this.#overrun(task, known, watchdog!)
+        const outcome = known === undefined ? this.#attempt(task, scope) : this.#overrun(task, known, watchdog!)
         pending = isHeapFull && growsState(task, outcome) ? this.#heapFull(task) : outcome
         scope.stage = 'idle'
         finish()
@@ -123,24 +135,43 @@ export class Supervisor {
     const overrun = this.#ports.guard(scope, () => {
       if (watchdog === undefined) return void batch()
       const budget = { limitMs: this.#limitOf(first, watchdog), usesWholeHeap: this.isLegacy, stage: () => scope.stage }
-      return watchdog.run(batch, budget)
+      return watchdog.run(decides ? () => Reflect.apply(batch, undefined, STACK_RESERVE) : batch, budget)
     })
     finish()
     if (overrun !== undefined) {
-      if (!isQuery) remember(watchdog!.overruns, tasks[done]!.retryKey(), overrun)
+      remember(watchdog!, tasks[done]!, overrun)
       outcomes.push(this.#overrun(tasks[done]!, overrun, watchdog!))
     }
     // The process was paused before the first task began.
     if (outcomes.length === 0) return this.run(taskAt)
-    outcomes.forEach(({ report, isLocal, reply }, i) => {
+    outcomes.forEach(({ report, isLocal, reply, commit }, i) => {
+      if (commit?.alias !== undefined) this.#ports.onAlias?.(tasks[i]!.name, commit.alias)
       if (report !== undefined) this.#ports.report(report)
       if (decides && isLocal === true) this.#aborts.push(encodeAbort(tasks[i]!, reply))
     })
     return outcomes
   }
 
+  /**
+   * The primary records every error of the engine as an abort, so an overflow during a replay is this replica's own. The
+   * primary may have run optimized code, whose stack frames are smaller. Repeated runs make V8 optimize it here too.
+   */
+  #attempt(task: Task, scope: TaskScope): Outcome {
+    let outcome = task.attempt(scope)
+    if (outcome.mayHaveOverflowed !== true || this.isLegacy || this.#replayed === undefined) return outcome
+    const { watchdog } = this.#ports
+    if (watchdog === undefined || task.index === undefined) return outcome
+    for (const end = watchdog.now() + OVERFLOW_RETRY_MS; watchdog.now() < end;) {
+      outcome = task.attempt(scope)
+      if (outcome.mayHaveOverflowed !== true) return outcome
+    }
+    return { ...outcome, isPoisoned: true }
+  }
+
   #limitOf({ index, limitMs }: Task, { legacyLimitMs }: Watchdog): Millis {
-    return this.isLegacy && index !== undefined ? Math.max(limitMs, legacyLimitMs) : limitMs
+    return this.isLegacy && index !== undefined
+      ? (legacyLimitMs ?? Math.max(limitMs, DEFAULT_LEGACY_LIMIT_MS))
+      : limitMs
   }
 
   #overrun(task: Task, overrun: Overrun, watchdog: Watchdog): Outcome {
@@ -172,9 +203,15 @@ const NO_ABORTS = new Map<string, Uint8Array>()
 const growsState = ({ name }: Task, { commit }: Outcome): boolean =>
   !name.startsWith('$') && commit?.growsState === true
 
-function remember(overruns: Map<string, Overrun>, key: string, overrun: Overrun): void {
-  overruns.set(key, overrun)
+function remember({ overruns, now }: Watchdog, task: Task, overrun: Overrun): void {
+  const expiresAt = task.index === undefined ? now() + QUERY_MEMORY_FACTOR * task.limitMs : Infinity
+  overruns.set(task.retryKey(), { overrun, expiresAt })
   if (overruns.size > MAX_REMEMBERED_OVERRUNS) overruns.delete(overruns.keys().next().value!)
+}
+
+function recall({ overruns, now }: Watchdog, task: Task): Overrun | undefined {
+  const known = overruns.get(task.retryKey())
+  return known !== undefined && now() < known.expiresAt ? known.overrun : undefined
 }
 
 function encodeAbort({ index, part }: Task, reply: Uint8Array): Abort {

@@ -2,6 +2,7 @@
 import { positiveDuration, type Duration, type Millis } from '@coppice/protocol'
 import { copyOf } from './data/copy.js'
 import { StateError, type Data } from './data/data.js'
+import { formerly, LEGACY } from './data/legacy-messages.js'
 import { parseInput, type AnyDefinition } from './definition.js'
 
 /** A scheduled command. */
@@ -12,6 +13,8 @@ export interface Timer {
   readonly input: Data
   /** The period, or 0 if the timer runs once. */
   readonly everyMs: Millis
+  /** Set from log format 5 on: the input is parsed when the timer runs, by the schema of the version in use then. */
+  readonly isRaw?: true
 }
 
 /** The timer functions of one command's context. */
@@ -20,24 +23,35 @@ export class Timers {
   readonly added: (readonly [Millis, string])[] = []
   readonly #root: { readonly timers: Map<string, Timer> }
   readonly #elapsedMs: Millis
+  readonly #isLegacy: boolean
   readonly #commands: AnyDefinition['commands']
 
-  constructor(root: { readonly timers: Map<string, Timer> }, elapsedMs: Millis, commands: AnyDefinition['commands']) {
+  constructor(
+    root: { readonly timers: Map<string, Timer> },
+    elapsedMs: Millis,
+    commands: AnyDefinition['commands'],
+    isLegacy: boolean,
+  ) {
+    this.#isLegacy = isLegacy
     this.#root = root
     this.#elapsedMs = elapsedMs
     this.#commands = commands
   }
 
   set(id: string, delay: Duration, command: string, input: Data, repeats: boolean): string {
-    const ms = positiveDuration(delay)
+    const ms = delay === 0 && !repeats && !this.#isLegacy ? 1 : positiveDuration(delay)
     if (ms === undefined)
-      throw new StateError(`${JSON.stringify(delay)} is not a valid delay: use milliseconds or a string such as '60s'`)
+      throw formerly(
+        new StateError(`${JSON.stringify(delay)} is not a valid delay: use milliseconds or a string such as '60s'`),
+        LEGACY.delay(JSON.stringify(delay)),
+      )
     const result = this.hasCommand(command)
       ? parseInput(this.#commands[command]!.schema, input)
       : { problem: 'there is no such command' }
     if ('problem' in result) throw new StateError(`a timer for ${command}: ${result.problem}`)
     const at = this.#elapsedMs + ms
-    this.#root.timers.set(id, { at, command, input: copyOf(result.value), everyMs: repeats ? ms : 0 })
+    const timer = { at, command, input: copyOf(this.#isLegacy ? result.value : input), everyMs: repeats ? ms : 0 }
+    this.#root.timers.set(id, this.#isLegacy ? timer : { ...timer, isRaw: true })
     this.added.push([at, id])
     return id
   }

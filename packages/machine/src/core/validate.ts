@@ -4,7 +4,7 @@ import type { Data } from './data/data.js'
 import { namedIn, parseInput, type AnyDefinition } from './definition.js'
 import { textOf } from './failure.js'
 import { OUTBOX_COMMANDS, OUTBOX_QUERIES } from './outbox.js'
-import type { MachinePorts } from './ports.js'
+import type { GuardScope, MachinePorts } from './ports.js'
 import { isIncoming, RECEIVE } from './received-calls.js'
 import type { Root } from './root.js'
 import { HEARD, isHeard } from './sent-calls.js'
@@ -66,8 +66,12 @@ function validateCall(
   if (isRaw && isLegacy && kind === 'command')
     return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
   try {
-    const result = ports.guard({ name, isLegacy, hasCreatedPromise: false }, () => parseInput(known.schema, input))
-    return 'problem' in result ? `${name}: ${result.problem}` : undefined
+    const scope: GuardScope = { name, isLegacy, hasCreatedPromise: false }
+    const result = ports.guard(scope, () => parseInput(known.schema, input))
+    if (!('problem' in result)) return undefined
+    // Schema libraries catch the error, and report it as something else.
+    if (scope.forbidden !== undefined) throw scope.forbidden
+    return `${name}: ${result.problem}`
   } catch (thrown) {
     return `${name}: its schema threw an error: ${textOf(thrown, 'message')}`
   }

@@ -5,7 +5,7 @@ import { describe, isObject, isPlain, StateError } from './data/data.js'
 import { timeLimitOf, type AnyDefinition } from './definition.js'
 import { textOf } from './failure.js'
 import type { MachinePorts } from './ports.js'
-import { checkNoPromise, checkSynchronous } from './promises.js'
+import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from './root.js'
 import { checkInvariant } from './run-command.js'
 import { draftOf } from './state/draft.js'
@@ -16,7 +16,7 @@ import { decodeReply, encodeDone } from './wire.js'
 export const titleOf = ({ name, version }: AnyDefinition): string => `${name}/${version}`
 
 /** An upgrade may rewrite the whole state, so it gets this multiple of a command's time limit. */
-const UPGRADE_TIME_FACTOR = 4
+const UPGRADE_TIME_FACTOR = 2
 
 export class MachineVersions {
   /** Oldest first. */
@@ -119,10 +119,10 @@ export class MachineVersions {
     }
     root.version = version
     if (invariant !== undefined && legacy === undefined) checkInvariant(invariant, root.state, scope)
-    checkNoPromise(scope)
+    checkDeterministic(scope)
     const reply = newReply()
     encodeDone(undefined, reply, this.#ports.bytes)
-    return { reply: reply.view(), commit: commitOf(transaction, scope, legacy) }
+    return { reply: reply.view(), commit: commitOf(transaction, scope, definition, legacy) }
   }
 }
 

@@ -10,8 +10,14 @@ export class ForbiddenError extends Error {
 /** `scope` is undefined outside user code. */
 export const running: { scope: GuardScope | undefined } = { scope: undefined }
 
-/** Returns a replacement for the function `name` that always throws. */
-export const forbidden = (name: string, advice: string) => (): never => {
-  const user = running.scope?.name ?? 'a command'
-  throw new ForbiddenError(`${user} uses ${name}, which is not the same at every replica: ${advice}`)
-}
+/** Returns a replacement for the function `name` that always throws. Replies in old logs hold this sentence. */
+export const forbidden =
+  (name: string, advice: string, legacyAdvice = advice) =>
+  (): never => {
+    const user = running.scope?.name ?? 'a command'
+    const error = new ForbiddenError(
+      `${user} uses ${name}, which is not the same at every replica: ${running.scope?.isLegacy === true ? legacyAdvice : advice}`,
+    )
+    if (running.scope !== undefined) running.scope.forbidden ??= error
+    throw error
+  }

@@ -1,6 +1,7 @@
 // Keeps user code deterministic. While it runs, clocks, randomness, timers and the network throw a ForbiddenError, and
 // dates and locales behave the same on every host.
 import { promiseHooks } from 'node:v8'
+import { LEGACY } from '../core/data/legacy-messages.js'
 import type { Guard, GuardScope } from '../core/ports.js'
 import { cloneState } from './clone.js'
 import { forbidden, running } from './forbidden.js'
@@ -52,11 +53,11 @@ const RESTRICTED = {
   random: forbidden('Math.random', RANDOM),
   randomUUID: forbidden('crypto.randomUUID', RANDOM),
   getRandomValues: forbidden('crypto.getRandomValues', RANDOM),
-  setTimeout: forbidden('setTimeout', LATER),
-  setInterval: forbidden('setInterval', LATER),
-  setImmediate: forbidden('setImmediate', LATER),
-  queueMicrotask: forbidden('queueMicrotask', LATER),
-  fetch: forbidden('fetch', LATER),
+  setTimeout: forbidden('setTimeout', LATER, LEGACY.later),
+  setInterval: forbidden('setInterval', LATER, LEGACY.later),
+  setImmediate: forbidden('setImmediate', LATER, LEGACY.later),
+  queueMicrotask: forbidden('queueMicrotask', LATER, LEGACY.later),
+  fetch: forbidden('fetch', LATER, LEGACY.later),
   exit: forbidden('process.exit', EXIT),
   abort: forbidden('process.abort', EXIT),
   nextTick: containedNextTick,

@@ -15,10 +15,17 @@ export function hostVersions(
 ): Pick<MakeMachine, 'whileLeading' | 'inDevelopment'> &
   ((bytes: BytesPort, report?: (message: string) => void) => StateMachine) {
   let shared: Watchdog | undefined
+  const warned = new Set<string>()
   const factory = (isDevelopment: boolean, hasLimits: boolean, available = versions) => {
     const make = (bytes: BytesPort, report = warn): StateMachine => {
       const watchdog = hasLimits ? (shared ??= newWatchdog()) : undefined
-      return new DefinedMachine(available, { bytes, guard, watchdog, report, isDevelopment })
+      const onAlias = (command: string, path: string): void => {
+        if (warned.has(command)) return
+        warned.add(command)
+        // A simulation treats every report as a finding, and an embedded cluster has no log by default.
+        ;(isDevelopment ? warn : report)(aliasWarning(command, path))
+      }
+      return new DefinedMachine(available, { bytes, guard, watchdog, report, onAlias, isDevelopment })
     }
     return Object.assign(make, { whileLeading: sendCalls })
   }
@@ -29,6 +36,10 @@ export function hostVersions(
     onNewServer: factory(true, false, versions.slice(-1)),
   })
 }
+
+const aliasWarning = (command: string, path: string): string =>
+  `${command} stored an object in ${path} that the state also contains elsewhere, so later commands see two ` +
+  `independent copies. Store its id instead, or set "aliases" in the definition to 'copy' or 'reject'.`
 
 function warn(message: string): void {
   process.emitWarning(message)

@@ -56,7 +56,7 @@ export function patchPrototypes(): void {
   wrap(Array.prototype, 'fill', (self, args, native) => {
     if (self.length <= MAX_FILLED_LENGTH) return native.apply(self as never, args)
     const message = `${running.scope!.name} would fill an array of ${self.length} elements and was aborted`
-    throw Object.assign(stateError('MEMORY_LIMIT', message), { name: 'LimitError' })
+    throw (running.scope!.forbidden ??= Object.assign(stateError('MEMORY_LIMIT', message), { name: 'LimitError' }))
   })
 }
 

@@ -1,12 +1,15 @@
 // Interrupts user code that runs too long or allocates too much.
 //
 // V8 can terminate a script after a timeout, but it cannot limit a script's memory, and it ends the process when the
-// heap is full. So a task first gets a time slice in which it cannot fill the heap. If it does not finish, the heap's
-// growth shows how long it can safely run, and it is started again with that time.
+// heap is full. So a task first gets a time slice in which it cannot fill the heap. If it does not finish, it is started
+// again while a second thread watches it (monitor.ts). Where that thread is not available, the heap's growth in one
+// slice determines the length of the next.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
-import { createContext, runInNewContext, Script } from 'node:vm'
+import { createContext, runInNewContext, Script, type RunningScriptOptions } from 'node:vm'
 import { positiveDuration, type Millis } from '@coppice/protocol'
 import type { Budget, Overrun, Watchdog } from '../core/ports.js'
+import { announceAllocations } from './allocations.js'
+import { awaitInterruption, Monitor } from './monitor.js'
 
 const MiB = 1024 * 1024
 /** Above this, a growing array approaches the length at which V8 ends the process. */
@@ -16,12 +19,13 @@ const MAX_BYTES_PER_MS = 4 * MiB
 const MIN_SLICE_MS = 5
 /** Storing a command's changes may take this multiple of the time limit. */
 const STORING_FACTOR = 4
-/** If a task got less than half a CPU, it is retried up to twice, each time for this many times longer. */
-const STARVED_FACTOR = 3
-const MAX_ATTEMPTS = 8
+/** A task that gets only a part of a CPU may exceed its time limit by this much. */
+const STARVED_MS = 3_000
+/** A task may allocate faster later on, so an unwatched slice is at most this many times longer than the previous. */
+const MAX_SLICE_GROWTH = 4
+const MAX_ATTEMPTS = 12
 /** The state may grow until this share of the heap is live. The rest is for snapshots and running commands. */
 const FULL_SHARE = 0.6
-const DEFAULT_LEGACY_LIMIT_MS = 10_000
 
 // The guard replaces these functions while user code runs.
 const { bigint: hrtime } = process.hrtime
@@ -35,14 +39,15 @@ function cpuMs(): Millis {
 let runner: { readonly script: Script; readonly context: { task?: (() => void) | undefined } } | undefined
 
 /** Returns false if the task was interrupted. */
-function runFor(ms: Millis, task: () => void): boolean {
+function runScript(task: () => void, options: RunningScriptOptions): boolean {
   const { script, context } = (runner ??= { script: new Script('task()'), context: createContext({}) })
   context.task = task
   try {
-    script.runInContext(context, { timeout: Math.ceil(ms), displayErrors: false })
+    script.runInContext(context, options)
     return true
   } catch (error) {
-    if ((error as { code?: unknown }).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return false
+    const { code } = error as { code?: unknown }
+    if (code === 'ERR_SCRIPT_EXECUTION_TIMEOUT' || code === 'ERR_SCRIPT_EXECUTION_INTERRUPTED') return false
     throw error
   } finally {
     context.task = undefined
@@ -73,32 +78,65 @@ function liveBytes(): number {
   return usedBytes()
 }
 
+let monitor: Monitor | undefined
+/** The memory of the running attempt. `isExceeded` is set if an allocation was refused. */
+let allowance: { readonly maxUsedBytes: number; readonly bytes: number; isExceeded: boolean } | undefined
+
+/** Ends the running attempt if it cannot allocate this much. An exception would not do, because user code can catch it. */
+function reserve(bytes: number): void {
+  const current = allowance!
+  const fits = (used: number): boolean => used + bytes <= current.maxUsedBytes
+  if (bytes <= current.bytes && (fits(usedBytes()) || fits(liveBytes()))) return
+  current.isExceeded = true
+  monitor?.interrupt()
+  awaitInterruption()
+}
+
 function run(task: () => void, { limitMs, usesWholeHeap, stage }: Budget): Overrun | undefined {
   let limit = limitMs
-  let stretch = 1
-  let bytesPerMs = MAX_BYTES_PER_MS
+  let sliceMs = 0
+  let isWatched = false
   for (let attempt = 1; ; attempt++) {
-    const used = usedBytes()
+    const { used_heap_size: used, total_heap_size: committed, external_memory: external } = getHeapStatistics()
     const free = Math.max(0, oldSpaceLimit() - used)
     const allowed = usesWholeHeap ? 0.75 * free : Math.min(MAX_TASK_BYTES, free / 2)
-    const sliceMs = Math.min(limit, Math.max(MIN_SLICE_MS, allowed / bytesPerMs))
+    const current = (allowance = { maxUsedBytes: used + 1.5 * allowed, bytes: allowed, isExceeded: false })
+    sliceMs ||= Math.min(limit, Math.max(MIN_SLICE_MS, allowed / MAX_BYTES_PER_MS))
     const cpuBefore = cpuMs()
-    if (runFor(sliceMs * stretch, task) || stage() === 'idle') return undefined
+    let overrun: Overrun | undefined
+    try {
+      if (isWatched) {
+        // Pages that the heap already has can fill without any growth of the process.
+        const bytes = Math.max(allowed / 2, allowed - (committed - used))
+        // An entry of an old log was acknowledged, so it gets its CPU time however busy the host is.
+        const limits = { bytes, ms: limit, maxMs: usesWholeHeap ? Infinity : limit + STARVED_MS }
+        overrun = monitor!.run(task, limits, (watched) =>
+          runScript(watched, { breakOnSigint: true, displayErrors: false }),
+        )
+      } else if (!runScript(task, { timeout: Math.ceil(sliceMs), displayErrors: false })) overrun = 'time'
+    } finally {
+      allowance = undefined
+    }
+    if (overrun === undefined || stage() === 'idle') return undefined
     const spentMs = cpuMs() - cpuBefore
-    const grown = usedBytes() - used
+    const after = getHeapStatistics()
+    const grown = after.used_heap_size - used + Math.max(0, after.external_memory - external)
     const isLast = attempt === MAX_ATTEMPTS
-    if (grown > 0.7 * allowed) {
+    if (overrun === 'memory' || current.isExceeded || grown > 0.7 * allowed) {
       // The allowance may have been small only because the heap was full of garbage.
       if (isLast || allowed === MAX_TASK_BYTES || oldSpaceLimit() - liveBytes() < 1.25 * free) return 'memory'
       continue
     }
-    if (isLast) return sliceMs < limit ? 'memory' : 'time'
-    if (sliceMs < limit) bytesPerMs = Math.max(grown, 1) / Math.max(1, Math.min(spentMs, sliceMs * stretch))
-    else if (stage() === 'storing' && limit === limitMs) limit *= STORING_FACTOR
-    else if (spentMs < limit / 2 && stretch < STARVED_FACTOR ** 2) stretch *= STARVED_FACTOR
-    else return 'time'
+    if (isLast) return 'time'
+    if (isWatched || (sliceMs >= limit && (spentMs >= limit / 2 || sliceMs >= limit + STARVED_MS))) {
+      if (stage() !== 'storing' || limit > limitMs) return 'time'
+      limit *= STORING_FACTOR
+    }
     // The next attempt must not mistake the garbage of this one for a lack of room.
     if (grown > free / 8) liveBytes()
+    isWatched = (monitor ??= new Monitor()).isReady
+    const safeMs = (allowed / Math.max(grown, 1)) * Math.max(1, Math.min(spentMs, sliceMs))
+    sliceMs = Math.min(safeMs, MAX_SLICE_GROWTH * sliceMs, sliceMs < limit ? limit : limit + STARVED_MS)
   }
 }
 
@@ -118,10 +156,14 @@ function isHeapFull(): boolean {
   return live >= fullAt
 }
 
+let announces = false
+
 export function newWatchdog(): Watchdog {
+  if (!announces) announceAllocations(() => allowance !== undefined, reserve)
+  announces = true
   const setting = process.env['COPPICE_REPLAY_TIME_LIMIT']
-  const legacyLimitMs = setting === undefined ? DEFAULT_LEGACY_LIMIT_MS : positiveDuration(setting)
-  if (legacyLimitMs === undefined)
+  const legacyLimitMs = setting === undefined ? undefined : positiveDuration(setting)
+  if (setting !== undefined && legacyLimitMs === undefined)
     throw new RangeError(`COPPICE_REPLAY_TIME_LIMIT must be a duration such as 30s, not ${JSON.stringify(setting)}`)
   return { run, now, isHeapFull, legacyLimitMs, overruns: new Map() }
 }

@@ -1,18 +1,17 @@
 // Deep copies of data, validated on the way.
 import { copyBytes } from './bytes.js'
 import {
-  CIRCULAR,
+  circular,
   illFormed,
   isAtom,
   isPlain,
   isWellFormed,
   MAX_COPY_DEPTH,
-  NoDataError,
   notAtom,
   notData,
   pathOf,
   putOwn,
-  TOO_DEEP,
+  tooDeep,
   type Atom,
   type Data,
 } from './data.js'
@@ -50,8 +49,8 @@ export function copyOf(value: unknown, root = '', unwrap?: Unwrap, maxDepth = MA
     if (each === undefined || isAtom(each)) return each
     if (typeof each !== 'object') throw notData(path(), each)
     const source = unwrap?.(each) ?? each
-    if (ancestors.includes(source)) throw new NoDataError(path(), CIRCULAR)
-    if (ancestors.length > maxDepth) throw new NoDataError(path().slice(0, 100), TOO_DEEP)
+    if (ancestors.includes(source)) throw circular(path())
+    if (ancestors.length > maxDepth) throw tooDeep(path())
     if (isDate(source)) return dateOf(source.getTime())
     if (source instanceof Uint8Array) return copyBytes(source)
     ancestors.push(source)

@@ -1,5 +1,6 @@
 // The types that states, inputs and results consist of, and the errors for values outside these types.
 import { problemOfText } from '@coppice/protocol'
+import { formerly, LEGACY } from './legacy-messages.js'
 
 /** A value that can be a Map key or a Set element. Atoms are compared by value. */
 export type Atom = null | boolean | number | bigint | string
@@ -21,9 +22,9 @@ export const MAX_DEPTH = 200
 export const ENVELOPE_DEPTH = 20
 /** The deepest nesting of a value that is copied. The reply to a call is copied together with the call's input. */
 export const MAX_COPY_DEPTH = MAX_DEPTH + ENVELOPE_DEPTH / 2
-export const TOO_DEEP = 'the value is nested too deeply, or contains itself'
+/** A string or a byte array must fit into one chunk of a snapshot transfer, together with other data. */
+export const MAX_LEAF_BYTES = 30 * 1024 * 1024
 export const NO_PROPERTIES = 'a named property cannot be stored on a Map, a Set, an array or a date'
-export const CIRCULAR = 'the value contains itself'
 
 /** A command, a query or an upgrade step used the state or its context in an unsupported way. */
 export class StateError extends Error {
@@ -41,21 +42,38 @@ export class NoDataError extends Error {
 export const stateError = (code: string, message: string): StateError =>
   Object.assign(new StateError(message), { code })
 
+/** `legacyReason` is the wording before log format 5. */
+export const noDataError = (path: string, reason: string, legacyReason: string): NoDataError =>
+  formerly(new NoDataError(path, reason), path === '' ? legacyReason : `${path}: ${legacyReason}`)
+
+export const circular = (path: string): NoDataError => noDataError(path, 'the value contains itself', LEGACY.circular)
+
+export const tooDeep = (path: string): NoDataError =>
+  noDataError(path.slice(0, 100), 'the value is nested too deeply, or contains itself', LEGACY.tooDeep)
+
 /** The error for a function, a symbol or a class instance at `path`. */
 export function notData(path: string, value: unknown): NoDataError {
   const kind = describe(value)
   const advice = kind === PROMISE ? ': commands are synchronous, so use context.emit() for asynchronous work' : ''
-  return new NoDataError(path, `${kind} is not plain data${advice}`)
+  return noDataError(
+    path,
+    `${kind} is not plain data${advice}`,
+    kind === PROMISE ? LEGACY.promise : LEGACY.notData(kind),
+  )
 }
 
 export const notAtom = (path: string, value: unknown): NoDataError =>
-  new NoDataError(path, `${describe(value)} cannot be a Map key or a Set element: use a string or a number`)
+  noDataError(
+    path,
+    `${describe(value)} cannot be a Map key or a Set element: use a string or a number`,
+    LEGACY.notAtom(describe(value)),
+  )
 
 export const isWellFormed = (text: string): boolean => problemOfText(text) === undefined
 
 /** The error for a string with a lone surrogate, which UTF-8 cannot represent. */
 export const illFormed = (path: string, text: string): NoDataError =>
-  new NoDataError(path, `the string cannot be stored: ${problemOfText(text)}`)
+  noDataError(path, `the string cannot be stored: ${problemOfText(text)}`, LEGACY.illFormed(text))
 
 export function isAtom(value: unknown): value is Atom {
   switch (typeof value) {

@@ -6,12 +6,11 @@ import {
   isPlain,
   isWellFormed,
   MAX_DEPTH,
-  NoDataError,
   notAtom,
   notData,
   pathOf,
   stateError,
-  TOO_DEEP,
+  tooDeep,
 } from './data.js'
 import { isDate } from './dates.js'
 
@@ -84,7 +83,7 @@ export class Encoder {
         return this.text(value.toString())
       case 'object':
         if (value === null) return out.u8(TAG.null)
-        if (depth > MAX_DEPTH) throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+        if (depth > MAX_DEPTH) throw tooDeep(this.#path)
         return this.#object(value, depth + 1)
       default:
         throw notData(this.#path, value)

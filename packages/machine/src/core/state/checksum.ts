@@ -1,5 +1,6 @@
 // A running checksum of the writes of one command. Replicas compare checksums to detect nondeterministic commands.
 import { readU32 } from '@coppice/protocol'
+import { MAX_LEAF_BYTES } from '../data/data.js'
 
 const double = new Float64Array(1)
 const doubleWords = new Int32Array(double.buffer)
@@ -31,7 +32,8 @@ export class Checksum {
       this.word(doubleWords[1]!)
     } else if (typeof value === 'string') {
       this.word(~value.length)
-      for (let i = 0; i < value.length; i++) this.word(value.charCodeAt(i))
+      // A longer string cannot be stored, and reading it would allocate its flat form, which may not fit into the heap.
+      if (value.length <= MAX_LEAF_BYTES) for (let i = 0; i < value.length; i++) this.word(value.charCodeAt(i))
     } else if (typeof value === 'bigint') this.add(`${value.toString(16)}n`)
     else this.word(value === undefined ? 1 : value === null ? 2 : value === true ? 3 : value === false ? 4 : 5)
   }

@@ -2,22 +2,23 @@
 // changes nothing, so it may throw or be interrupted. `apply` cannot fail, and resumes if it is interrupted.
 import { copyBytes, isBuffer } from '../data/bytes.js'
 import {
-  CIRCULAR,
+  circular,
   illFormed,
   isAtom,
   isObject,
   isPlain,
   isWellFormed,
   MAX_COPY_DEPTH,
+  MAX_LEAF_BYTES,
   NO_PROPERTIES,
   NoDataError,
   notAtom,
   notData,
   pathOf,
-  TOO_DEEP,
+  tooDeep,
 } from '../data/data.js'
 import { isDate, NativeDate } from '../data/dates.js'
-import { draftOf, type Draft } from './draft.js'
+import type { Draft } from './draft.js'
 import {
   isStored,
   keyOf,
@@ -36,13 +37,15 @@ import type { Transaction } from './transaction.js'
 /** Called with a mutable container before a commit updates it, so that snapshots in progress can save its contents. */
 export type BeforeUpdate = (container: object) => void
 
+/** The treatment of an object that the new state would contain twice. With `report`, it is copied and `alias` is set. */
+export type AliasRule = 'copy' | 'report' | 'reject'
+
 /** V8 throws when a Map that has had deletions grows much beyond this size, and `apply` must not throw. */
 const MAX_ENTRIES = 8_000_000
 /** The deepest level of the state that a command can write to. */
 const MAX_WRITE_DEPTH = 600
 const MAX_CHECKED_LENGTH = 64
-/** A string or a byte array must fit into one chunk of a snapshot transfer, together with other data. */
-const MAX_LEAF_BYTES = 30 * 1024 * 1024
+const ALIAS = 'the object is also stored elsewhere in the state: store its id, or a copy made with structuredClone()'
 
 const lookupGetter = (Object.prototype as { __lookupGetter__(name: string): unknown }).__lookupGetter__
 
@@ -53,6 +56,11 @@ export class Commit {
   addedBytes: number
   /** True if the command has stored a byte array in the application's state. */
   storesBytes = false
+  /** The top-level property, such as `state.queue`, that has received the copy of an object stored elsewhere too. */
+  alias: string | undefined
+  #aliasRule: AliasRule
+  /** The new objects that have been copied, while aliases are looked for. */
+  #copied: Set<object> | undefined
   readonly #transaction: Transaction
   readonly #isStrict: boolean
   readonly #keys: unknown[] = []
@@ -66,7 +74,8 @@ export class Commit {
    * Throws a NoDataError for a value that cannot be stored. Without `isStrict`, getters, subclasses of built-in
    * collections and oversized values are accepted as log formats before 5 accepted them.
    */
-  constructor(transaction: Transaction, isStrict: boolean) {
+  constructor(transaction: Transaction, isStrict: boolean, aliasRule: AliasRule = 'copy') {
+    this.#aliasRule = aliasRule
     this.#transaction = transaction
     this.#isStrict = isStrict
     transaction.detectWrites()
@@ -129,9 +138,8 @@ export class Commit {
 
   /** Returns a stored copy of an object that the command has created, or of a view that cannot be moved. */
   copy(source: object): object {
-    if (this.#ancestors.includes(source)) throw new NoDataError(this.#path, CIRCULAR)
-    if (this.#ancestors.length > MAX_COPY_DEPTH + (this.#isStrict ? 0 : 1))
-      throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+    if (this.#ancestors.includes(source)) throw circular(this.#path)
+    if (this.#ancestors.length > MAX_COPY_DEPTH + (this.#isStrict ? 0 : 1)) throw tooDeep(this.#path)
     this.#ancestors.push(source)
     this.addedBytes += sizeOf(source)
     const stored = this.#copy(source)
@@ -145,24 +153,38 @@ export class Commit {
 
   #settle(draft: Draft): object {
     if (!draft.isDirty) return draft.base
-    if (this.#keys.length > MAX_WRITE_DEPTH) throw new NoDataError(this.#path.slice(0, 100), TOO_DEEP)
+    if (this.#keys.length > MAX_WRITE_DEPTH) throw tooDeep(this.#path)
     return draft.settle(this)
   }
 
   #assigned(key: unknown, value: unknown): unknown {
     this.#keys.push(key)
-    const stored = isObject(value) ? (this.#move(value) ?? this.copy(value)) : this.#primitive(value)
+    const stored = isObject(value) ? this.#place(value) : this.#primitive(value)
     this.#keys.pop()
     return stored
   }
 
-  /** Moves a part of the old state to a new position without copying it, if the new state has it nowhere else. */
-  #move(value: object): object | undefined {
-    const draft = draftOf(value)
-    if (draft?.transaction !== this.#transaction || !draft.claim()) return undefined
-    for (let each: Draft | undefined = draft; each !== undefined; each = each.parent)
-      this.#transaction.checksum.add(each.key)
-    return this.#settle(draft)
+  /** Moves a part of the old state to its new position if the new state has it nowhere else, and copies all else. */
+  #place(value: object): object {
+    const draft = this.#transaction.draftOf(value)
+    if (draft?.claim() === true) {
+      for (let each: Draft | undefined = draft; each !== undefined; each = each.parent)
+        this.#transaction.checksum.add(each.key)
+      return this.#settle(draft)
+    }
+    if (this.#aliasRule === 'copy' || this.#ancestors.includes(value)) return this.copy(value)
+    // The copy of a split draft reaches the shared part, whose path is the more useful one.
+    if (draft === undefined ? this.#copied?.has(value) === true : !draft.isSplit) this.#onAlias(value)
+    else (this.#copied ??= new Set()).add(value)
+    return this.copy(value)
+  }
+
+  #onAlias(value: object): void {
+    if (this.#aliasRule === 'reject') throw new NoDataError(this.#path, ALIAS)
+    // Programs share dates and byte arrays all the time, and rarely change them in place.
+    if (isDate(value) || value instanceof Uint8Array) return
+    this.alias = pathOf('', this.#keys.slice(0, 2))
+    this.#aliasRule = 'copy'
   }
 
   #primitive(value: unknown): unknown {

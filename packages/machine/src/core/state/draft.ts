@@ -21,6 +21,8 @@ const DETACHED = 2
 const CLAIMED = 4
 /** A descendant was claimed for another position, so the stored object can only be copied. */
 const SPLIT = 8
+/** The draft is a collection that was cleared, which detaches all its children. */
+const CLEARED = 16
 
 /** Returns the draft behind a view, or undefined for any other value. */
 export function draftOf(value: unknown): Draft | undefined {
@@ -87,16 +89,28 @@ export abstract class Draft<Base extends object = object> {
   /** Must be called with the content of a slot that is overwritten or removed. */
   release(content: unknown): void {
     this.transaction.released.push(content)
-    const child = isStored(content) ? this.transaction.find(content) : undefined
+    const child = isStored(content) ? this.transaction.recall(content) : undefined
     if (child !== undefined) child.flags |= DETACHED
+  }
+
+  /** Must be called when all slots are removed at once. */
+  releaseAll(): void {
+    this.transaction.released.push(this.base)
+    this.flags |= CLEARED
   }
 
   markDirty(): void {
     for (let draft: Draft = this; (draft.flags & DIRTY) === 0; draft = draft.parent) {
       draft.flags |= DIRTY
+      this.transaction.keep(draft)
       if (draft.parent === undefined || (draft.flags & DETACHED) !== 0) return
       ;(draft.parent.dirtyChildren ??= []).push(draft)
     }
+  }
+
+  /** True if the new state has the stored object elsewhere only in part. */
+  get isSplit(): boolean {
+    return (this.flags & SPLIT) !== 0
   }
 
   /**
@@ -107,6 +121,7 @@ export abstract class Draft<Base extends object = object> {
     if ((this.flags & (CLAIMED | SPLIT)) !== 0) return false
     let top: Draft = this
     while ((top.flags & (DETACHED | SPLIT)) === 0) {
+      if ((top.parent!.flags & CLEARED) !== 0) break
       top = top.parent!
       if ((top.flags & CLAIMED) !== 0) return false
     }

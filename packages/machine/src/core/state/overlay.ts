@@ -67,7 +67,7 @@ export class Overlay {
 
   clear(): void {
     this.#owner.willWrite(DELETED, DELETED)
-    if (!this.#isCleared) this.#owner.transaction.released.push(this.#base)
+    if (!this.#isCleared) this.#owner.releaseAll()
     this.#isCleared = true
     this.#updated = this.#deleted = undefined
     this.#appended?.clear()

@@ -55,7 +55,9 @@ export class Snapshots {
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.now >= this.#pieceDueAt(run)
-    const { running, space, log } = this.#s
+    const { running, space, log, versions } = this.#s
+    // The blocking entry may be merely slow. It stays in the log, so that a restart with a higher limit can replay it.
+    if (versions.poisonedEntry !== undefined) return false
     return running && space.fitsSnapshot && (log.bytesSinceSnapshot >= this.#dueBytes || this.#isRequired)
   }
 
