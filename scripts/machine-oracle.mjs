@@ -1,6 +1,6 @@
 // The oracle for user-defined machines: generated commands must do on a machine what they do on plain JavaScript data.
 //
-//   node scripts/machine-oracle.mjs [--commands 1000000] [--from SEED] [--root CHECKOUT]
+//   node scripts/machine-oracle.mjs [--commands 1000000] [--from SEED] [--root CHECKOUT] [--progress]
 //   node scripts/machine-oracle.mjs --released CHECKOUT     compares the replay of old log formats with that release
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -13,6 +13,7 @@ const { values } = parseArgs({
     commands: { type: 'string', default: '20000' },
     from: { type: 'string', default: '1' },
     root: { type: 'string', default: fileURLToPath(new URL('..', import.meta.url)) },
+    progress: { type: 'boolean', default: false },
     released: { type: 'string' },
   },
 })
@@ -33,6 +34,7 @@ function compareWithRelease(seed) {
 }
 
 for (let seed = Number(values.from); counts.commands < Number(values.commands); seed++) {
+  if (values.progress && seed % 1_000 === 0) process.stderr.write(`before seed ${seed}: ${JSON.stringify(counts)}\n`)
   try {
     if (newReleased === undefined) compareSeed(seed, newReplica, counts)
     else compareWithRelease(seed)

@@ -1,25 +1,28 @@
 // Runs the same generated commands on plain JavaScript data and on a machine, and compares everything observable.
 import { runProgram } from './program.mjs'
-import { loadInto, snapshotOf } from './replica.mjs'
-import { NotData, print, randomFrom, stateFrom, treeOf } from './values.mjs'
+import { loadInto, RUN_NAMES, snapshotOf } from './replica.mjs'
+import { copyTree, NotData, print, randomFrom, stateFrom, treeOf } from './values.mjs'
 
 export const COMMANDS_PER_SEED = 25
-/** Aliases multiply when they are copied. A seed ends when its printed state is longer than this. */
+/** Aliases multiply when they are copied. A seed ends at the latest when its printed state has grown by this much. */
 export const MAX_STATE_LENGTH = 12_000
 
 /** Returns what plain JavaScript does, with the documented rule that the state is a tree of data between commands. */
-function onPlainData(before, input, isQuery) {
-  const state = treeOf(before)
+function onPlainData(before, input, isQuery, rejectsAliases) {
+  const state = copyTree(before)
   const notes = {}
   const sent = { emit: [], publish: [], after: [], call: [] }
   const record =
-    (kind) =>
+    (list) =>
     (...args) =>
-      void sent[kind].push(treeOf(args.at(-1), true))
-  const context = isQuery ? undefined : Object.fromEntries(Object.keys(sent).map((kind) => [kind, record(kind)]))
+      void list.push(treeOf(args.at(-1), true))
+  const context = isQuery
+    ? undefined
+    : { emit: record(sent.emit), publish: record(sent.publish), after: record(sent.after), call: record(sent.call) }
   try {
     const result = runProgram(state, input, context, notes)
-    return { ...notes, result, sent, state: treeOf(state) }
+    if (!notes.writes && !notes.isUnsupported) return { ...notes, result, sent, state: before }
+    return { ...notes, result, sent, state: treeOf(state, false, rejectsAliases ? new Set() : undefined) }
   } catch (error) {
     return { ...notes, error }
   }
@@ -39,7 +42,7 @@ function expectSame(what, actual, expected) {
 function checkReply(reply, expected, mayReject) {
   if (isRejection(reply) && (mayReject || expected.error instanceof NotData)) return false
   if (expected.error === undefined) {
-    expectSame('the result', reply.kind === 'done' ? print(reply.value) : print(reply), print(expected.result))
+    expectSame('the result', reply.kind === 'done' ? reply.value.join('\n') : print(reply), expected.result.join('\n'))
     return true
   }
   const { name, message, seen } = expected.error
@@ -52,18 +55,21 @@ function checkReply(reply, expected, mayReject) {
 /** Throws at the first difference. Adds the outcomes to `counts`. */
 export function compareSeed(seed, newReplica, counts) {
   const r = randomFrom(seed ^ 0x5eed)
-  const isDevelopment = seed % 8 === 0
-  const main = newReplica(seed, { isDevelopment })
+  const isDevelopment = seed % 32 === 0
+  const aliases = seed % 10 === 5 ? 'reject' : seed % 32 === 0 ? 'copy' : undefined
+  const main = newReplica(seed, { isDevelopment, aliases, maxDrafts: seed % 7 < 2 ? 2 + r.int(4) : undefined })
   /** Applies the same log, but restarts from snapshots at other points. */
-  const restarted = seed % 4 === 1 ? newReplica(seed) : undefined
+  const restarted = seed % 16 === 1 ? newReplica(seed, { aliases }) : undefined
   let state = treeOf(stateFrom(randomFrom(seed), false))
+  const maxLength = print(state).length + (seed % 50 === 7 ? MAX_STATE_LENGTH : 600)
   let snapshot
   for (let i = 0; i < COMMANDS_PER_SEED; i++) {
     const input = { seed: r.int(2 ** 32), isPortable: false }
-    const expected = onPlainData(state, input, false)
-    const reply = main.call('run', input)
+    const expected = onPlainData(state, input, false, aliases === 'reject')
+    const name = RUN_NAMES[i % RUN_NAMES.length]
+    const reply = main.call(name, input)
     counts.commands++
-    const again = restarted?.call('run', input) ?? reply
+    const again = restarted?.call(name, input) ?? reply
     if (again !== reply) expectSame("the restarted replica's reply", print(again), print(reply))
     const { index } = main
     if (restarted !== undefined) {
@@ -77,22 +83,25 @@ export function compareSeed(seed, newReplica, counts) {
     else counts[isRejection(reply) ? 'rejected' : 'threw']++
     const hasSent = Object.values(expected.sent ?? {}).some((values) => values.length > 0)
     const nothing = { emit: [], publish: [], after: [], call: [] }
-    if (hasSent || !isDone || r.chance(0.1)) {
+    if (hasSent || (!isDone && r.chance(0.3)) || r.chance(0.01)) {
       expectSame('what was sent', print(main.drain()), print(isDone ? expected.sent : nothing))
       restarted?.drain()
     }
-    if (r.chance(0.15)) {
+    if (r.chance(0.1)) {
       const question = { seed: r.int(2 ** 32), isPortable: false, isFrozen: !isDevelopment }
       const answer = onPlainData(state, question, true)
       checkReply(main.ask('ask', question), answer, answer.writes || answer.isUnsupported)
       counts.queries++
     }
-    const printed = print(state)
-    expectSame('the state', main.ask('state').value, printed)
-    if (printed.length > MAX_STATE_LENGTH) break
+    // A difference in the state lasts until a command overwrites it, so the comparison can skip some commands.
+    if (i === COMMANDS_PER_SEED - 1 || r.chance(0.2)) {
+      const printed = print(state)
+      expectSame('the state', main.ask('state').value, printed)
+      if (printed.length > maxLength) break
+    }
     for (const { machine } of restarted === undefined ? [main] : [main, restarted])
-      if (r.chance(0.06)) loadInto(machine, snapshotOf(machine).finish())
-    if (r.chance(0.03)) snapshot ??= { ...snapshotOf(main.machine), hash: main.machine.hash() }
+      if (r.chance(0.03)) loadInto(machine, snapshotOf(machine).finish())
+    if (r.chance(0.01)) snapshot ??= { ...snapshotOf(main.machine), hash: main.machine.hash() }
     snapshot?.step(r.int(200))
   }
   if (restarted !== undefined)

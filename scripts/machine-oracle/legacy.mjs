@@ -17,7 +17,9 @@ export function legacyTranscript(seed, newReplica) {
       replica.machine.hash()
       const { value: state } = replica.ask('state')
       if (state === undefined || state.length > MAX_STATE_LENGTH) break
-      lines.push(`${reply.kind === 'done' ? print(reply.value) : reply.name} | ${sent} | ${state}`)
+      lines.push(
+        `${reply.kind === 'done' ? print(reply.value) : `${reply.name}: ${reply.message}`} | ${sent} | ${state}`,
+      )
     } catch (error) {
       if (error.name === 'StateError') break
       throw error

@@ -16,7 +16,7 @@ export function runProgram(state, { seed, isPortable, isFrozen }, context, notes
     const kind = kindOf(value)
     if (kind === 'array') return value[r.chance(0.5) ? r.int(value.length) : r.pick([0, value.length - 1])]
     if (kind === 'map') return value.get(r.pick([...value.keys()]))
-    return kind === 'object' ? own(value, r.pick(Object.keys(value))) : undefined
+    return kind === 'object' ? value[r.pick(Reflect.ownKeys(value))] : undefined
   }
 
   const target = (wanted) => {
@@ -56,10 +56,10 @@ export function runProgram(state, { seed, isPortable, isFrozen }, context, notes
     },
   }
 
-  for (let steps = 1 + r.int(10); steps > 0; steps--) {
+  for (let steps = 1 + r.int(r.chance(0.12) ? 12 : 3); steps > 0; steps--) {
     const t = hold(target())
     const kind = kindOf(t)
-    if (context !== undefined && r.chance(0.06)) send(context, r.int(4), p.value())
+    if (context !== undefined && r.chance(0.03)) send(context, r.int(4), p.value())
     if (r.chance(0.015)) throw Object.assign(new RangeError(`halfway ${observed.length}`), { seen: observed })
     if (r.chance(0.004) && !isPortable && !isFrozen && (kind === 'object' || kind === 'array')) {
       notes.isUnsupported = true
@@ -70,7 +70,7 @@ export function runProgram(state, { seed, isPortable, isFrozen }, context, notes
     if (writes) notes.writes = true
     try {
       const result = hold(r.pick((writes ? WRITES : READS)[kind] ?? [kindOf])(t, p))
-      observed.push(`${print(result, 3)} #${held.indexOf(result)}`)
+      observed.push(`${print(result, r.chance(0.2) ? 3 : result === state ? 0 : 2)} #${held.indexOf(result)}`)
     } catch (error) {
       // A query sees a frozen state, so its writes fail with a TypeError.
       if (!(error instanceof TypeError || error instanceof RangeError) || (writes && context === undefined)) throw error

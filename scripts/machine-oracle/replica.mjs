@@ -4,23 +4,30 @@ import { pathToFileURL } from 'node:url'
 import { runProgram } from './program.mjs'
 import { print, randomFrom, stateFrom } from './values.mjs'
 
+/** The same command has several names, because a machine adapts the way that it runs a command to its past runs. */
+export const RUN_NAMES = ['run', ...Array.from({ length: 11 }, (_, i) => `run${i}`)]
+
 /** Loads a built checkout of Coppice, and returns a function that creates replicas with it. */
 export async function loadReplicas(root) {
   const load = (path) => import(pathToFileURL(join(root, 'packages', path)).href)
   const { command, defineMachine, query } = await load('machine/dist/index.js')
   const wire = await load('machine/dist/core/wire.js')
   const { decodeData } = await load('machine/dist/core/data/decode.js')
+  const { DefinedMachine } = await load('machine/dist/core/machine.js')
+  const { guard } = await load('machine/dist/shell/guard.js')
   const { Reader, Writer } = await load('protocol/dist/index.js')
   const { nodeBytes } = await load('runtime/dist/index.js')
   const anything = { '~standard': { validate: (value) => ({ value }) } }
+  const runs = Object.fromEntries(RUN_NAMES.map((name) => [name, command(anything, runProgram)]))
 
-  return (seed, { isLegacy = false, isDevelopment = false } = {}) => {
+  return (seed, { isLegacy = false, isDevelopment = false, aliases, maxDrafts } = {}) => {
     const definition = defineMachine({
       name: 'oracle',
       version: 1,
+      aliases,
       initial: () => stateFrom(randomFrom(seed), isLegacy),
       commands: {
-        run: command(anything, runProgram),
+        ...runs,
         timer: command(anything, (_, input, context) => context.publish('timer', input)),
       },
       queries: {
@@ -28,7 +35,12 @@ export async function loadReplicas(root) {
         state: query((state) => print(state)),
       },
     })
-    const machine = (isDevelopment ? definition.inDevelopment : definition)(nodeBytes, () => undefined)
+    const report = () => undefined
+    // A machine that is constructed directly has no watchdog, which would start a thread for every old entry.
+    const machine =
+      maxDrafts === undefined && !isLegacy
+        ? (isDevelopment ? definition.inDevelopment : definition)(nodeBytes, report)
+        : new DefinedMachine(definition.versions, { bytes: nodeBytes, guard, report, isDevelopment, maxDrafts })
     if (isLegacy) machine.supervision?.enable(false)
     let index = 0
     let published = []
@@ -39,7 +51,7 @@ export async function loadReplicas(root) {
       },
     }
     const apply = (operation) => {
-      const out = new Writer()
+      const out = new Writer(64)
       machine.apply(++index, index * 2, operation, 0, operation.length, out, changes)
       return wire.decodeReply(out.take(), nodeBytes)
     }
@@ -53,7 +65,7 @@ export async function loadReplicas(root) {
       },
       ask(name, input) {
         const request = wire.encodeQuery(name, input, nodeBytes)
-        const out = new Writer()
+        const out = new Writer(64)
         machine.read(request, 0, request.length, out)
         return wire.decodeReply(out.take(), nodeBytes)
       },

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 const SCRIPT = fileURLToPath(new URL('../../scripts/machine-oracle.mjs', import.meta.url))
 
 test('generatedCommands_onAMachine_doWhatTheyDoOnPlainData', async () => {
-  const commands = process.env['MACHINE_ORACLE_COMMANDS'] ?? '10000'
+  const commands = process.env['MACHINE_ORACLE_COMMANDS'] ?? '25000'
   const output = await new Promise<string>((resolve) =>
     execFile(process.execPath, [SCRIPT, '--commands', commands], (_, stdout, stderr) => resolve(stdout + stderr)),
   )
