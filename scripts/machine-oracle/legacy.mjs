@@ -2,6 +2,9 @@
 import { COMMANDS_PER_SEED, MAX_STATE_LENGTH } from './compare.mjs'
 import { print, randomFrom } from './values.mjs'
 
+/** V8 words a DataCloneError by the kind of proxy that it has met. */
+const failureOf = ({ name, message }) => (name === 'DataCloneError' ? name : `${name}: ${message}`)
+
 /**
  * Returns one line per command, with its reply, everything that it has sent, and the state after it. The list ends
  * early if the replica crashes or its state becomes unreadable, which happens only in the old release.
@@ -17,9 +20,7 @@ export function legacyTranscript(seed, newReplica) {
       replica.machine.hash()
       const { value: state } = replica.ask('state')
       if (state === undefined || state.length > MAX_STATE_LENGTH) break
-      lines.push(
-        `${reply.kind === 'done' ? print(reply.value) : `${reply.name}: ${reply.message}`} | ${sent} | ${state}`,
-      )
+      lines.push(`${reply.kind === 'done' ? print(reply.value) : failureOf(reply)} | ${sent} | ${state}`)
     } catch (error) {
       if (error.name === 'StateError') break
       throw error

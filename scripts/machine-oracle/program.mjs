@@ -59,7 +59,11 @@ export function runProgram(state, { seed, isPortable, isFrozen }, context, notes
   for (let steps = 1 + r.int(r.chance(0.12) ? 12 : 3); steps > 0; steps--) {
     const t = hold(target())
     const kind = kindOf(t)
-    if (context !== undefined && r.chance(0.03)) send(context, r.int(4), p.value())
+    if (context !== undefined && r.chance(0.03)) {
+      const way = r.int(4)
+      // Release 0.2.0 does not finish copying some parts of the state into a timer.
+      send(context, way, isPortable && way === 2 ? valueFrom(r, 2, true) : p.value())
+    }
     if (r.chance(0.015)) throw Object.assign(new RangeError(`halfway ${observed.length}`), { seen: observed })
     if (r.chance(0.004) && !isPortable && !isFrozen && (kind === 'object' || kind === 'array')) {
       notes.isUnsupported = true
