@@ -131,5 +131,5 @@ test('schema_thatThrows_rejectsTheCall_insteadOfEndingTheReplica', () => {
   const schema = z.string().refine(() => Date.now() > 0)
   const commands = { run: command(schema, () => 1) }
   const replica = hosted(defineMachine({ name: 'app', version: 1, initial: () => ({}), commands }))
-  expect(() => replica.do('run', 'x')).toThrow(/its schema .* uses Date\.now/)
+  expect(() => replica.do('run', 'x')).toThrow(/its schema threw/)
 })

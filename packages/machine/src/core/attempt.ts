@@ -33,7 +33,7 @@ export const aliasRuleOf = (aliases: AnyDefinition['aliases']): AliasRule => ali
 export function commitOf(
   transaction: Transaction,
   scope: TaskScope,
-  { aliases }: AnyDefinition,
+  aliases: AnyDefinition['aliases'],
   legacy?: LegacyDraft,
 ): Commit | undefined {
   scope.stage = 'storing'

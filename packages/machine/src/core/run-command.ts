@@ -98,7 +98,7 @@ export class CommandTask implements Task {
       if (invariant !== undefined && (!isBuiltIn || scope.isLegacy)) checkInvariant(invariant, root.state, scope)
       checkDeterministic(scope)
       const published = context.finish()
-      const commit = commitOf(transaction, scope, this.#definition, legacy)
+      const commit = commitOf(transaction, scope, isBuiltIn ? 'copy' : this.#definition.aliases, legacy)
       for (const { topic, payload } of published) {
         transaction.checksum.add(topic)
         transaction.checksum.word(bytes.crc32(payload, 0, payload.length))

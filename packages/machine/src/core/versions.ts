@@ -122,7 +122,7 @@ export class MachineVersions {
     checkDeterministic(scope)
     const reply = newReply()
     encodeDone(undefined, reply, this.#ports.bytes)
-    return { reply: reply.view(), commit: commitOf(transaction, scope, definition, legacy) }
+    return { reply: reply.view(), commit: commitOf(transaction, scope, definition.aliases, legacy) }
   }
 }
 
