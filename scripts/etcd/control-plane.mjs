@@ -11,6 +11,7 @@ import { condaPrograms } from './conda.mjs'
 import { closingOnError, stop, until } from './servers.mjs'
 
 const START_TIMEOUT_MS = 600_000
+const LOG_END_CHARS = 8_000
 
 export function installKubernetes() {
   return condaPrograms('kubernetes', '1.34.3', ['kubernetes-server'])
@@ -25,6 +26,8 @@ export async function startControlPlane(bin, { addresses, certificate }) {
   const ca = join(dir, 'apiserver.crt')
   const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' })
   const children = []
+  const endOfLog = (program) =>
+    `${program}: …${readFileSync(join(dir, `${program}.log`), 'utf8').slice(-LOG_END_CHARS)}`
   const start = async (program, flags, ready) => {
     const log = join(dir, `${program}.log`)
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
@@ -35,7 +38,7 @@ export async function startControlPlane(bin, { addresses, certificate }) {
       async () => child.exitCode !== null || (await api.once('GET', ready)).status === 200,
       START_TIMEOUT_MS,
     )
-    if (child.exitCode !== null) throw new Error(`${program} exited: ${readFileSync(log, 'utf8').slice(-3_000)}`)
+    if (child.exitCode !== null) throw new Error(`a process exited. ${endOfLog(program)}`)
   }
   const api = apiClient(address, token, ca)
   const close = async () => {
@@ -82,7 +85,8 @@ export async function startControlPlane(bin, { addresses, certificate }) {
     }
     await start('kube-controller-manager', controllers, '/api/v1/namespaces/default/serviceaccounts/default')
     // The controller manager exits when the store keeps it from renewing its lease.
-    return { api, isRunning: () => children.every(({ exitCode }) => exitCode === null), close }
+    const isRunning = () => children.every(({ exitCode }) => exitCode === null)
+    return { api, isRunning, logs: () => ['kube-apiserver', 'kube-controller-manager'].map(endOfLog).join('\n'), close }
   })
 }
 

@@ -1,6 +1,9 @@
 // Starts Coppice as separate processes for the etcd checks: three replicas and three config servers.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import http from 'node:http'
+import https from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { closingOnError, COMMAND, coppice, stop, until } from './servers.mjs'
@@ -33,6 +36,19 @@ export async function startCoppice({ tls = false, port = 0 } = {}) {
       certificate = JSON.parse(await command('token', 'create', 'checks', ...scopes, '-o', 'json'))
     }
     const pids = () => [...layout().replicas, ...layout().configServers].map(({ pid }) => pid)
-    return { dir, addresses: layout().replicas.map(({ address }) => address), certificate, command, pids, close }
+    const addresses = layout().replicas.map(({ address }) => address)
+    const ca = certificate && readFileSync(certificate.caFile)
+    /** A group that has lost two of its three replicas stops, so the previous victim must be back first. */
+    const killPrimary = async () => {
+      for (const address of addresses) await until(`${address} to serve`, () => isServing(address, ca))
+      await command('chaos', 'kill', 'primary')
+    }
+    return { dir, addresses, certificate, command, killPrimary, pids, close }
   })
+}
+
+async function isServing(address, ca) {
+  const url = `${ca ? 'https' : 'http'}://${address}/health`
+  const [response] = await once((ca ? https : http).get(url, { ca, agent: false }), 'response')
+  return response.resume().statusCode === 200
 }

@@ -40,6 +40,22 @@ async function* eventsAfter(api, path, resourceVersion, signal = AbortSignal.tim
   }
 }
 
+/** Lists through a watch. Like `api.call`, it starts again if the API server reports that its store did not answer. */
+async function streamedList(api, list) {
+  const url = `${list}&watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`
+  const { objects, error } = await until('a streamed list', async () => {
+    const objects = []
+    for await (const { type, object } of api.watch(url, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
+      if (type === 'BOOKMARK') return { objects }
+      if (type !== 'ERROR') objects.push(object)
+      else if (object.code < 500 && object.code !== 429) return { error: object }
+      else console.log(`a streamed list is repeated: ${object.message}`)
+    }
+  })
+  assert.equal(error, undefined)
+  return objects
+}
+
 /** Each check gets the API and a name that no earlier run has used. */
 export const KUBERNETES_CHECKS = {
   async 'create, update, delete, conflicts and their events'(api, name) {
@@ -64,12 +80,7 @@ export const KUBERNETES_CHECKS = {
     const names = Array.from({ length: 24 }, (_, i) => `${name}-${String(i).padStart(2, '0')}`)
     await Promise.all(names.map((each) => create(api, MAPS, configMap(each, {}, { check: name }))))
     const list = `${MAPS}?labelSelector=check=${name}`
-    const streamed = []
-    const stream = `${list}&watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`
-    for await (const { type, object } of api.watch(stream, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
-      if (type === 'BOOKMARK') break
-      streamed.push(object)
-    }
+    const streamed = await streamedList(api, list)
     assert.deepEqual(namesOf(streamed).sort(), names)
     const paged = []
     for (let next = '', last = names.length; next !== undefined;) {

@@ -3,7 +3,8 @@
 //
 //   node scripts/etcd/kubernetes.mjs [--minutes 10] [--kill-every 10] [--tls]
 //
-// --kill-every is in seconds, and 0 kills nothing. The control plane comes from conda-forge, by micromamba.
+// --kill-every is in seconds, and 0 kills nothing. On a slow host, a kill waits until the replica that was killed before
+// is a member again. The control plane comes from conda-forge, by micromamba.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -26,7 +27,14 @@ else {
   const cluster = await startCoppice({ tls: values.tls })
   try {
     const plane = await startControlPlane(bin, cluster)
-    await check(cluster, plane).finally(plane.close)
+    try {
+      await check(cluster, plane)
+    } catch (error) {
+      console.error(plane.logs())
+      throw error
+    } finally {
+      await plane.close()
+    }
   } finally {
     await cluster.close()
   }
@@ -47,9 +55,11 @@ async function check(cluster, { api, isRunning }) {
   }
   const kill = async () => {
     for (let next = performance.now(); killEvery > 0; kills++) {
-      await sleep(Math.max(0, (next += killEvery * 1_000) - performance.now()))
+      next = Math.max(next + killEvery * 1_000, performance.now())
+      await sleep(next - performance.now())
       if (!isChecking) return
-      await cluster.command('chaos', 'kill', 'primary')
+      assert.ok(isRunning(), 'a process of the control plane has exited')
+      await cluster.killPrimary()
     }
   }
   const counting = countUnderWatch(api, () => isChecking)
