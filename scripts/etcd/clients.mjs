@@ -3,7 +3,9 @@
 // except that the gRPC client spells enum values as etcd3 does, such as Delete.
 import { Agent, request } from 'node:http'
 import { createRequire } from 'node:module'
+import { dirname } from 'node:path'
 import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
 import grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import Long from 'long'
@@ -13,6 +15,7 @@ import protobuf from 'protobufjs'
 protobuf.util.Long = Long
 protobuf.configure()
 
+/** The JSON path, the gRPC method, and its package unless that is etcdserverpb. */
 const METHODS = {
   range: ['/kv/range', 'KV/Range'],
   put: ['/kv/put', 'KV/Put'],
@@ -27,6 +30,12 @@ const METHODS = {
   leases: ['/lease/leases', 'Lease/LeaseLeases'],
   status: ['/maintenance/status', 'Maintenance/Status'],
   hashKv: ['/maintenance/hashkv', 'Maintenance/HashKV'],
+  lock: ['/lock/lock', 'Lock/Lock', 'v3lockpb'],
+  unlock: ['/lock/unlock', 'Lock/Unlock', 'v3lockpb'],
+  campaign: ['/election/campaign', 'Election/Campaign', 'v3electionpb'],
+  proclaim: ['/election/proclaim', 'Election/Proclaim', 'v3electionpb'],
+  resign: ['/election/resign', 'Election/Resign', 'v3electionpb'],
+  leader: ['/election/leader', 'Election/Leader', 'v3electionpb'],
 }
 
 export const b64 = (text) => Buffer.from(text, 'latin1').toString('base64')
@@ -66,8 +75,9 @@ let services
  * @param {{ credentials?: import('@grpc/grpc-js').ChannelCredentials, token?: string | undefined, options?: object }} [settings]
  */
 export function grpcClient(address, { credentials = grpc.credentials.createInsecure(), token, options = {} } = {}) {
-  const protos = createRequire(import.meta.url).resolve('etcd3/proto/rpc.proto')
-  services ??= loadSync(protos, { keepCase: true, longs: String, enums: String, bytes: String })
+  const includeDirs = [dirname(createRequire(import.meta.url).resolve('etcd3/proto/rpc.proto'))]
+  const protos = fileURLToPath(new URL('recipes.proto', import.meta.url))
+  services ??= loadSync(protos, { includeDirs, keepCase: true, longs: String, enums: String, bytes: String })
   const client = new grpc.Client(address, credentials, {
     'grpc.max_receive_message_length': -1,
     'grpc.enable_http_proxy': 0,
@@ -77,9 +87,10 @@ export function grpcClient(address, { credentials = grpc.credentials.createInsec
   const metadata = new grpc.Metadata()
   if (token !== undefined) metadata.set('token', token)
   const definitionOf = (name) => {
-    const [service, method] = METHODS[name][1].split('/')
-    const { path, requestSerialize, responseDeserialize } = services[`etcdserverpb.${service}`][method]
-    return [path, requestSerialize, responseDeserialize]
+    const [, path, packageName = 'etcdserverpb'] = METHODS[name]
+    const [service, method] = path.split('/')
+    const methods = services[`etcdserverpb.${service}`] ?? services[`recipes.${service}`]
+    return [`/${packageName}.${path}`, methods[method].requestSerialize, methods[method].responseDeserialize]
   }
   const failure = ({ code, details }) => ({ error: { code, message: details } })
   const open = (name) => client.makeBidiStreamRequest(...definitionOf(name), metadata)

@@ -47,16 +47,48 @@ class Comparison {
       if (name === 'compact') await this.#finishWatches()
       await (name === 'watch' ? this.#startWatch(request) : this.#call(name, request))
     }
+    if (this.differences.length === 0) await this.#runQueue(seed)
     const all = { key: b64('\0'), range_end: b64('\0') }
     for (const ID of new Set(this.#known.leases.splice(0))) await this.#call('revoke', { ID })
     await this.#call('deleteRange', { ...all, prev_kv: true })
     await this.#finishWatches()
   }
 
+  /** Two candidates compete for a lock or in an election. The seed selects which, and how the first one leaves. */
+  async #runQueue(seed) {
+    const isElection = seed % 2 === 0
+    const name = b64('queue')
+    const candidates = { key: b64('queue/'), range_end: b64('queue0') }
+    const join = (lease) =>
+      isElection ? this.#call('campaign', { name, lease, value: b64(lease) }) : this.#call('lock', { name, lease })
+    // The key of a candidate contains its lease ID, so both servers must use the same IDs.
+    const leases = [String(1_000 + seed), String(-1_000 - seed)]
+    await this.#call('leader', { name })
+    await join(leases[0])
+    for (const ID of leases) await this.#call('grant', { ID, TTL: 600 })
+    const { leader, key = leader?.key } = await join(leases[0])
+    const second = join(leases[1])
+    for (const client of [this.#etcd, this.#replicas[0]])
+      await until('the second candidate', async () => (await client.call('range', candidates)).count === '2', 30_000)
+    await this.#call('range', candidates)
+    const useLeaderKey = async () => {
+      if (isElection) await this.#call('proclaim', { leader, value: b64('news') })
+      await this.#call('leader', { name })
+    }
+    await useLeaderKey()
+    const leave = () => (isElection ? this.#call('resign', { leader }) : this.#call('unlock', { key }))
+    const exits = [leave, () => this.#call('revoke', { ID: leases[0] }), () => this.#call('deleteRange', { key })]
+    await exits[seed % exits.length]()
+    await second
+    await useLeaderKey()
+    await leave()
+  }
+
   get #replica() {
     return this.#replicas[this.counts.requests++ % this.#replicas.length]
   }
 
+  /** Returns the response of etcd. */
   async #call(name, request) {
     const known = this.#known
     const [theirs, ours] = await Promise.all([
@@ -75,8 +107,11 @@ class Comparison {
         this.#leases.add(theirs.ID, ours.ID)
       }
     }
-    if (name === 'txn' && [theirs, ours].every(({ error }) => STATE_ERRORS.test(error?.message))) return
-    this.#expectEqual(name, request, normalized(theirs), this.#fromCoppice(ours))
+    // etcd answers a campaign with the revision at which it began. The manual lists this difference.
+    if (name === 'campaign') for (const response of [theirs, ours]) delete response.header
+    if (name !== 'txn' || ![theirs, ours].every(({ error }) => STATE_ERRORS.test(error?.message)))
+      this.#expectEqual(name, request, normalized(theirs), this.#fromCoppice(ours))
+    return theirs
   }
 
   async #startWatch(request) {
@@ -108,7 +143,7 @@ class Comparison {
     const ours = (revision) => Number(this.#revisions.forward.get(String(revision)))
     return mapFields(request, (name, value) => {
       if (name === 'lease' || name === 'ID') return this.#leases.forward.get(value) ?? value
-      if (!name.endsWith('revision') || value === 0) return value
+      if (!isRevision(name) || value === 0) return value
       return value <= newest ? ours(value) : ours(newest) + Math.min(FAR_AHEAD, value - newest)
     })
   }
@@ -116,11 +151,15 @@ class Comparison {
   #fromCoppice(response) {
     const translated = mapFields(response, (name, value) => {
       if (name === 'lease' || name === 'ID') return this.#leases.backward.get(value) ?? value
-      if (!name.endsWith('revision')) return value
+      if (!isRevision(name)) return value
       return this.#revisions.backward.get(value) ?? `${value}, which is no revision of etcd`
     })
     return normalized(translated)
   }
+}
+
+function isRevision(field) {
+  return field === 'rev' || field.endsWith('revision')
 }
 
 class TwoWayMap {

@@ -8,7 +8,7 @@ import { Etcd3 } from 'etcd3'
 import { expect, onTestFinished, test } from 'vitest'
 import { b64, grpcClient } from '../../scripts/etcd/clients.mjs'
 import { ETCDCTL_CHECKS, etcdctlAt } from '../../scripts/etcd/etcdctl.mjs'
-import { isInstalled, startEtcd } from '../../scripts/etcd/servers.mjs'
+import { isInstalled, startEtcd, until } from '../../scripts/etcd/servers.mjs'
 
 const ALL = { key: b64('\0'), range_end: b64('\0') }
 const NO_ETCD = 'etcd is not installed; Debian has it as etcd-server and etcd-client'
@@ -136,6 +136,55 @@ test('elections_ofEtcd3_haveOneLeaderAtATime_throughAFailover', { timeout: 180_0
   expect(turns).toBe(12)
 })
 
+test(
+  'lockAndElectionServices_andAClientRecipe_excludeEachOther_throughTwoFailovers',
+  { timeout: 180_000 },
+  async () => {
+    const { cluster, clients } = await started()
+    const [name, counter] = [b64('queue'), b64('counter')]
+    let holders = 0
+    let turns = 0
+    const failOver = async () => {
+      await until('three members', async () => (await cluster.status()).members.length === 3)
+      const { primary } = await cluster.status()
+      await cluster.crash(primary)
+      await until('another primary', async () => (await cluster.status()).primary !== primary)
+      await cluster.restart(primary)
+    }
+    const compete = async (way: 'lock' | 'campaign' | 'recipe', at: number) => {
+      // As etcd's clients do, this repeats a call at the next replica if its own is unavailable.
+      const call = async (method: string, request: object) => {
+        const response = await until(method, async () => {
+          const answer = await clients[at % clients.length].call(method, request)
+          if (![1, 13, 14].includes(answer.error?.code)) return answer
+          at++
+        })
+        expect(response.error).toBeUndefined()
+        return response
+      }
+      const { ID: lease } = await call('grant', { TTL: 600 })
+      const key = b64(`queue/${BigInt(lease).toString(16)}`)
+      const oldest = { key: b64('queue/'), range_end: b64('queue0'), sort_target: 2, sort_order: 1, limit: 1 }
+      for (let i = 0; i < 2; i++) {
+        const { leader } = await (way === 'recipe' ? call('put', { key, lease }) : call(way, { name, lease }))
+        if (way === 'recipe') await until('the turn', async () => (await call('range', oldest)).kvs[0].key === key)
+        expect(++holders).toBe(1)
+        const { kvs = [{ value: '' }] } = await call('range', { key: counter })
+        if ([3, 7].includes(++turns)) await failOver()
+        await call('put', { key: counter, value: b64(`${atob(kvs[0].value)}x`) })
+        holders--
+        await (way === 'campaign'
+          ? call('resign', { leader })
+          : call(way === 'lock' ? 'unlock' : 'deleteRange', { key }))
+      }
+      return () => call('range', { key: counter })
+    }
+    const ways = ['lock', 'campaign', 'recipe'] as const
+    const [readCounter] = await Promise.all(ways.flatMap((way, i) => [compete(way, 0), compete(way, 1 + (i % 2))]))
+    expect((await readCounter!()).kvs[0].value).toBe(b64('x'.repeat(12)))
+  },
+)
+
 test('malformedCalls_failOneByOne_andTheConnectionStaysUsable', async () => {
   const { addresses } = await started()
   const session = connect(`http://${addresses[0]}`)
@@ -176,10 +225,15 @@ test('import_copiesKeysAndLeases_andContinuesAboveTheSource', { timeout: 180_000
   const [copy] = clients
   const { clerk } = await cluster.connect()
   const from = { endpoints: server.addresses }
+  const long = { key: b64('z'.repeat(1_100)) }
+  await source.call('put', long)
+  await expect(importFromEtcd(clerk, from)).rejects.toMatchObject({ code: 'TOO_LARGE', outcome: 'not-applied' })
+  await source.call('deleteRange', long)
   const { header, kvs } = await source.call('range', ALL)
   expect(await importFromEtcd(clerk, from)).toMatchObject({ keys: kvs.length, leases: 1, laterRevisions: 0 })
   expect((await copy.call('range', ALL)).kvs).toEqual(kvs)
-  await expect(importFromEtcd(clerk, from)).rejects.toThrow('already has keys')
+  const notEmpty = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('already has keys') }
+  await expect(importFromEtcd(clerk, from)).rejects.toMatchObject(notEmpty)
 
   const resumed = copy.watch({ create_request: { ...ALL, start_revision: Number(header.revision) + 1 } })
   await expect.poll(() => resumed.responses[1]).toMatchObject({ canceled: true, compact_revision: expect.any(String) })

@@ -76,6 +76,16 @@ function legacyPut(driven: DrivenMachine, key: string, value: string, record: ob
   driven.apply(encodePut(bytes(`\0etcd/key/${key}`), bytes(JSON.stringify(record)), {}, { session }))
 }
 
+test('events_ofAKeyThatOneTransactionDeletesAndPuts_giveThePreviousValueOnlyToTheDelete', () => {
+  const driven = new DrivenMachine([])
+  const created = apply(driven, operation(put('k', 'old'))).revision
+  const { revision } = apply(driven, operation({ requestDeleteRange: { ...ALL, prevKv: false } }, put('k', 'new')))
+  expect(eventsOf(driven, revision)).toEqual([
+    `delete k= 0 ${revision} v0 l0 was k=old ${created} ${created} v1 l0`,
+    `put k=new ${revision} ${revision} v1 l0`,
+  ])
+})
+
 test('sideKeys_ofAnEarlierRelease_readTheSame_before_during_andAfterTheirMigration', () => {
   const driven = new DrivenMachine()
   const generated = decodeOpenReply(driven.apply(encodeOpenSession(60_000, bytes('etcd lease'))))!

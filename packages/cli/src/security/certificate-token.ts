@@ -47,7 +47,9 @@ export async function createCertificateToken(
     writeFileSync(caFile, roots)
     const created = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.create({ ...wanted, secret: token }))
     if (settings.output === 'json') return printJson({ ...created.token, caFile, certFile, keyFile })
-    note(`token ${created.token.id} was issued as a client certificate; pass these flags to kube-apiserver:`)
+    note(
+      `token ${created.token.id} was issued as a client certificate for etcd clients; kube-apiserver takes these flags:`,
+    )
     print(`--etcd-cafile=${caFile} --etcd-certfile=${certFile} --etcd-keyfile=${keyFile}`)
   } catch (error) {
     for (const file of [caFile, certFile, keyFile]) rmSync(file, { force: true })

@@ -1,9 +1,10 @@
 // Copies the keys and leases of a running etcd cluster, as they are at one revision, into an empty group.
 import type { ClerkLike } from '@coppice/clerk/core'
-import { MAX_KEY_BYTES } from '@coppice/protocol'
+import { CoppiceError, MAX_KEY_BYTES, type ErrorCode, type Outcome } from '@coppice/protocol'
 import { monotonicMs } from '@coppice/runtime'
 import { EtcdStatus, OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT } from '@coppice/vkv/etcd'
 import { OP_ETCD_KEEP_ALIVE, OP_ETCD_TXN, type KeyValue, type RequestOp } from '@coppice/vkv/etcd'
+import { Code, EtcdError } from '../errors.js'
 import { asBuffer } from '../schema/fields.js'
 import * as pb from '../schema/kv.js'
 import { putOf } from '../services/queue.js'
@@ -23,12 +24,22 @@ const MAX_PAGE_KEYS = 1_024
 const PAGE_BYTES = 8 * 1024 * 1024
 const BATCH_BYTES = 1024 * 1024
 const CONCURRENT_LEASES = 64
+const CHECKED_PAGE_KEYS = 16_384
 const ALL = Uint8Array.of(0)
+
+const CODES_OF_ETCD: Readonly<Record<number, ErrorCode>> = {
+  [Code.INVALID_ARGUMENT]: 'INVALID_ARGUMENT',
+  [Code.FAILED_PRECONDITION]: 'INVALID_ARGUMENT',
+  [Code.PERMISSION_DENIED]: 'UNAUTHORIZED',
+  [Code.UNAUTHENTICATED]: 'UNAUTHORIZED',
+}
 
 export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource): Promise<EtcdImport> {
   const source = await SourceClient.connect(from)
   try {
     return await copy(source, new Store(clerk))
+  } catch (error) {
+    throw error instanceof CoppiceError ? error : importError(error, '', 'not-applied')
   } finally {
     source.close()
   }
@@ -39,6 +50,7 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
     source.call('KV/Range', pb.RangeRequest, pb.RangeResponse, { rangeEnd: ALL, ...fields })
   let page = await range({ key: ALL, limit: FIRST_PAGE_KEYS })
   const sourceRevision = page.header!.revision
+  await checkKeys(source, sourceRevision)
   await untilReady(store)
   await store.write({ kind: OP_ETCD_BEGIN_IMPORT, revision: sourceRevision + REVISION_GAP })
   const leases = new CopiedLeases(source, store)
@@ -60,7 +72,7 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
     }
   } catch (error) {
     const advice = keys === 0 ? '' : `. The group holds ${keys} of the keys: delete them before you import again`
-    throw new Error(`${(error as Error).message}${advice}`, { cause: error })
+    throw importError(error, advice, keys === 0 ? 'not-applied' : 'unknown')
   }
   await leases.renewDue()
   // The history of the import is of no use to a watcher: its events carry the revisions of the source.
@@ -70,14 +82,34 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
   return { keys, leases: leases.count, sourceRevision, laterRevisions, revision }
 }
 
+/** Rejects a source with a key that the group cannot hold, before anything is copied. */
+async function checkKeys(source: SourceClient, revision: number): Promise<void> {
+  for (let key: Uint8Array = ALL; ;) {
+    const request = { key, rangeEnd: ALL, revision, keysOnly: true, limit: CHECKED_PAGE_KEYS }
+    const { kvs, more } = await source.call('KV/Range', pb.RangeRequest, pb.RangeResponse, request)
+    const long = kvs.find((kv) => kv.key.length > MAX_KEY_BYTES)?.key
+    if (long !== undefined) {
+      const start = JSON.stringify(asBuffer(long).toString('utf8', 0, 64))
+      const problem = `the key that begins with ${start} has ${long.length} bytes, above the limit of ${MAX_KEY_BYTES}`
+      const message = `${problem}. Nothing was copied: delete or rename the key in etcd, and import again`
+      throw new CoppiceError(message, { code: 'TOO_LARGE', outcome: 'not-applied' })
+    }
+    if (!more) return
+    key = Buffer.concat([kvs.at(-1)!.key, ALL])
+  }
+}
+
+/** Turns an error of etcd, of its connection or of the group into the error type of the SDK. */
+function importError(cause: unknown, advice: string, outcome: Outcome): CoppiceError {
+  const ofEtcd = cause instanceof EtcdError ? CODES_OF_ETCD[cause.code] : undefined
+  const code = cause instanceof CoppiceError ? cause.code : (ofEtcd ?? 'UNAVAILABLE')
+  return new CoppiceError(`${(cause as Error).message}${advice}`, { code, outcome, cause })
+}
+
 function* batchesOf(kvs: readonly KeyValue[]): Generator<RequestOp[]> {
   let batch: RequestOp[] = []
   let bytes = 0
   for (const { key, value, lease, ...imported } of kvs) {
-    if (key.length > MAX_KEY_BYTES) {
-      const start = JSON.stringify(asBuffer(key).toString('utf8', 0, 64))
-      throw new Error(`the key that begins with ${start} has ${key.length} bytes, above the limit of ${MAX_KEY_BYTES}`)
-    }
     batch.push({ requestPut: putOf(key, { value, lease, imported }) })
     bytes += key.length + value.length
     if (bytes < BATCH_BYTES) continue

@@ -1,6 +1,7 @@
 // A minimal gRPC client for the etcd cluster that an import reads from.
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2'
+import { CoppiceError } from '@coppice/protocol'
 import { Code, EtcdError } from '../errors.js'
 import { encodeFrame, FrameReader } from '../grpc/frames.js'
 import { AuthenticateRequest, AuthenticateResponse } from '../schema/cluster.js'
@@ -41,7 +42,8 @@ export class SourceClient {
         failures.push(`${endpoint}: ${name === 'AbortError' ? 'it does not answer gRPC; does it need TLS?' : message}`)
       }
     }
-    throw new Error(`cannot connect to etcd at ${failures.join('; ')}`)
+    const message = `cannot connect to etcd at ${failures.join('; ')}`
+    throw new CoppiceError(message, { code: 'UNAVAILABLE', outcome: 'not-applied' })
   }
 
   /** Makes a unary call of a method in the package etcdserverpb. */

@@ -6,6 +6,9 @@ import type { Reader, Writer } from 'protobufjs/minimal.js'
 export const VARINT = 0
 export const LENGTH_DELIMITED = 2
 
+/** Splits a 64-bit integer without bigint arithmetic, which allocates. Every response header has two of them. */
+const HALVES = new DataView(new ArrayBuffer(8))
+
 /** A value in a request does not fit its field. `path` is filled in while the error passes the enclosing messages. */
 export class FieldError extends Error {
   readonly path: (string | number)[] = []
@@ -110,8 +113,8 @@ function bigInteger(signed: boolean): FieldType<bigint> {
     wireType: VARINT,
     zero: 0n,
     write: (w, value) => {
-      const halves = { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) }
-      w.uint64({ ...halves, unsigned: true })
+      HALVES.setBigUint64(0, value)
+      w.uint64({ high: HALVES.getInt32(0), low: HALVES.getInt32(4), unsigned: true })
     },
     read: (r) => {
       const { low, high } = readHalves(r)

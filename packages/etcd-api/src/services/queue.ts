@@ -4,7 +4,7 @@
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { CompareResult, CompareTarget, plainRange, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
-import { Code, EtcdError } from '../errors.js'
+import { Code, EtcdError, hasCode } from '../errors.js'
 import { nextChange } from '../store/change-signal.js'
 import { runStep, runTxn } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
@@ -37,6 +37,9 @@ export async function waitForTurn(
     compare: [revisionIs(key, CompareTarget.CREATE, 0)],
     success: [{ requestPut: putOf(key, { value, lease }) }],
     failure: [{ requestPut: putOf(key, { value, lease, ignoreValue: value.length === 0, prevKv: true }) }],
+  }).catch((error: unknown) => {
+    // etcd's Lock and Election services report a missing lease without its code.
+    throw hasCode(error, Code.NOT_FOUND) ? new EtcdError(Code.UNKNOWN, error.message) : error
   })
   const [put] = result.results
   const rev = 'kvs' in put! && put.kvs.length > 0 ? put.kvs[0]!.createRevision : written

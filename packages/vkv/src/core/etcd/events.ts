@@ -39,8 +39,11 @@ function writeEvent(store: KeyStore, query: EventsQuery, record: number, key: Ui
   const next = history.nextOf(record)
   const after = next === NO_RECORD ? currentKey(store, key) : keyBefore(store, next, key)
   if (after === undefined ? query.noDelete : query.noPut) return false
-  // One transaction can change a key twice. Both events carry the key as it was before that revision.
-  const previous = query.prevKv ? keyBefore(store, history.firstInEntry(record), key) : undefined
+  // One transaction can change a key twice. Both events carry the key as it was before that revision, except for a
+  // put that creates the key anew.
+  const first = query.prevKv ? history.firstInEntry(record) : record
+  const isRecreated = first !== record && after !== undefined && after.createRevision === after.modRevision
+  const previous = query.prevKv && !isRecreated ? keyBefore(store, first, key) : undefined
   const modRevision: Revision = history.indexOf(record) + store.etcd.offset
   out.u8((after === undefined ? EVENT_DELETE : 0) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))
   writeKeyValue(out, after ?? { key, value: EMPTY_BYTES, createRevision: 0, modRevision, version: 0, lease: 0n })

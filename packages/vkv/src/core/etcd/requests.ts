@@ -63,8 +63,13 @@ const STEP_PUT = 1
 const STEP_DELETE = 2
 const STEP_TXN = 3
 
+const WRITER_BYTES = 16 * 1024
+/** Encoding is synchronous, so all requests share one buffer and each allocates only its result. */
+const shared = new Writer(WRITER_BYTES)
+
 export function encodeEtcdRequest(request: EtcdRequest): Uint8Array {
-  const w = new Writer(64)
+  const w = shared
+  w.reset()
   w.u8(request.kind)
   switch (request.kind) {
     case OP_ETCD_TXN:
@@ -106,7 +111,7 @@ export function encodeEtcdRequest(request: EtcdRequest): Uint8Array {
     case OP_ETCD_ENABLE:
     case QUERY_ETCD_LEASES:
   }
-  return w.view()
+  return w.length > WRITER_BYTES ? w.giveAway(WRITER_BYTES) : w.take()
 }
 
 /** Returns the request, whose byte strings are views of `b`, or the reason why it is invalid. */
