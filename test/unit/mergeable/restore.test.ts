@@ -113,7 +113,7 @@ test('resolve_ancestorIsUnknown_listsEveryRemovalThatComesBack', async () => {
   const restore = store.backup()
   let card = ''
   ada.edit((t) => {
-    t.cards.delete((card = t.cards.ids[0]))
+    t.cards.delete((card = t.cards.ids[0]!))
     t.edges.deleteEdge(1, 2)
     t.line.delete('first')
     t.maybe.clear()
