@@ -9,9 +9,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { installKubernetes, startControlPlane } from './control-plane.mjs'
-import { startCoppice } from './dev-cluster.mjs'
 import { loadClient } from './load-client.mjs'
-import { isInstalled, startEtcd } from './servers.mjs'
+import { isInstalled, startCoppiceServers, startEtcd } from './servers.mjs'
 
 const KEYS = 1_000
 const VALUE = Buffer.alloc(100, 'v')
@@ -33,7 +32,7 @@ const kubernetes = values.kubernetes ? await installKubernetes() : ''
 assert.ok(kubernetes !== undefined, 'Kubernetes is not installed, and there is no micromamba to install it')
 
 const results = {}
-for (const [name, start] of Object.entries({ etcd: () => startEtcd(3), coppice: startCoppice })) {
+for (const [name, start] of Object.entries({ etcd: () => startEtcd(3), coppice: startCoppiceServers })) {
   const store = await start()
   try {
     results[name] = [...(await measureGrpc(store)), ...(values.kubernetes ? [await measureKubernetes(store)] : [])]

@@ -35,7 +35,6 @@ export async function startCoppice({ tls = false, port = 0 } = {}) {
       const scopes = ['--scope', 'read,write,lock', '--certificate', join(dir, 'client')]
       certificate = JSON.parse(await command('token', 'create', 'checks', ...scopes, '-o', 'json'))
     }
-    const pids = () => [...layout().replicas, ...layout().configServers].map(({ pid }) => pid)
     const addresses = layout().replicas.map(({ address }) => address)
     const ca = certificate && readFileSync(certificate.caFile)
     /** A group that has lost two of its three replicas stops, so the previous victim must be back first. */
@@ -43,7 +42,7 @@ export async function startCoppice({ tls = false, port = 0 } = {}) {
       for (const address of addresses) await until(`${address} to serve`, () => isServing(address, ca))
       await command('chaos', 'kill', 'primary')
     }
-    return { dir, addresses, certificate, command, killPrimary, pids, close }
+    return { dir, addresses, certificate, command, killPrimary, close }
   })
 }
 

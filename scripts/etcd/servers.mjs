@@ -68,12 +68,47 @@ export async function startEtcd(members = 1) {
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
     return spawn('etcd', args, { stdio: 'ignore' })
   })
+  return whenHealthy(
+    'etcd',
+    dir,
+    children,
+    all.map(({ client }) => client),
+  )
+}
+
+/**
+ * Starts three config servers and three replicas as children, like the members of `startEtcd`. Under `coppice dev` each
+ * server has its own session, and Linux divides CPU time between sessions, which would distort a comparison.
+ */
+export async function startCoppiceServers() {
+  const dir = mkdtempSync(join(tmpdir(), 'coppice-'))
+  const all = []
+  for (const id of ['c1', 'c2', 'c3', 'r1', 'r2', 'r3']) all.push({ id, address: await freeAddress() })
+  const peers = all
+    .slice(0, 3)
+    .map(({ id, address }) => `${id}=${address}`)
+    .join()
+  const env = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1', ...process.env }
+  const children = all.map(({ id, address }, i) => {
+    const role = i < 3 ? ['configsvc', '--peers', peers, '--wanted', '3'] : ['replica', '--config', peers]
+    const args = [COMMAND, 'server', ...role, '--id', id, '--listen', address, '--data', join(dir, id)]
+    return spawn(process.execPath, args, { env, stdio: 'ignore' })
+  })
+  return whenHealthy(
+    'Coppice',
+    dir,
+    children,
+    all.slice(3).map(({ address }) => address),
+  )
+}
+
+async function whenHealthy(name, dir, children, addresses) {
   const close = async () => {
     await Promise.all(children.map((child) => stop(child, 'SIGKILL')))
     rmSync(dir, { recursive: true })
   }
-  await closingOnError(close, () => Promise.all(all.map(({ client }) => until('etcd', () => isHealthy(client)))))
-  return { addresses: all.map(({ client }) => client), pids: () => children.map(({ pid }) => pid), close }
+  await closingOnError(close, () => Promise.all(addresses.map((address) => until(name, () => isHealthy(address)))))
+  return { addresses, pids: () => children.map(({ pid }) => pid), close }
 }
 
 export async function closingOnError(close, work) {
