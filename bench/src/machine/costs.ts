@@ -48,6 +48,9 @@ function cpuMs(calls: number, run: () => unknown): number {
   return median(rounds.slice(1))
 }
 
+/** Two significant digits, without an exponent. */
+const rounded = (ms: number): string => String(Number(ms.toPrecision(2)))
+
 /** A replica without a log or a network. `prepare` returns a function that repeats a call. */
 function directReplica(size: number) {
   const definition = defineMachine({
@@ -88,14 +91,14 @@ async function costsAt(size: number): Promise<string[]> {
   const plainSum = newSum('plain')
   const { machine, prepare } = directReplica(size)
   const sums = Math.ceil(1_000_000 / size)
-  const beside = (ms: number, plainMs: number): string => `${ms.toPrecision(2)} (${plainMs.toPrecision(2)})`
+  const beside = (ms: number, plainMs: number): string => `${rounded(ms)} (${rounded(plainMs)})`
   const duringSnapshot = (write: () => void): string => {
     const firstWrite = (): void => {
       const capture = machine.getState()
       write()
       capture.release()
     }
-    return cpuMs(1, firstWrite).toPrecision(2)
+    return rounded(cpuMs(1, firstWrite))
   }
   const sumMs = cpuMs(sums, () => plainSum(plain))
   return [

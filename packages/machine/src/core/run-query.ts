@@ -1,4 +1,4 @@
-// A query as a task. It reads the frozen state directly, which is as fast as plain JavaScript.
+// A query as a task. It reads the frozen state directly, without drafts.
 import type { Millis } from '@coppice/protocol'
 import { failed, newReply } from './attempt.js'
 import { upgradedSchema, withDefaults } from './defaults.js'
