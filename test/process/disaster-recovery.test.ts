@@ -50,6 +50,8 @@ async function run({ ip, isNew, line }: ReturnType<typeof runbook>[number]): Pro
     .replace(/^coppice /, `exec "${process.execPath}" "${COMMAND}" `)
     .replaceAll('/var/lib/coppice', host.dataDir)
     .replace(/--listen (\S+)/, (_, name: string) => `--listen ${addresses.get(name)}`)
+  const file = /> (\S+)$/.exec(line)?.[1]
+  if (file !== undefined) rmSync(join(dir, file), { force: true })
   const child = spawn('sh', ['-c', script], { cwd: dir, env: { ...withoutSettings(), NO_COLOR: '1' } })
   const ended = endOf(child)
   if (!isNew && !line.includes('recover --yes')) {
@@ -60,8 +62,6 @@ async function run({ ip, isNew, line }: ReturnType<typeof runbook>[number]): Pro
   started.push(Object.assign(host, { process: child, ended }))
   let out = ''
   child.stdout.on('data', (data) => (out += data))
-  const file = /> (\S+)$/.exec(line)?.[1]
-  if (file !== undefined) rmSync(join(dir, file), { force: true })
   const output = () => (file === undefined ? out : readFileSync(join(dir, file), 'utf8'))
   const failed = ended.then(({ err }) => Promise.reject(new Error(`${line}\n${err}`)))
   return Promise.race([until(`output of ${line}`, () => output().includes('\n') && output(), 120_000), failed])
