@@ -25,15 +25,11 @@ const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'pro
 
 /** End-to-end tests that take minutes each, or install other programs. Only `npm run test:extended` runs them. */
 const EXTENDED = [
-  'backup-alerts',
   'doctor-commands',
-  'disaster-recovery',
   'drill',
-  'helm',
   'help-examples',
   'host-loss',
   'released-programs',
-  's3-backups',
 ].map((name) => `process/${name}.`)
 
 /** The adapters whose suites run in `npm test`. */
