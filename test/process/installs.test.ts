@@ -19,7 +19,7 @@ const isRepository = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: REPOSITORY }
 
 function emptyProject(): ForeignProject {
   const project = new ForeignProject()
-  onTestFinished(() => project.remove())
+  onTestFinished(() => project.remove(), SLOW.timeout)
   return project
 }
 
@@ -32,7 +32,7 @@ describe.skipIf(!isRepository)('a clone', () => {
     mkdirSync(join(out.trim(), '_cacache'), { recursive: true })
     symlinkSync(join(out.trim(), '_cacache'), join(home.dir, '_cacache'), 'junction')
   })
-  afterAll(() => [clone, home].forEach((each) => each.remove()))
+  afterAll(() => [clone, home].forEach((each) => each.remove()), SLOW.timeout)
   const npx = (...args: string[]) =>
     clone.run(['coppice', ...args], { command: 'npx', env: { npm_config_cache: home.dir }, ms: SLOW.timeout })
   const modifiedIn = (dir: string) =>
@@ -85,8 +85,15 @@ describe.skipIf(!isRepository)('a clone', () => {
       if (node === undefined) return skip('needs micromamba')
       const project = emptyProject()
       const inNode = { env: { PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` }, ms: SLOW.timeout }
-      // pnpm builds a package from git only if it is listed here.
-      project.write('package.json', JSON.stringify({ pnpm: { onlyBuiltDependencies: ['coppice'] } }))
+      project.write(
+        'package.json',
+        source === 'git' ? '{}' : JSON.stringify({ pnpm: { onlyBuiltDependencies: ['coppice'] } }),
+      )
+      if (source === 'git') {
+        // pnpm builds a package from git only if its URL and commit are listed here.
+        const commit = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: REPOSITORY, encoding: 'utf8' }).stdout.trim()
+        project.write('pnpm-workspace.yaml', `onlyBuiltDependencies:\n  - "coppice@${GIT_URL}#${commit}"\n`)
+      }
       const version = (name: string) => tested[name === 'keyv' && major > 20 ? 'keyv-6' : name].replace('npm:keyv@', '')
       const specs = [source === 'git' ? GIT_URL : tarball, ...libraries.map((name) => `${name}@${version(name)}`)]
       const args = ['add', '--prefer-offline', ...specs]
