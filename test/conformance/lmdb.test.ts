@@ -217,9 +217,9 @@ async function writtenStore(): Promise<{ path: string; older: string }> {
 }
 
 test.each<[string, (path: string, older: string) => void, RegExp]>([
-  ['missing', (path) => rmSync(path), /it is missing, although transactions were written to it/],
-  ['emptied', (path) => truncateSync(path, 0), /it is empty, although/],
-  ['cutInItsHeader', (path) => truncateSync(path, 4_096), /it is empty, although/],
+  ['missing', (path) => rmSync(path), /the file is missing, although transactions were written to it/],
+  ['emptied', (path) => truncateSync(path, 0), /the file is empty, although/],
+  ['cutInItsHeader', (path) => truncateSync(path, 4_096), /the file is empty, although/],
   [
     'withoutItsFirstPage',
     (path) => writeFileSync(path, readFileSync(path).fill(0, 0, 4_096)),
@@ -230,7 +230,7 @@ test.each<[string, (path: string, older: string) => void, RegExp]>([
     (path) => writeFileSync(path, readFileSync(path).fill(0, 4_096, 8_192)),
     /header at byte 4096 is damaged/,
   ],
-  ['older', (path, older) => copyFileSync(older, path), /it is out of date: transaction/],
+  ['older', (path, older) => copyFileSync(older, path), /the file is out of date: transaction/],
 ])('open_%s_isRefusedByName', async (_, damage, message) => {
   const { path, older } = await writtenStore()
   damage(path, older)
@@ -255,7 +255,7 @@ test('open_withoutTheMarkBesideIt_asOtherVersionsLeaveIt_isWhole_andAMissingFile
   expect([...store.table('log').keys()]).toEqual([1, 2])
   await store.close()
   rmSync(path)
-  expect(openStore).toThrow(/it is missing, although its lock file records committed transactions/)
+  expect(openStore).toThrow(/the file is missing, although its lock file records committed transactions/)
 })
 
 test.each([0, 100, 4_096, 8_192])('open_afterAFirstStartThatLeft_%i_zeros_beginsAnew', async (size) => {

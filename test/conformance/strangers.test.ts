@@ -113,7 +113,9 @@ test('clientsOfOneToken_leaveRoomForOthers', async () => {
   try {
     const first = await greeted(a.address, dial, 'cop_wild')
     for (let i = 0; i < 5; i++) await greeted(a.address, dial, 'cop_wild')
-    await expect(greeted(a.address, dial, 'cop_wild')).rejects.toThrow('clients with this token have 6 connections')
+    await expect(greeted(a.address, dial, 'cop_wild')).rejects.toThrow(
+      'clients with this token have reached their limit of 6 connections',
+    )
     await greeted(a.address, dial, 'cop_other')
     first.close()
     await a.gone.next()

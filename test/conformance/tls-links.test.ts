@@ -139,7 +139,7 @@ test('plainClient_ofAClosedCluster_isToldWhatItLacks', async () => {
 test('secureClient_ofAnOpenServer_isToldSo', async () => {
   const a = await startReplicaWire('a')
   const { how } = await connect(a.address, secureDial({ ca: ca.pem }))
-  expect(how).toBe(`NOT_PROVED: ${a.address} does not use TLS: omit ca, or secure the cluster`)
+  expect(how).toBe(`NOT_PROVED: ${a.address} does not use TLS: omit the "ca" option, or secure the cluster`)
 })
 
 test('door_both_takesEverybody_andCountsWhatTheyLack_untilItCloses', async () => {

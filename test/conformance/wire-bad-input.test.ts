@@ -48,7 +48,7 @@ test('garbageFrame_afterHello_closesNamingIt', async () => {
 
 test('garbageJson_afterHello_closesNamingIt', async () => {
   const closed = await refusedWith((raw) => raw.ws.send(Buffer.from('\0{nonsense')))
-  expect(closed).toEqual({ code: 1002, reason: 'bad frame: control message is not JSON' })
+  expect(closed).toEqual({ code: 1002, reason: 'bad frame: the control message is not JSON' })
 })
 
 test('emptyFrame_closesNamingIt', async () => {

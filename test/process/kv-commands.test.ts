@@ -47,7 +47,7 @@ test('ls_pagesOneAfterTheOther_inBothDirections', async () => {
 test('put_ifAbsent_exitCode4WhenThereIsOne_ttlIsInTheJsonOfAGet', async () => {
   const put = ['kv', 'put', 'once/1', 'mine', '--if-absent', '--ttl', '1h']
   expect((await coppice(put)).code).toBe(0)
-  expect(await coppice(put)).toMatchObject({ code: 4, err: expect.stringContaining('it has version') as string })
+  expect(await coppice(put)).toMatchObject({ code: 4, err: expect.stringContaining('the key has version') as string })
   const got = JSON.parse((await coppice(['kv', 'get', 'once/1', '-o', 'json'])).out) as { ttlMs: number }
   expect(got.ttlMs).toBeGreaterThan(0)
   expect(got.ttlMs).toBeLessThanOrEqual(3_600_000)

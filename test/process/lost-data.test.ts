@@ -42,7 +42,7 @@ test('configServer_withoutItsRegister_isRefusedByName', async () => {
   rmSync(join(server.dataDir, 'register'), { recursive: true })
   const { code, words } = await server.runToEnd()
   expect(code).toBeGreaterThan(0)
-  expect(words).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: it is missing`)
+  expect(words).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: the file is missing`)
 })
 
 test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {

@@ -43,7 +43,7 @@ export async function askServer<T extends z.ZodType>(
   answer: T,
 ): Promise<z.infer<T>> {
   const socket = await secureConnect(address, trust)
-  const timer = setTimeout(() => socket.destroy(new Error('no answer within 30 s')), TIMEOUT_MS)
+  const timer = setTimeout(() => socket.destroy(new Error('the server gave no answer within 30 s')), TIMEOUT_MS)
   try {
     const certificate = socket instanceof TLSSocket ? certificateFrom(socket) : undefined
     if (certificate === undefined) throw new Error('the server does not use TLS')

@@ -45,7 +45,8 @@ export function clientCertificateAnswer(authority: Authority): Answer {
   return answering(requestSchema, async ({ id, request, lifetimeMs }, peer: CertificateName | undefined) => {
     if (peer === undefined || peer.role === 'client')
       throw new HttpError(403, 'only an operator on a host of the cluster may ask for a client certificate')
-    if (!authority.ready) throw new HttpError(503, 'this config server does not have the CA yet: ask another one')
+    if (!authority.ready)
+      throw new HttpError(503, 'this config server does not have the CA yet: ask another config server')
     return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
   })
 }

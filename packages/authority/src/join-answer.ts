@@ -24,7 +24,7 @@ export async function answerJoin(
     .update(servers.map(({ request }) => request).join())
     .digest('hex')
   const { ok, message, ordinal } = await cluster.tokens.use(tokenHash(secret), use)
-  if (!ok) throw new HttpError(403, `${message}; run "coppice invite" on a host of the cluster for a new join line`)
+  if (!ok) throw new HttpError(403, `${message}; run "coppice invite" on a host of the cluster to get a new join line`)
   const named = servers.map((each) => ({ ...each, id: newName(each.role, ordinal, state) }))
   return {
     cluster: authority.cluster,

@@ -85,7 +85,7 @@ function parametersIn(query: string): Pick<ClusterAddress, 'ca' | 'addressMap'> 
 
 function joinSecret(text: string): string {
   if (/^join-[\w-]+$/.test(text)) return text
-  throw wrong('the text after "#" is not a join secret, which starts with join-')
+  throw wrong('the text after "#" is not a join secret; a join secret starts with "join-"')
 }
 
 /** Validates an address, and adds the brackets of an IPv6 host if they are missing. */

@@ -60,7 +60,7 @@ function parsed<T extends z.ZodType>(schema: T, text: string): z.infer<T> {
   try {
     json = JSON.parse(text)
   } catch {
-    throw new Error('it is not JSON')
+    throw new Error('the content is not JSON')
   }
   const result = schema.safeParse(json)
   if (result.success) return result.data

@@ -44,7 +44,7 @@ test.each([
   ['coppice://a:1?tls=1', '"ca" and "map" are the only query parameters'],
   ['coppice://a:1?map=a:1', 'ADVERTISED=REACHABLE'],
   ['coppice://a:1?map=a:1=b', '"b" is not host:port'],
-  ['coppice://a:1#x', 'which starts with join-'],
+  ['coppice://a:1#x', 'a join secret starts with "join-"'],
 ])('parseClusterUrl_names_what_is_wrong_in_%s', (url, words) => {
   expect(() => parseClusterUrl(url)).toThrow(words)
 })

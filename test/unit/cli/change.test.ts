@@ -66,7 +66,7 @@ describe('membersAfter', () => {
     [{ kind: 'remove', ids: ['r1', 'r2', 'r3'] }, EXIT.conditionNotMet, 'a group must keep at least one member'],
     [{ kind: 'replace', old: 'r4', by: 'r5' }, EXIT.conditionNotMet, 'r4 is not a member'],
     [{ kind: 'replace', old: 'r1', by: 'r2' }, EXIT.conditionNotMet, 'r2 is already a member'],
-    [{ kind: 'to', ids: ['r1', ''] }, EXIT.usage, 'an id is empty'],
+    [{ kind: 'to', ids: ['r1', ''] }, EXIT.usage, 'the list contains an empty id'],
   ])('%j_isRefused', (change, exitCode, words) => {
     const { exitCode: code, message } = refusal(() => membersAfter(state(), change))
     expect(code).toBe(exitCode)

@@ -40,10 +40,10 @@ test.each([
   ['{\n  // mine\n  "a": 1 }', 'line 2, column 3: JSON does not allow comments (//)'],
   ['{ "a": "//", /* b */ "b": 1 }', 'line 1, column 14: JSON does not allow comments (/*)'],
   ['# mine\n{}', 'line 1, column 1: JSON does not allow comments (#)'],
-  ['{ "a": [1, 2,\n] }', 'line 1, column 13: a comma before a closing bracket'],
+  ['{ "a": [1, 2,\n] }', 'line 1, column 13: JSON does not allow a comma before a closing bracket'],
   ["{ 'a': 1 }", "line 1, column 3: ' is not a valid quotation mark"],
   ['{ “a”: 1 }', 'line 1, column 3: “ is not a valid quotation mark'],
-  ['{ "a": "don\'t }', 'line 1, column 8: a string that does not end'],
+  ['{ "a": "don\'t }', 'line 1, column 8: a string has no closing quotation mark'],
   ['{\n  "timeout":}', 'line 2, column 13: "}" is not expected there'],
   ['```json\n{}\n```', 'line 1, column 1: "`" is not expected there'],
 ])('parseJsonText_%j_saysWhatIsWrongAndWhere', (text, problem) => {

@@ -16,7 +16,7 @@ test.each([
   ['changed', old, now, { kind: 'change', value: old.value, ifVersion: 9 }],
   ['made since', undefined, now, { kind: 'delete', ifVersion: 9 }],
   ['deleted with a ttl', { ...old, endsInMs: 70 }, undefined, { kind: 'restore', endsInMs: 70 }],
-  ['whose ttl is over', { ...old, endsInMs: 0 }, undefined, { why: 'its ttl has expired since then' }],
+  ['whose ttl is over', { ...old, endsInMs: 0 }, undefined, { why: "the key's ttl has expired" }],
   ['of an ended session', { ...old, session: { ...mine, lives: false } }, undefined, { why: /has ended/ }],
   ['of a session that lives', { ...old, session: mine }, undefined, { kind: 'restore', session: 5 }],
   ['that a session has now', old, { ...now, session: mine }, { why: /an active session/ }],

@@ -75,7 +75,7 @@ describe('config servers of an older version', () => {
     joinOther(net)
     net.runFor(2_000)
     expect(net.newestByGroup.has('other')).toBe(false)
-    const why = `a server can be in one group only while config servers run an older version: upgrade ${old}`
+    const why = `a server cannot join a second group while any config server runs an older version: upgrade ${old}`
     expect(refusals(net)).toContain(why)
     expect(net.leader!.core!.figures.noSecondGroup).toBe(why)
     net.speaks.delete(old)

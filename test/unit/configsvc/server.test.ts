@@ -234,7 +234,9 @@ describe('openRegisterStore', () => {
     await new Promise<void>((durable) => store.write([{ kind: 'promised', ballot }], durable))
     await store.close()
     cpSync(copy, join(dir, 'register'), { recursive: true })
-    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(/it is out of date.*cannot vote with a damaged store/)
+    await expect(openRegisterStore(dir, 'c1')).rejects.toThrow(
+      /the file is out of date.*cannot vote with a damaged store/,
+    )
   })
 
   it('directoryOfAReplica_isRefused', async () => {

@@ -322,6 +322,6 @@ test('connect_withoutAnAddress_saysWhatIsWanted', async () => {
   for (const address of [[7101], {}] as never[])
     expect(await codeOf(connect(address))).toMatch(/^INVALID_ARGUMENT: expected a cluster URL \('coppice:/)
   expect(await codeOf(connect())).toMatch(
-    /^INVALID_ARGUMENT: no cluster is specified: pass its URL, or set COPPICE_URL/,
+    /^INVALID_ARGUMENT: no cluster is specified: pass the cluster's URL, or set COPPICE_URL/,
   )
 })

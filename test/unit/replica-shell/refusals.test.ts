@@ -117,7 +117,7 @@ test('open_damagedHeaderOfASegment_isRefusedByName', async () => {
   const bytes = readFileSync(file)
   bytes[9]! ^= 0x01
   writeFileSync(file, bytes)
-  await expect(openStore(dir)).rejects.toThrow(/00000001.log: its header is damaged/)
+  await expect(openStore(dir)).rejects.toThrow(/00000001.log: the file header is damaged/)
 })
 
 test('open_systemRefuses_isToldWithoutTheAdviceToRemoveTheStore', async () => {

@@ -83,12 +83,14 @@ test('open_segmentOfAnotherStore_orCutShort_isRefusedByName', async () => {
     for (const name of ['00000001.log', '00000002.log', '00000003.log']) {
       const copied = crashed(own)
       cpSync(join(dir, LOG_DIR, name), join(copied, LOG_DIR, name))
-      await expect(openStore(copied).then(() => 'opened')).rejects.toThrow(`${name}: it belongs to a different store`)
+      await expect(openStore(copied).then(() => 'opened')).rejects.toThrow(
+        `${name}: the file belongs to a different store`,
+      )
       // At the end of the last record that is whole: nothing torn is left to be seen.
       const short = crashed(own)
       const frame = 256 * 1024 + RECORD_HEADER_BYTES + FRAME_BYTES
       truncateSync(join(short, LOG_DIR, name), HEADER_BYTES + frame)
-      await expect(openStore(short).then(() => 'opened')).rejects.toThrow(`${name}: it was truncated`)
+      await expect(openStore(short).then(() => 'opened')).rejects.toThrow(`${name}: the file was truncated`)
     }
   }
 }, 60_000)
@@ -109,7 +111,7 @@ test('open_marksAreMissingOrOlder_theLogIsKept', async () => {
     const log = readdirSync(join(copy, LOG_DIR))
     const opened = openStore(copy).then(() => 'opened')
     await expect(opened).rejects.toThrow(
-      marks === 'missing' ? /it is missing, although its write-ahead log has records/ : /it is out of date/,
+      marks === 'missing' ? /the file is missing, although its write-ahead log has records/ : /the file is out of date/,
     )
     expect(readdirSync(join(copy, LOG_DIR))).toEqual(log)
   }

@@ -118,7 +118,7 @@ test('backup_isOfTheGroupThatIsNamed_andAnotherOneIsRefused', async () => {
   onCleanup(() => void older.close())
   const { port } = older.address() as { port: number }
   await expect(fetchFrom(`127.0.0.1:${port}`)).rejects.toThrow(
-    'it returned group main, not orders; select the group with --group',
+    'the replica returned group main, not orders; select the group with --group',
   )
 })
 
@@ -133,14 +133,14 @@ test('groupWhoseFileIsDamaged_doesNotRun_theOthersDo_andItBeginsWhenTheFileIsMen
   const groups = async (): Promise<unknown> => (await fetch(`http://${address}/groups`)).json()
   expect(await groups()).toEqual([
     { group: 'main' },
-    { group: 'orders', problem: `${file} is damaged: it is not JSON` },
+    { group: 'orders', problem: `${file} is damaged: the content is not JSON` },
   ])
   const headers = { 'content-type': 'application/json' }
   const asked = { method: 'POST', headers, body: '{"group":"orders"}' }
   const refused = await fetch(`http://${address}/groups/host`, asked)
   expect([refused.status, await refused.text()]).toEqual([
     409,
-    `r1 already hosts group orders, but ${file} is damaged: it is not JSON\n`,
+    `r1 already hosts group orders, but ${file} is damaged: the content is not JSON\n`,
   ])
   writeFileSync(file, '{"format":1,"wanted":1}')
   await untilFormed(config, 'orders')

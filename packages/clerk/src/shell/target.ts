@@ -38,7 +38,7 @@ export function targetOf(
   checkConnectOptions(options)
   const named = env['COPPICE_URL'] === '' ? undefined : env['COPPICE_URL']
   const meant = url ?? named
-  if (meant === undefined) throw wrong('no cluster is specified: pass its URL, or set COPPICE_URL')
+  if (meant === undefined) throw wrong("no cluster is specified: pass the cluster's URL, or set COPPICE_URL")
   const address: Omit<ClusterAddress, 'group'> & { readonly group?: GroupName } =
     typeof meant === 'string' ? parseClusterUrl(meant) : { configServers: parseAddresses(meant) }
   const { configServers, group, ca, join } = address
@@ -69,7 +69,7 @@ function dialTo(ca: ConnectOptions['ca']): Dial | undefined {
 function dialProxy(ca: ConnectOptions['ca']): Dial {
   if (ca === undefined || (typeof ca === 'string' && ca.includes('-----BEGIN'))) return proxyDial(ca)
   throw wrong(
-    "a proxy is verified by its host name, not by the cluster's CA: leave out ca, or give the PEM of the proxy's CA",
+    `a proxy is verified by its host name, not by the cluster's CA: omit the "ca" option, or set it to the PEM of the proxy's CA`,
   )
 }
 

@@ -76,7 +76,10 @@ async function* readGroup(
   const onHead = (head: BackupHead): object => {
     // A release that hosts one group sends that group, whichever is requested.
     if (head.group !== group)
-      throw new ExitError(EXIT.error, `it returned group ${head.group}, not ${group}; select the group with --group`)
+      throw new ExitError(
+        EXIT.error,
+        `the replica returned group ${head.group}, not ${group}; select the group with --group`,
+      )
     heads.push(head)
     return {}
   }
@@ -94,7 +97,7 @@ async function openFirst(settings: Settings, addresses: string[], signal: AbortS
   for (; addresses.length > 0; addresses.shift()) {
     try {
       const response = await openHttp(addresses[0]!, '/backup', way, signal)
-      const silence = new ExitError(EXIT.error, `it has sent nothing for ${SILENCE_MS / 1_000} s`)
+      const silence = new ExitError(EXIT.error, `the replica has sent nothing for ${SILENCE_MS / 1_000} s`)
       // Unread data means that the target is slow, not the replica.
       response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
       if (response.statusCode === 200) return response

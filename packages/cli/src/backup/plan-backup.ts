@@ -52,7 +52,10 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     const addresses = from === undefined ? await rankReplicas(ofGroup, candidates, prefer) : [from]
     if (addresses.length === 0) {
       const asked = candidates.length === 0 ? 'no config server has listed a replica' : candidates.join(', ')
-      throw new ExitError(EXIT.noQuorum, `no replica with data answers (${asked}); name one with --from HOST:PORT`)
+      throw new ExitError(
+        EXIT.noQuorum,
+        `no replica with data answers (${asked}); specify a replica with --from HOST:PORT`,
+      )
     }
     const code = await fetchCode(ofGroup, addresses)
     const spec = (await hostedAt(addresses[0]!)).find((each) => each.group === group)
@@ -81,7 +84,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
   const unavailable: GroupName[] = []
   for (const group of [...names].filter((name) => name !== settings.group)) {
     if (request.oneGroup) omitted.push({ group, reason: `--group ${settings.group} was given` })
-    else if (listed?.here.get(group)?.epoch === 0) omitted.push({ group, reason: 'it has not started yet' })
+    else if (listed?.here.get(group)?.epoch === 0) omitted.push({ group, reason: 'the group has not started yet' })
     else
       try {
         sources.set(group, await sourceOf(group, view && (await viewOf({ ...settings, group }))?.state))

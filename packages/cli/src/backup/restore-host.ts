@@ -62,7 +62,7 @@ async function refuseLiveCluster({ addresses }: BackupManifest, own: readonly { 
   if (2 * up.length > configServers.length)
     throw new ExitError(
       EXIT.conditionNotMet,
-      `most config servers of the backed-up cluster still answer (${up.join(', ')}), and a restore at this address would fence them off. ` +
+      `most config servers of the backed-up cluster still answer (${up.join(', ')}), and a restore at this address would fence those servers off, so that they stop serving. ` +
         'To replace one host, use "coppice join". To replace the cluster, stop its servers first or add --force',
     )
 }

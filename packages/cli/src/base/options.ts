@@ -7,7 +7,7 @@ export function countOption(least: number): (text: string) => number {
   return (text) => {
     const value = Number(text)
     if (/^\d+$/.test(text) && value >= least && Number.isSafeInteger(value)) return value
-    throw new InvalidArgumentError(`It must be an integer of at least ${least}.`)
+    throw new InvalidArgumentError(`The value must be an integer of at least ${least}.`)
   }
 }
 
@@ -15,7 +15,7 @@ export function countOption(least: number): (text: string) => number {
 export function durationOption(text: string): number {
   const ms = positiveDuration(text)
   if (ms !== undefined) return ms
-  throw new InvalidArgumentError('It must be a duration such as 500ms, 10s or 2m.')
+  throw new InvalidArgumentError('The value must be a duration such as 500ms, 10s or 2m.')
 }
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
@@ -25,7 +25,7 @@ export type LogLevel = (typeof LOG_LEVELS)[number]
 export function logLevelOption(text: string): LogLevel {
   const level = LOG_LEVELS.find((each) => each === text)
   if (level !== undefined) return level
-  throw new InvalidArgumentError(`It must be one of ${LOG_LEVELS.join(', ')}, not ${text}.`)
+  throw new InvalidArgumentError(`The value must be one of ${LOG_LEVELS.join(', ')}, not ${text}.`)
 }
 
 /** Parses a server id. Peers reject connections from a server with an invalid id, which would then wait forever. */
@@ -54,7 +54,7 @@ export type AffinityMode = (typeof AFFINITY_MODES)[number]
 export function affinityOption(text: string): AffinityMode {
   const mode = AFFINITY_MODES.find((each) => each === text)
   if (mode !== undefined) return mode
-  throw new InvalidArgumentError(`It must be ${AFFINITY_MODES.join(' or ')}.`)
+  throw new InvalidArgumentError(`The value must be ${AFFINITY_MODES.join(' or ')}.`)
 }
 
 /** Parses a comma-separated list of zone names. */

@@ -185,7 +185,8 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
 
 function inUrl(url: string): Cluster {
   const { configServers, join, ...rest } = parseClusterUrl(url)
-  if (join !== undefined) throw new Error('the part after "#" is only for "coppice join"; leave it out')
+  if (join !== undefined)
+    throw new Error('the part after "#" is only for "coppice join"; remove that part from the URL')
   return { addresses: configServers, ...rest }
 }
 

@@ -112,9 +112,9 @@ const SUSPICIOUS = /"(?:[^"\\\n]|\\.)*"|"|\/\/|\/\*|#|,(?=\s*[\]}])|(?<=[{[,:]\s
 export function jsonProblem(text: string): string | undefined {
   for (const { 0: found, index } of text.matchAll(SUSPICIOUS)) {
     const place = placeOf(text, index)
-    if (found === '"') return `${place}: a string that does not end on its line`
+    if (found === '"') return `${place}: a string has no closing quotation mark on its line`
     if (found.startsWith('"')) continue
-    if (found === ',') return `${place}: a comma before a closing bracket; remove it`
+    if (found === ',') return `${place}: JSON does not allow a comma before a closing bracket; remove the comma`
     if (/['‘’“”]/.test(found)) return `${place}: ${found} is not a valid quotation mark in JSON; use "`
     return `${place}: JSON does not allow comments (${found}); remove the comment`
   }

@@ -43,7 +43,7 @@ export function toleratedFailures(state: Known, wanted: number): number {
 }
 
 function checkedList({ servers }: Known, ids: readonly NodeId[]): NodeId[] {
-  if (ids.includes('')) throw new ExitError(EXIT.usage, 'an id is empty')
+  if (ids.includes('')) throw new ExitError(EXIT.usage, 'the list contains an empty id')
   const twice = ids.find((id, i) => ids.indexOf(id) !== i)
   if (twice !== undefined) throw new ExitError(EXIT.usage, `${twice} is named twice`)
   const known = servers.map(({ id }) => id)

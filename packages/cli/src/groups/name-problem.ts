@@ -5,7 +5,7 @@ import type { Groups } from './ask-groups.js'
 /** Returns an error message, or undefined if the name is available. */
 export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' | 'ended'>): string | undefined {
   if (here.has(group))
-    return `group ${group} already exists; to host it on replicas that were added since: coppice group extend ${group}`
+    return `group ${group} already exists; to host it on replicas that were added later, run: coppice group extend ${group}`
   // Clients of the removed group would mistake the new group for it.
   if (ended.includes(group))
     return `the name ${group} belonged to a group that was removed, and cannot be reused; choose another name`

@@ -59,7 +59,7 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
     if (orphan !== undefined)
       throw new ExitError(
         EXIT.conditionNotMet,
-        `no other member has the data of group ${orphan.group}: bring back one of ${orphan.members.join(', ')}, or restore a backup file`,
+        `no other member has the data of group ${orphan.group}: restart one of ${orphan.members.join(', ')}, or restore a backup file`,
       )
     const configServers = state.configServers.map(({ id }) => id).filter((id) => lost.has(id))
     const replicas = [...lost].filter((id) => !configServers.includes(id))

@@ -75,10 +75,10 @@ function plain(bytes: Uint8Array): Buffer {
 /** Why a key cannot be a path below a directory; undefined when it can. */
 export function pathProblem(path: Uint8Array): string | undefined {
   const text = Buffer.from(path).toString('latin1')
-  if (text === '') return 'an empty path'
-  if (text.startsWith('/')) return 'an absolute path'
-  if (text.includes('\0')) return 'a zero byte in the path'
-  if (sep === '\\' && /[\\:]/.test(text)) return 'a character that this system does not allow'
+  if (text === '') return 'the key is an empty path'
+  if (text.startsWith('/')) return 'the key is an absolute path'
+  if (text.includes('\0')) return 'there is a zero byte in the path'
+  if (sep === '\\' && /[\\:]/.test(text)) return 'the path contains a character that this system does not allow'
   for (const part of text.split('/')) {
     if (part === '..') return 'the path leads out of the directory'
     if (part === '') return 'the path has an empty part'

@@ -63,14 +63,14 @@ export function valueIn(file: string, type: MergeType): string {
 
 /** Explains why a merge was rejected. */
 export function refusalWords(answer: MergeAnswer | undefined): string {
-  if (answer === undefined || 'ok' in answer || 'held' in answer) return 'it was not merged'
+  if (answer === undefined || 'ok' in answer || 'held' in answer) return 'the value was not merged'
   if ('needLca' in answer) return 'the store no longer has that version; give --base instead'
-  if ('deleted' in answer) return 'it was deleted meanwhile'
+  if ('deleted' in answer) return 'the key was deleted in the meantime'
   if ('refused' in answer) return answer.refused
   if ('tooLarge' in answer) return 'the merged value would be too large, or take too long to merge'
-  if ('changed' in answer) return `it has version ${answer.changed}`
+  if ('changed' in answer) return `the key has version ${answer.changed}`
   if ('conflict' in answer) return answer.conflict.message
   const { typeMismatch } = answer
-  if (typeMismatch === null) return 'it has an ordinary value, not a mergeable one'
-  return `its type is ${typeMismatch.type}, version ${typeMismatch.typeVersion}`
+  if (typeMismatch === null) return 'the key has an ordinary value, not a mergeable one'
+  return `the key's type is ${typeMismatch.type}, version ${typeMismatch.typeVersion}`
 }

@@ -11,7 +11,7 @@ export function momentOption(text: string): Moment {
   if (/^\d+$/.test(text) && Number.isSafeInteger(index)) return { index }
   const agoMs = /[a-z]$/.test(text) ? positiveDuration(text) : undefined
   if (agoMs !== undefined) return { agoMs }
-  throw new InvalidArgumentError('It must be an index (a version), or a time ago such as 90s, 10m or 2h.')
+  throw new InvalidArgumentError('The value must be an index (a version), or an age such as 90s, 10m or 2h.')
 }
 
 export async function indexOf(db: Db, moment: Moment): Promise<Index> {

@@ -28,13 +28,13 @@ export interface LeftAlone {
 
 export function stepFor({ key, before, now }: Change): UndoStep | LeftAlone {
   // The key of a live session signals that a process is alive now, so it must not be reverted.
-  if (now?.session?.lives === true) return { key, why: 'it belongs to an active session' }
-  if (before?.session?.lives === false) return { key, why: 'it belonged to a session that has ended' }
-  if (before?.endsInMs === 0) return { key, why: 'its ttl has expired since then' }
+  if (now?.session?.lives === true) return { key, why: 'the key belongs to an active session' }
+  if (before?.session?.lives === false) return { key, why: 'the key belonged to a session that has ended' }
+  if (before?.endsInMs === 0) return { key, why: "the key's ttl has expired" }
   const ifVersion = now?.version ?? 0
   if (before === undefined) return { key, kind: 'delete', ifVersion }
   if (now !== undefined && now.mergeable?.type !== before.mergeable?.type)
-    return { key, why: `it has ${typeOf(now)} now and had ${typeOf(before)}; delete it first` }
+    return { key, why: `the key has ${typeOf(now)} now, but had ${typeOf(before)} before; delete the key first` }
   const { value, endsInMs, mergeable } = before
   const kind = now === undefined ? 'restore' : 'change'
   return { key, kind, ifVersion, value, endsInMs, session: before.session?.id, mergeable }

@@ -51,7 +51,7 @@ async function carryOut(db: Db, batch: UndoStep[], plannedAt: number, left: Left
     } catch (error) {
       // Only a transaction of one key names a session.
       if (!(error instanceof CoppiceError) || error.code !== 'SESSION_ENDED') throw error
-      left.push({ key: first!.key, why: 'it belonged to a session that has ended' })
+      left.push({ key: first!.key, why: 'the key belonged to a session that has ended' })
       return
     }
   }

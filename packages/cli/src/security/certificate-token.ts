@@ -23,7 +23,7 @@ export async function createCertificateToken(
     const advice = 'run it on a host of a secured cluster, with --data naming the data directory there'
     throw new ExitError(
       EXIT.usage,
-      `--certificate needs the certificate of a server, and ${settings.data} has none: ${advice}`,
+      `--certificate needs the certificate of a server, but ${settings.data} has none: ${advice}`,
     )
   }
   const [caFile, certFile, keyFile] = ['ca.crt', 'client.crt', 'client.key'].map((name) => join(directory, name)) as [

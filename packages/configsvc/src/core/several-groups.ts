@@ -15,7 +15,7 @@ export function refusalOfSecondGroup(
   const old = servers.filter(({ storeId }) => (rounds.versionOf(storeId) ?? GROUPS_PROTOCOL) < GROUPS_PROTOCOL)
   const namesOf = (some: typeof servers): string => some.map(({ id }) => id).join(', ')
   if (old.length > 0)
-    return `a server can be in one group only while config servers run an older version: upgrade ${namesOf(old)}`
+    return `a server cannot join a second group while any config server runs an older version: upgrade ${namesOf(old)}`
   // All config servers were heard when the first server joined a second group, so a lost one need not block new hosts.
   if (unheard.length > 0 && !hasSharedServer(proposers))
     return `a server can join a second group only when all config servers respond: start or replace ${namesOf(unheard)}`

@@ -73,7 +73,7 @@ export function optionsProblem(o: Omit<StartConfigServerOptions, 'dataDir'>): st
   if (undialable !== undefined && parseHostPort(o.advertise!) !== undefined) return undialable
   const self = o.peers.find((p) => everywhereAt(p.address) !== undefined && p.id !== o.id)
   if (self !== undefined && everywhereAt(self.address) === parseHostPort(o.listen)?.port)
-    return `peers: the address ${self.address} of ${self.id} leads to this server; give the address of the host of ${self.id}`
+    return `peers: the address ${self.address} of ${self.id} leads to this server; give the address of the host on which ${self.id} runs`
   if (o.join === true) return undefined
   if (![1, 3, 5].includes(ids.length)) return `peers: a cluster has 1, 3 or 5 config servers, not ${ids.length}`
   const twice = ids.find((id, i) => ids.indexOf(id) !== i)

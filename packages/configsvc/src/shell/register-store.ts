@@ -83,7 +83,7 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
   let recovered = readAll(table, path, id)
   if (recovered === undefined) {
     if (db.wasWritten)
-      throw unusable(`store ${path} is damaged: it is empty, although data was written to it. ${REMEDY}`)
+      throw unusable(`store ${path} is damaged: the file is empty, although data was written to it. ${REMEDY}`)
     recovered = { storeId: randomId(), promised: ZERO_BALLOT, accepted: [] }
     const format: Format = { kind: 'configsvc', version: FORMAT_VERSION, id, storeId: recovered.storeId }
     await new Promise<void>((durable) => db.commit(() => table.put(KEY_FORMAT, sealed(format)), durable))

@@ -43,7 +43,7 @@ export class Server {
 
   start(): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.state !== 'crashed') throw this.#refused(`is ${this.state}; crash it before you restart it`)
+      if (this.state !== 'crashed') throw this.#refused(`${this.id} is ${this.state}; crash it before you restart it`)
       const process = await this.#launch()
       this.#process = process
       this.state = 'running'
@@ -59,7 +59,7 @@ export class Server {
     return this.#inTurn(async () => {
       const process = this.#process
       if (this.state === 'crashed' || process === undefined)
-        throw this.#refused('has already crashed; restart it first')
+        throw this.#refused(`${this.id} has already crashed; restart it first`)
       this.#process = undefined
       this.state = 'crashed'
       await process.crash()
@@ -69,7 +69,7 @@ export class Server {
 
   pause(): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.state === 'crashed') throw this.#refused('has crashed; restart it before you pause it')
+      if (this.state === 'crashed') throw this.#refused(`${this.id} has crashed; restart it before you pause it`)
       this.state = 'paused'
       this.#network.pause(this.id)
       this.#process!.pause()
@@ -78,7 +78,7 @@ export class Server {
 
   resume(): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.state === 'crashed') throw this.#refused('has crashed; restart it')
+      if (this.state === 'crashed') throw this.#refused(`${this.id} has crashed; restart it`)
       this.state = 'running'
       this.#process!.resume()
       this.#network.resume(this.id)
@@ -103,6 +103,6 @@ export class Server {
   }
 
   #refused(why: string): CoppiceError {
-    return new CoppiceError(`${this.id} ${why}`, { code: 'CONFLICT', outcome: 'not-applied' })
+    return new CoppiceError(why, { code: 'CONFLICT', outcome: 'not-applied' })
   }
 }

@@ -127,7 +127,7 @@ export class GrpcCall implements Call {
       if (this.#isOver) return
       for (const message of this.#cut(chunk)) yield method.request.decode(message)
     }
-    if (this.#frames.hasPartialFrame) throw new EtcdError(Code.INTERNAL, 'the stream ended within a message')
+    if (this.#frames.hasPartialFrame) throw new EtcdError(Code.INTERNAL, 'the stream ended in the middle of a message')
   }
 
   #cut(chunk: Buffer): Buffer[] {

@@ -62,7 +62,8 @@ export class GrpcServer {
         if (refusal !== undefined) throw new EtcdError(Code.UNAUTHENTICATED, refusal)
         const method = BY_NAME.get(headers[':path'] ?? '')
         if (method === undefined) throw unsupported(headers[':path'] ?? '')
-        if (running >= MAX_CALLS_PER_CONNECTION) throw tooManyRequests(`this connection has ${running} calls running`)
+        if (running >= MAX_CALLS_PER_CONNECTION)
+          throw tooManyRequests(`this connection already has ${running} calls running, which is the limit`)
         const call = new GrpcCall(this.#gateway, peer, stream, headers)
         running++
         void call.serve(method).then(finished)

@@ -22,7 +22,8 @@ export function readBody(request: IncomingMessage): Promise<Buffer> {
     const onData = (chunk: Buffer): void => {
       try {
         body.add(chunk)
-        if (body.length > MAX_BODY_BYTES) throw requestTooLarge(`a body may have up to ${MAX_BODY_BYTES} bytes`)
+        if (body.length > MAX_BODY_BYTES)
+          throw requestTooLarge(`the request body exceeds the limit of ${MAX_BODY_BYTES} bytes`)
       } catch (error) {
         fail(error)
       }
@@ -54,7 +55,7 @@ function splitValues(text: string): string[] {
     if (found === '"') token.lastIndex = endOfString(text, token.lastIndex)
     else if (found === '{') depth++
     else if (found === '}' && --depth === 0) {
-      if (values.length === MAX_VALUES) throw requestTooLarge(`a body may have up to ${MAX_VALUES} requests`)
+      if (values.length === MAX_VALUES) throw requestTooLarge(`the body exceeds the limit of ${MAX_VALUES} requests`)
       values.push(value + text.slice(copied, token.lastIndex))
       ;[value, copied] = ['', token.lastIndex]
     } else if (LONG_INTEGER.test(found)) {

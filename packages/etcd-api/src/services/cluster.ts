@@ -60,7 +60,10 @@ export const clusterMethods: readonly Method[] = [
     response: HeaderOnly,
     unary: withHeader((store, { action }) => {
       if (action !== pb.ALARM_ACTIVATE) return store.status()
-      throw new EtcdError(Code.UNIMPLEMENTED, 'Coppice has no alarms to activate: "coppice status" shows its problems')
+      throw new EtcdError(
+        Code.UNIMPLEMENTED,
+        'Coppice has no alarms to activate: run "coppice status" to see the problems of the cluster',
+      )
     }),
   }),
   method({

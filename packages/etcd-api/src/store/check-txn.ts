@@ -39,7 +39,7 @@ function checkKey({ key }: Pick<KeyRange, 'key'>): void {
 function checkPut({ value, lease, ignoreValue, ignoreLease }: PutRequest): void {
   if (ignoreValue && value.length > 0) throw invalidArgument('etcdserver: value is provided')
   if (ignoreLease && lease !== 0n) throw invalidArgument('etcdserver: lease is provided')
-  if (value.length > MAX_VALUE_BYTES) throw requestTooLarge(`a value may have up to ${MAX_VALUE_BYTES} bytes`)
+  if (value.length > MAX_VALUE_BYTES) throw requestTooLarge(`the value exceeds the limit of ${MAX_VALUE_BYTES} bytes`)
 }
 
 interface Writes {

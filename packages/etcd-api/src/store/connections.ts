@@ -52,7 +52,8 @@ export class Connections {
   }
 
   #open(token: string): Connection {
-    if (this.#byToken.size >= MAX_TOKENS) throw tooManyRequests(`${MAX_TOKENS} tokens are in use at this replica`)
+    if (this.#byToken.size >= MAX_TOKENS)
+      throw tooManyRequests(`this replica has reached its limit of ${MAX_TOKENS} tokens in use`)
     const connecting = this.#connect(token)
     const connection: Connection = { connecting, store: undefined, users: 0, usedSinceCheck: true, timer: undefined }
     this.#byToken.set(token, connection)

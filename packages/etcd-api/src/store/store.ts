@@ -115,17 +115,24 @@ function errorOf({ status, body }: EtcdReply): EtcdError {
     case EtcdStatus.LEASE_EXISTS:
       return new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: lease already exists')
     case EtcdStatus.TOO_MANY_LEASES:
-      return new EtcdError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests', 'the limit of leases is reached')
+      return new EtcdError(
+        Code.RESOURCE_EXHAUSTED,
+        'etcdserver: too many requests',
+        'the maximum number of leases has been reached',
+      )
     case EtcdStatus.COMPACTED:
       return new CompactedRevision(body.at < body.end ? body.u53() : 0)
     case EtcdStatus.FUTURE_REVISION:
       return new EtcdError(Code.OUT_OF_RANGE, 'etcdserver: mvcc: required revision is a future revision')
     case EtcdStatus.MERGEABLE:
-      return new EtcdError(Code.FAILED_PRECONDITION, 'the key holds a mergeable value: delete it before a put')
+      return new EtcdError(
+        Code.FAILED_PRECONDITION,
+        'the key holds a mergeable value: delete the key before you put an ordinary value',
+      )
     case EtcdStatus.REPLY_TOO_LARGE:
       return new EtcdError(
         Code.RESOURCE_EXHAUSTED,
-        'the response would be too large, so nothing was written: read the keys in a request of their own',
+        'the response would be too large, so nothing was written: read the keys in a separate request',
       )
     case EtcdStatus.NOT_EMPTY:
       return new EtcdError(Code.FAILED_PRECONDITION, 'the group already has keys: import into an empty group')

@@ -167,7 +167,7 @@ export class ClusterView {
     const ask = isSelf
       ? (heard: Heard | undefined) => summaryOf(this.#server, this.#memory, who, heard)
       : connect === undefined
-        ? () => Promise.reject(new Error('cannot be asked from here'))
+        ? () => Promise.reject(new Error('cannot be queried from this process'))
         : askSummary(place.address, this.#group, connect)
     return new KnownServer(place, ask, (of, events) => this.#hear(of, events))
   }

@@ -14,7 +14,8 @@ export function pastRoute(server: ObservedServer, views: Views): Route {
     answer: async ({ response, url, who }) => {
       const { connect } = server
       const spanMs = Number(url.searchParams.get('span'))
-      if (!(spanMs > 0)) return sendJson(response, { error: 'span must be a duration in milliseconds' }, 400)
+      if (!(spanMs > 0))
+        return sendJson(response, { error: 'the parameter "span" must be a duration in milliseconds' }, 400)
       const replicas = await views.of(who.group).replicas()
       const parts = await Promise.all(
         replicas.map((place) =>

@@ -29,7 +29,7 @@ export function eventsRoute({ id }: ObservedServer, ring: EventRing): Route {
       const after = Number(asked.get('after') ?? 0)
       const run = asked.get('run') ?? undefined
       if (!Number.isSafeInteger(after) || after < 0)
-        return sendJson(response, { error: 'after must be the sequence number of an event' }, 400)
+        return sendJson(response, { error: 'the parameter "after" must be the sequence number of an event' }, 400)
       if (asked.has('wait') && ring.after(after, run).length === 0) {
         await new Promise<void>((resolve) => {
           const end = (): void => {

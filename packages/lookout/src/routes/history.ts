@@ -10,7 +10,8 @@ export function historyRoute({ history }: Sampler): Route {
     for: 'readers',
     answer: ({ response, url }) => {
       const spanMs = Number(url.searchParams.get('span') ?? DAY_MS)
-      if (!(spanMs > 0)) return sendJson(response, { error: 'span must be a duration in milliseconds' }, 400)
+      if (!(spanMs > 0))
+        return sendJson(response, { error: 'the parameter "span" must be a duration in milliseconds' }, 400)
       sendJson(response, { columns: COLUMNS.map(({ name }) => name), rows: history.rows(spanMs) })
     },
   }

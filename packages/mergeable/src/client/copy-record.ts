@@ -172,7 +172,7 @@ export class CopyFile {
     if (patch !== undefined) return patch
     throw new CopiesError(
       'DAMAGED',
-      `part ${id} of the copy of ${this.#key} is missing. Nothing of the copy was sent. Restore the part from a backup, or remove the copy's record (the file whose name begins with "copy_" and the key) and lose its unsent edits`,
+      `part ${id} of the copy of ${this.#key} is missing. None of the copy's edits were sent. Restore the part from a backup. Alternatively, discard the unsent edits by removing the copy's record (the file whose name begins with "copy_" followed by the key)`,
     )
   }
 

@@ -13,7 +13,7 @@ export function guardedEdit(entry: CopyEntry, value: unknown, stamps: Stamps, ch
   if (entry.isEditing === true)
     throw new CopiesError(
       'INVALID_ARGUMENT',
-      `an edit of ${kind.key} cannot start inside another; pass the draft on instead`,
+      `an edit of ${kind.key} cannot start inside another edit; use the draft of the outer edit instead`,
     )
   const scope = { isOpen: true }
   entry.isEditing = true

@@ -171,7 +171,7 @@ export class Transactions {
     }
     throw new CopiesError(
       'INVALID_ARGUMENT',
-      `the copies of a transaction were changed ${MAX_TXN_RUNS} times while it ran; its function must change them only with t.edit`,
+      `the copies of a transaction were changed ${MAX_TXN_RUNS} times while it ran; the transaction's function must use t.edit for every change`,
     )
   }
 

@@ -90,7 +90,7 @@ async function readRecord(dir: string, name: string): Promise<string | undefined
   if (content.slice(0, end) === headOf(name, text)) return text
   throw new CopiesError(
     'DAMAGED',
-    `${path} is damaged: its checksum does not match. Nothing from it was sent. Restore it from a backup, or remove it and lose its unsent edits`,
+    `${path} is damaged: its checksum does not match. No edits from this file were sent. Restore the file from a backup, or remove it to discard its unsent edits`,
   )
 }
 

@@ -41,7 +41,7 @@ export function decodeControl(bytes: Uint8Array, link: LinkKind, text: TextPort)
   try {
     json = JSON.parse(text.decode(bytes))
   } catch {
-    throw new DecodeError('control message is not JSON')
+    throw new DecodeError('the control message is not JSON')
   }
   const parsed = CONTROL[link].safeParse(json)
   if (parsed.success) return parsed.data as Message

@@ -30,7 +30,7 @@ export function decodeWatch(r: Reader): Message {
   const topic = r.bytes()
   r.finish()
   if (topic.length > MAX_TOPIC_BYTES)
-    throw new DecodeError(`topic of ${topic.length} bytes is above the limit of ${MAX_TOPIC_BYTES}`)
+    throw new DecodeError(`a topic of ${topic.length} bytes is above the limit of ${MAX_TOPIC_BYTES}`)
   return { kind: 'watch', watchId, stream, exact, topic, from, credit }
 }
 

@@ -132,7 +132,7 @@ export class Reassembly {
       throw new DecodeError(`more than ${MAX_PARTIAL_MESSAGES} fragmented messages are in flight`)
     // The announced size is allocated at once, so it is checked first.
     if (total > MAX_MESSAGE_BYTES || this.#announced + total > 2 * MAX_MESSAGE_BYTES) {
-      throw new DecodeError(`message of ${total} bytes is above the limit of ${MAX_MESSAGE_BYTES}`)
+      throw new DecodeError(`a message of ${total} bytes is above the limit of ${MAX_MESSAGE_BYTES}`)
     }
     const message = { bytes: this.#allocate(total), length: 0 }
     append(message, frame.subarray(FIRST_HEADER_BYTES))

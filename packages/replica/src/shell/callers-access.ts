@@ -20,7 +20,8 @@ export class CallersAccess {
       connect: transport.connect ?? plainConnect,
       dial: (address) => {
         // With its own certificate, the replica would let these clients do anything.
-        if (dialForCallers === undefined) throw new Error(`the transport of ${id} speaks for no callers`)
+        if (dialForCallers === undefined)
+          throw new Error(`the transport of ${id} cannot open connections on behalf of callers`)
         return dialForCallers(address)
       },
       atEnd: (run) => void this.#atEnd.push(run),

@@ -69,7 +69,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
     const tables = tablesOf(lmdb, path)
     try {
       if (isFresh(tables)) {
-        if (lmdb.wasWritten) throw damaged(path, 'it is empty, although transactions were written to it')
+        if (lmdb.wasWritten) throw damaged(path, 'the store is empty, although transactions were written to it')
         const formatted = new Promise<void>((resolve) => lmdb.commit(() => format(tables, identity), resolve))
         await Promise.race([formatted, failed])
       }
@@ -95,7 +95,7 @@ function refuseOtherStores(dataDir: string): void {
   if (other === undefined) return
   throw new StartupError(
     'STORE_UNUSABLE',
-    `data directory ${dataDir} holds another server's store (${other}) and no replica's; give this replica a directory of its own`,
+    `data directory ${dataDir} holds another server's store (${other}); give this replica a directory of its own`,
   )
 }
 
@@ -136,7 +136,7 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
   const { clusterId, within } = identity
   if (within !== undefined && firstStoreOf(meta.storeId) !== within)
     refuse(
-      `belongs to earlier data of ${identity.id} that has since been replaced: move it away, and the replica copies the state from the group`,
+      `belongs to earlier data of ${identity.id} that has been replaced: move the store out of the data directory, and the replica will copy the state from the group`,
     )
   // An empty cluster id means that the store is formatted, but no config service has assigned it a cluster yet.
   if (clusterId !== undefined && clusterId !== '' && meta.clusterId !== '' && meta.clusterId !== clusterId) {

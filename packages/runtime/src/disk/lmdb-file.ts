@@ -75,12 +75,12 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
     if (known !== undefined) throw new LmdbDamaged(`${what}, although ${known}`)
   }
   const there = openIfThere(data)
-  if (there === undefined) refuseLost('it is missing')
+  if (there === undefined) refuseLost('the file is missing')
   const fd = there ?? openSync(data, 'w+')
   try {
     const { size } = fstatSync(fd)
     if (!isUnmade(fd, size)) return checkPages(fd, size, readWritten(written))
-    if (there !== undefined) refuseLost('it is empty')
+    if (there !== undefined) refuseLost('the file is empty')
     // lmdb kills the process with a signal if the disk has no space for the first pages.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
     ftruncateSync(fd, 0)
@@ -92,16 +92,16 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
 function checkPages(fd: number, size: number, written: bigint): void {
   const first = readMeta(fd, 0)
   const pageSize = first.bytes.readUInt32LE(PAGE_SIZE_AT)
-  if (!isPageSize(pageSize)) throw new LmdbDamaged(`its header is damaged (page size ${pageSize})`)
+  if (!isPageSize(pageSize)) throw new LmdbDamaged(`the file header is damaged (page size ${pageSize})`)
   const metas = [first, readMeta(fd, pageSize)]
   const newest = metas[0]!.txn >= metas[1]!.txn ? metas[0]! : metas[1]!
   if (newest.txn < written)
     throw new LmdbDamaged(
-      `it is out of date: transaction ${written} was committed, but the file ends with transaction ${newest.txn}`,
+      `the file is out of date: transaction ${written} was committed, but the file ends with transaction ${newest.txn}`,
     )
   const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
   const need = (lastPage + 1) * pageSize
-  if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`its header is damaged (last page ${lastPage})`)
+  if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`the file header is damaged (last page ${lastPage})`)
   // Trailing pages may be unused and unwritten. A used page that is all zeros is detected as corrupt, but a missing one
   // causes SIGBUS.
   if (size < need) ftruncateSync(fd, need)
@@ -216,6 +216,6 @@ function readMeta(fd: number, at: number): Meta {
     (bytes.readUInt16LE(FLAGS_AT) & META_FLAG) === 0 ||
     bytes.readUInt32LE(MAGIC_AT) !== MAGIC ||
     (bytes.readUInt32LE(VERSION_AT) & 0xffff) !== VERSION
-  if (wrong) throw new LmdbDamaged(`its header at byte ${at} is damaged`)
+  if (wrong) throw new LmdbDamaged(`the file header at byte ${at} is damaged`)
   return { bytes, at, lastPage: bytes.readBigUInt64LE(LAST_PAGE_AT), txn: bytes.readBigUInt64LE(TXN_AT) }
 }

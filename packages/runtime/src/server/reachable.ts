@@ -38,7 +38,7 @@ export async function reachableAddress(bound: string, others: readonly string[])
 
 function unknown(bound: string, why: string): StartupError {
   const what = `the listen address ${bound} does not determine where others reach this server, and ${why}`
-  return new StartupError('ADDRESS_UNUSABLE', `${what}; give its address with --advertise HOST:PORT`)
+  return new StartupError('ADDRESS_UNUSABLE', `${what}; give this host's address with --advertise HOST:PORT`)
 }
 
 /** The source address of the route to `host`, or undefined if there is no route. */

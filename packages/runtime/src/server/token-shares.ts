@@ -22,7 +22,7 @@ export class TokenShares {
     const most = Math.floor(accepted.limits.clients * CONNECTIONS_PART)
     return connections < most
       ? undefined
-      : `clients with this token have ${most} connections; the remaining connections are reserved for other tokens`
+      : `clients with this token have reached their limit of ${most} connections; the others are reserved for other tokens`
   }
 
   /** Counts a new client, and returns the send budget of its token. */

@@ -18,7 +18,7 @@ export class PinnedCas {
   /** Throws a RangeError for an invalid fingerprint. */
   constructor(fingerprints: readonly string[]) {
     this.#wanted = new Set(fingerprints.map(normal))
-    if (this.#wanted.size === 0) throw new RangeError('no fingerprint of a CA is given')
+    if (this.#wanted.size === 0) throw new RangeError('no CA fingerprint was given')
   }
 
   /** Looks for the pinned CAs in a server's chain. Returns whether it found a new one. */

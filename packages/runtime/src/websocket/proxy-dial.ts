@@ -18,7 +18,9 @@ export function proxyConnect(ca?: string): Connect {
       const at = parseHostPort(address)
       if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
       const socket = connect({ ...at, lookup, ca, servername: isIP(at.host) === 0 ? at.host : '' })
-      socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(new Error('no TLS handshake within 3 s')))
+      socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () =>
+        socket.destroy(new Error('the TLS handshake did not finish within 3 s')),
+      )
       socket.once('secureConnect', () => resolve(socket.setTimeout(0)))
       // After the handshake, the socket's new owner handles its errors.
       socket.on('error', (error) => {

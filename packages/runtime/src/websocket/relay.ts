@@ -66,8 +66,9 @@ export class Relay {
     }
     request.socket.on('error', () => request.socket.destroy())
     if (addresses.length === 0) reject(404, 'no server of this cluster is known at that address')
-    else if (parseRelayPath(asked.path) !== undefined) reject(400, 'a request is relayed only once')
-    else if (relayed >= accepted.limits.clients * MAX_SHARE) reject(503, 'this server relays too many connections')
+    else if (parseRelayPath(asked.path) !== undefined) reject(400, 'a request cannot be relayed more than once')
+    else if (relayed >= accepted.limits.clients * MAX_SHARE)
+      reject(503, 'this server is already relaying too many connections')
     else void this.#connect(request.socket, addresses, reject, (upstream) => pass(upstream, asked.path))
     return true
   }

@@ -79,7 +79,7 @@ async function secureSocket(address: string, belief: () => Belief): Promise<Sock
     const socket = await shakeHands(at, context)
     if (socket === undefined) {
       if (alsoPlain === true) return connectPlain({ ...at, lookup }).on('error', () => undefined)
-      throw new NotProved(`${address} does not use TLS: omit ca, or secure the cluster`)
+      throw new NotProved(`${address} does not use TLS: omit the "ca" option, or secure the cluster`)
     }
     if (!socket.authorized && learn?.(socket) === true) {
       socket.destroy()
@@ -112,7 +112,7 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
-    const timer = setTimeout(() => socket.destroy(new Error('no TLS handshake within 3 s')), TIMEOUT_MS)
+    const timer = setTimeout(() => socket.destroy(new Error('the TLS handshake did not finish within 3 s')), TIMEOUT_MS)
     const onError = (error: NodeJS.ErrnoException): void => {
       clearTimeout(timer)
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/.test(error.message))

@@ -122,7 +122,7 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
   }
   let file: FileHandle
   try {
-    if (isDirectory(path)) throw new Error('it is a directory')
+    if (isDirectory(path)) throw new Error('the path is a directory')
     await rm(unfinished, { force: true })
     file = await open(unfinished, 'wx', 0o600)
   } catch (error) {

@@ -34,7 +34,7 @@ export function refuseSecondSetup(dataDir: string): void {
   throw new ExitError(
     EXIT.conditionNotMet,
     `this host is already set up, as ${configServer.id} and ${replica.id}: start it with "coppice run". ` +
-      `For another cluster, use a --data other than ${dataDir}, or delete ${MACHINE_FILE} and the directories next to it`,
+      `To set up another cluster, choose another directory with --data. To discard this host's data instead, delete ${MACHINE_FILE} and the server directories from ${dataDir}`,
   )
 }
 
@@ -44,7 +44,7 @@ export function refuseUsed(dataDir: string): void {
   if (id === undefined) return
   throw new ExitError(
     EXIT.conditionNotMet,
-    `${join(dataDir, id)} already holds the data of a server: use another --data, or secure its cluster with "coppice secure"`,
+    `${join(dataDir, id)} already holds the data of a server: choose another directory with --data, or secure that server's cluster with "coppice secure"`,
   )
 }
 

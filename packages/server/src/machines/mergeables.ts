@@ -14,7 +14,7 @@ export async function loadMergeables(file: string): Promise<readonly Mergeable[]
     throw wrong((error as Error).message)
   }
   const { default: list } = module
-  if (!Array.isArray(list)) throw wrong('its default export must be a list of types and rules')
+  if (!Array.isArray(list)) throw wrong("the module's default export must be a list of types and rules")
   const odd = list.findIndex((each) => !isMergeable(each))
   if (odd >= 0) throw wrong(`entry ${odd + 1} is neither a type nor a rule of @coppice/mergeable`)
   return list as readonly Mergeable[]

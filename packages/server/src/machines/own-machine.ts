@@ -102,7 +102,7 @@ async function definitionIn(file: string): Promise<AnyDefinition> {
   )
   if (machines.length !== 1)
     throw new Error(
-      `it must export exactly one state machine created with defineMachine, but exports ${machines.length}`,
+      `the module must export exactly one state machine created with defineMachine, but exports ${machines.length}`,
     )
   return machines[0]!.versions.at(-1)!
 }

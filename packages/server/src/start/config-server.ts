@@ -25,7 +25,9 @@ export interface ServeConfigOptions extends ServerOptions {
 export async function serveConfig(options: ServeConfigOptions): Promise<RunningConfigServer> {
   const { id, listen, advertise, dataDir, join, wanted, affinity, group = DEFAULT_GROUP } = options
   if ((options.peers === undefined) === (join === undefined))
-    throw new RangeError('peers: exactly one of peers (a new cluster) and join (a running cluster) is required')
+    throw new RangeError(
+      'peers: exactly one of the options "peers" (for a new cluster) and "join" (for a running cluster) is required',
+    )
   const logger = options.logger ?? createLogger({ id, role: 'config', level: 'info' })
   // A process loads the code of its own role only.
   const { startConfigServer } = await import('@coppice/configsvc/server')

@@ -162,7 +162,7 @@ function listed(token: TokenInfo): TokenInfo {
 // The second form is the token that a client certificate stands for.
 function reusable(secret: string | undefined): string | undefined {
   if (secret === undefined || /^(cop_[\w-]{43,}|certificate:[0-9a-f]{64})$/.test(secret)) return secret
-  throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that create or rotate has returned')
+  throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that was returned by create() or rotate()')
 }
 
 const WANTED: Readonly<Record<string, string>> = {

@@ -141,7 +141,7 @@ export class Reads implements CallOwner {
       if (call.detailed) calls.succeed(call, { bytes: copyOut(buffer, start, at), ageMs, epoch, minIndex })
       else calls.answer(call, buffer, start, at)
     }
-    if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
+    if (at !== end) throw new DecodeError(`a read reply has ${end - at} unexpected trailing bytes`)
     this.#lastRefusal = ''
     if (this.#waiting) this.#ports.schedule()
   }

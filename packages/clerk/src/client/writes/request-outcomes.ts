@@ -91,7 +91,7 @@ export class RequestOutcomes implements CallOwner {
 /** The error for a requestId that two sessions have used. */
 export function ambiguous(requestId: RequestId): CoppiceError {
   return new CoppiceError(
-    `request id ${requestId} is ambiguous, because two client sessions of this clerk used it; pass the error itself, or add its clerkId`,
+    `request id ${requestId} is ambiguous, because two client sessions of this clerk used it; pass the error object instead of the id, or also pass the error's clerkId`,
     {
       code: 'INVALID_ARGUMENT',
       outcome: 'not-applied',

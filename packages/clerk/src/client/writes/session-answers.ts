@@ -77,7 +77,7 @@ export class SessionAnswers {
       // Ignore a duplicate reply.
       if (call !== undefined) this.#complete(call, status, buffer, start, at)
     }
-    if (at !== end) throw new DecodeError(`${end - at} unexpected trailing bytes`)
+    if (at !== end) throw new DecodeError(`a reply has ${end - at} unexpected trailing bytes`)
     if (this.#moments.any) this.#moments.onReplies(message)
     this.#registration.confirm()
     if (this.#queue.size > 0 || this.#sender.awaitsAnswers) this.#ports.schedule()

@@ -67,6 +67,6 @@ function refuseSecondCluster(directory: string): void {
   if (file === undefined) return
   throw new ExitError(
     EXIT.conditionNotMet,
-    `${directory} already belongs to a cluster (${file}). A restore creates a new cluster: move this directory away, or choose another one`,
+    `${directory} already belongs to a cluster (${file}). A restore creates a new cluster: rename this directory, or choose another directory`,
   )
 }

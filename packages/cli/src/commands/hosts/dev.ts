@@ -86,7 +86,7 @@ async function runDev(command: Command): Promise<void> {
   if (flags.restore !== undefined && readClusterFile(dataDir) !== undefined)
     throw new ExitError(
       EXIT.conditionNotMet,
-      `${dataDir} already holds a cluster, and a restore creates a new one: use another --data`,
+      `${dataDir} already holds a cluster, and a restore creates a new cluster: choose another directory with --data`,
     )
   const layout = await layoutFor(dataDir, flags, settings.group)
   if (flags.restore !== undefined) {
@@ -140,7 +140,7 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
   if (conflict !== undefined)
     throw new ExitError(
       EXIT.usage,
-      `the options conflict with the existing cluster in ${dataDir}: ${conflict}; use another --data`,
+      `the options conflict with the existing cluster in ${dataDir}: ${conflict}; choose another directory with --data`,
     )
   // The children of a killed `coppice dev` exit automatically, and their ports are free a moment later.
   const deadline = performance.now() + LEFTOVER_WAIT_MS

@@ -30,7 +30,7 @@ export function addInvite(program: Command): void {
       if (machine === undefined || credentials === undefined)
         throw new ExitError(
           EXIT.notFound,
-          `${dataDir} is not the data directory of a host in a secured cluster; name the directory of "coppice init" or "coppice join" with --data`,
+          `${dataDir} is not the data directory of a host in a secured cluster; set --data to the directory that "coppice init" or "coppice join" created`,
         )
       const admin = await adminOf(dataDir, machine)
       try {

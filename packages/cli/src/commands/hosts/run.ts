@@ -38,7 +38,7 @@ Examples:
       if (known === undefined)
         throw new ExitError(
           EXIT.notFound,
-          `${dataDir} is not the data directory of a host in a cluster; set it up with "coppice init" or "coppice join", or name its directory with --data`,
+          `${dataDir} is not the data directory of a host in a cluster; set it up with "coppice init" or "coppice join", or give the host's data directory with --data`,
         )
       const moved = flags.listen === undefined ? known : movedTo(flags.listen, known)
       const machine = withMachines(flags.peers === undefined ? moved : withPeers(flags.peers, moved), command.opts())

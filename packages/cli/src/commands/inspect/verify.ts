@@ -39,7 +39,7 @@ export function addVerify(program: Command): void {
             members.map(({ id, index, hash }) => [id, index, hash]),
           ),
         )
-      if (!isSame) throw new ExitError(EXIT.conditionNotMet, 'members differ at the same index')
+      if (!isSame) throw new ExitError(EXIT.conditionNotMet, 'the members differ at the same index of the log')
     })
 }
 

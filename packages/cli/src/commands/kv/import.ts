@@ -56,7 +56,10 @@ function sourceOf({ from, fromCacert, fromCert, fromKey }: ImportFlags): EtcdSou
   const endpoints = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:2379`))
   // The URL may hold a password, so the error does not repeat it.
   if (scheme === undefined || endpoints.some((endpoint) => parseHostPort(endpoint) === undefined))
-    throw new ExitError(EXIT.usage, '--from must be etcd://HOST:PORT[,HOST:PORT…], or the same with etcds:// for TLS')
+    throw new ExitError(
+      EXIT.usage,
+      '--from must be etcd://HOST:PORT[,HOST:PORT…], with etcds:// in place of etcd:// for TLS',
+    )
   if ((fromCert === undefined) !== (fromKey === undefined))
     throw new ExitError(EXIT.usage, '--from-cert and --from-key must be given together')
   const [ca, cert, key] = [fromCacert, fromCert, fromKey].map((file) =>

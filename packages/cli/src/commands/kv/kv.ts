@@ -146,7 +146,7 @@ function addCondPut(kv: Command): void {
         if (flags.absent === true && (second !== undefined || flags.delete === true))
           throw new ExitError(EXIT.usage, 'with --absent, give only the new value, and omit --delete')
         if (flags.delete === true ? next !== undefined : next === undefined)
-          throw new ExitError(EXIT.usage, 'give the expected and the new value, or the expected one and --delete')
+          throw new ExitError(EXIT.usage, 'give the expected value, followed by either the new value or --delete')
         const from = expected === undefined ? undefined : Buffer.from(expected)
         const to = next === undefined ? undefined : valueOf(next, undefined)
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.condPut(key, from, to))
@@ -183,7 +183,7 @@ function addIncr(kv: Command): void {
 function wholeNumber(text: string): number {
   const number = Number(text)
   if (text.trim() !== '' && Number.isSafeInteger(number)) return number
-  throw new InvalidArgumentError('It must be an integer.')
+  throw new InvalidArgumentError('The value must be an integer.')
 }
 
 function addDel(kv: Command): void {
@@ -315,6 +315,6 @@ function showConditional(json: boolean, key: string, result: Conditional): void 
   }
   const { current } = result
   if (json) printJson({ key, ok: false, ...jsonField('current', current?.value), version: current?.version ?? 0 })
-  const has = current === undefined ? 'it is missing' : `it has version ${current.version}`
+  const has = current === undefined ? 'the key is missing' : `the key has version ${current.version}`
   throw new ExitError(EXIT.conditionNotMet, `${key} is not as expected: ${has}`)
 }

@@ -11,13 +11,16 @@ export function addSkip(program: Command): void {
   program
     .command('skip')
     .description(
-      'skip a log entry that blocks a custom state machine, on all members; "coppice doctor" names the entry',
+      'skip a log entry that blocks a custom state machine, on all members; run "coppice doctor" to find the index of the entry',
     )
     .argument('<index>', 'the index of the entry')
     .action(async (given: string, _flags, command: Command) => {
       const index = Number(given)
       if (!/^\d+$/.test(given) || !Number.isSafeInteger(index))
-        throw new ExitError(EXIT.usage, `${JSON.stringify(given)} is not a log index: "coppice doctor" names the entry`)
+        throw new ExitError(
+          EXIT.usage,
+          `${JSON.stringify(given)} is not a log index: run "coppice doctor" to find the index of the entry`,
+        )
       const settings = settingsFor(command)
       const { skipEntry } = await import('@coppice/machine')
       const skipped = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => skipEntry(db.clerk, index))

@@ -77,7 +77,7 @@ async function list(settings: Settings): Promise<void> {
   if (trust === undefined)
     throw new ExitError(
       EXIT.usage,
-      'no CA is known: give --config with the URL that has ?ca=, or --data on a host of the cluster. An unsecured cluster has no CA until you run "coppice secure"',
+      'no CA is known: set --config to a cluster URL that contains ?ca=, or use --data on a host of the cluster. An unsecured cluster has no CA until you run "coppice secure"',
     )
   const { state } = await groupOf(settings)
   const shown = await Promise.all(
@@ -149,7 +149,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (credentials?.name.role !== 'config')
     throw new ExitError(
       EXIT.usage,
-      `--data: ${settings.data} is not the directory of a config server with a certificate; only their hosts store the CA`,
+      `--data: ${settings.data} is not the directory of a config server with a certificate; the CA is stored only on the hosts of config servers`,
     )
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)

@@ -101,7 +101,7 @@ Examples:
       if (failures.length > 0)
         throw new ExitError(
           EXIT.outcomeUnknown,
-          `the new secret may not be valid everywhere, so keep using the previous one: ${failures.join('; ')}`,
+          `the new secret may not be valid everywhere, so keep using the previous secret: ${failures.join('; ')}`,
         )
     })
 

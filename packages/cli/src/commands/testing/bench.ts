@@ -158,5 +158,5 @@ function show(settings: Settings, name: MixName, result: BenchResult): void {
 function distribution(text: string): Distribution {
   const found = DISTRIBUTIONS.find((name) => name === text)
   if (found !== undefined) return found
-  throw new InvalidArgumentError(`It must be one of ${DISTRIBUTIONS.join(', ')}.`)
+  throw new InvalidArgumentError(`The value must be one of ${DISTRIBUTIONS.join(', ')}.`)
 }

@@ -48,7 +48,10 @@ export function addChaos(program: Command): void {
 async function targetOf(settings: Settings, name: string): Promise<ClusterProcess> {
   const cluster = devCluster(settings)
   if (cluster === undefined)
-    throw new ExitError(EXIT.usage, `chaos works on dev clusters only, and there is none in ${settings.data}`)
+    throw new ExitError(
+      EXIT.usage,
+      `"coppice chaos" works on dev clusters only, and there is no dev cluster in ${settings.data}`,
+    )
   const id = name === 'primary' ? await primaryOf(settings) : name
   return processNamed(cluster, id)
 }

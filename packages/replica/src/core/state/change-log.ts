@@ -317,7 +317,7 @@ export class ChangeLoader {
       if (capacity > MAX_MESSAGE_BYTES)
         throw new DecodeError(`a chunk of the change log has an invalid size of ${capacity} bytes`)
       this.#images.push({ bytes: new Uint8Array(capacity), length: 0 })
-    } else if (kind !== PIECE_MORE) throw new DecodeError(`unknown piece ${kind} of a change log`)
+    } else if (kind !== PIECE_MORE) throw new DecodeError(`a change log contains a piece of unknown kind ${kind}`)
     const image = this.#images.at(-1)
     const rest = r.rest()
     if (image === undefined || image.length + rest.length > image.bytes.length)

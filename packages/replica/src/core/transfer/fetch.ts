@@ -188,7 +188,7 @@ export class Fetch {
     if (isFirst) {
       // The snapshot is beyond the goal, or is so old that a delta would be shorter.
       if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
-        return this.#fail('noSnapshot', `snapshot at ${m.index} is too old to be useful`)
+        return this.#fail('noSnapshot', `the snapshot at index ${m.index} is too old to be useful`)
       }
       if (goal.lineage !== undefined && !agreeBelow(m.lineage, goal.lineage, m.index)) {
         return this.#fail('mismatch', `the snapshot at index ${m.index} belongs to a different log history`)

@@ -41,7 +41,7 @@ export class SnapshotLoader {
       case PIECE_MACHINE:
         return this.#machine.add(piece)
       default:
-        throw new DecodeError(`unknown piece ${chunk[0]} in a snapshot`)
+        throw new DecodeError(`a snapshot contains a piece of unknown kind ${chunk[0]}`)
     }
   }
 

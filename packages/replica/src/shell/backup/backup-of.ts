@@ -31,5 +31,5 @@ export async function backupOf(
 
 function wholeEnd(end: ReplicaEnd | undefined): ReplicaEnd {
   if (end?.isWhole === true) return end
-  throw new Error('this replica has no complete state, because it is a spare or is still loading; ask another one')
+  throw new Error('this replica has no complete state, because it is a spare or is still loading; ask another replica')
 }

@@ -87,7 +87,7 @@ export function parseBlock<T>(
   what: string,
 ): T {
   try {
-    if (block.kind !== kind) throw new Error(`found a block of kind ${block.kind} instead`)
+    if (block.kind !== kind) throw new Error(`expected a block of kind ${kind}, but found one of kind ${block.kind}`)
     return schema.parse(JSON.parse(nodeText.decode(block.content)))
   } catch (cause) {
     throw new BackupError(`is inconsistent: its ${what} is missing or invalid`, { cause })
@@ -158,7 +158,7 @@ function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8A
 }
 
 export function truncated({ taken }: ByteQueue): BackupError {
-  return new BackupError(`is incomplete: it was cut off after ${taken} bytes`)
+  return new BackupError(`is incomplete: the file was cut off after ${taken} bytes`)
 }
 
 export function damaged({ taken }: ByteQueue): BackupError {

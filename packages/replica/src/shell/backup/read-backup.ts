@@ -84,13 +84,13 @@ class Reading {
 
   #takeChunk({ snapshot }: BackupHead, bytes: Uint8Array): void {
     if (snapshot === null || this.#chunks >= snapshot.chunks)
-      throw contradicts('it has more state than its header declares')
+      throw contradicts('the file has more state than its header declares')
     this.#sink.snapshotChunk?.(snapshot, this.#chunks, bytes)
     this.#chunks++
   }
 
   #takeLog({ snapshot, index, lineage }: BackupHead, content: Uint8Array): void {
-    if (this.#chunks < (snapshot?.chunks ?? 0)) throw contradicts('a part of its state is missing')
+    if (this.#chunks < (snapshot?.chunks ?? 0)) throw contradicts('a part of the state is missing')
     try {
       const piece = { from: this.#next, records: content }
       for (const { header, bytes } of checkedRecords(piece, { to: index, lineage }, nodeBytes.crc32)) {
@@ -105,7 +105,7 @@ class Reading {
   #takeEnd({ snapshot, index }: BackupHead, block: Block): void {
     const { blocks, bytes } = parseBlock(block, BLOCK_END, backupEndSchema, 'end')
     const isWhole = this.#next === index && this.#chunks === (snapshot?.chunks ?? 0)
-    if (!isWhole || blocks !== block.number || bytes !== this.#bytes) throw contradicts('a part of it is missing')
+    if (!isWhole || blocks !== block.number || bytes !== this.#bytes) throw contradicts('a part of the file is missing')
   }
 }
 

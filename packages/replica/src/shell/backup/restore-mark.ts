@@ -21,7 +21,7 @@ export function refuseExistingStore(dataDir: string): void {
   if (existsSync(join(dataDir, STORE_FILE)) && !existsSync(join(dataDir, MARK_FILE)))
     throw new StartupError(
       'STORE_UNUSABLE',
-      `${dataDir} already holds the data of a replica. A backup can be restored only into an empty directory: choose another directory, or move this one away`,
+      `${dataDir} already holds the data of a replica. A backup can be restored only into an empty directory: choose another directory, or rename this one`,
     )
 }
 

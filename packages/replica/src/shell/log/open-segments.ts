@@ -25,7 +25,7 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
       if (number < first || number > marks.prepared) {
         // Nothing is written to a segment before the metadata records it as prepared.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
-          throw damaged(path, `it is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
+          throw damaged(path, `the file is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
         files.remove(number)
         continue
       }
@@ -89,11 +89,11 @@ function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { mani
   let expected = below === 0 || stretches.length > 1 ? last : Infinity
   for (const { number, empty, end } of segments) {
     if (number < last) continue
-    if (number > expected) throw damaged(files.pathOf(expected), 'it is missing')
+    if (number > expected) throw damaged(files.pathOf(expected), 'the file is missing')
     if (expected < Infinity || (!empty && end > below)) expected = number + 1
   }
   if (prepared >= stretches[0]!.generation && segments.at(-1)?.number !== prepared)
-    throw damaged(files.pathOf(prepared), 'it is missing')
+    throw damaged(files.pathOf(prepared), 'the file is missing')
 }
 
 /** Checks that all live records are present and contiguous, up to the end that the metadata records. */

@@ -111,12 +111,12 @@ export class SegmentFiles {
       await file.close()
     }
     const header = decodeHeader(bytes)
-    if (header?.number !== number) throw damaged(path, 'its header is damaged')
-    if (header.store !== 0 && header.store !== this.#store) throw damaged(path, 'it belongs to a different store')
+    if (header?.number !== number) throw damaged(path, 'the file header is damaged')
+    if (header.store !== 0 && header.store !== this.#store) throw damaged(path, 'the file belongs to a different store')
     const segment = new Segment(path, number, header.tag)
     if (segment.capacity >= sizeOf(number)) return segment
     segment.close()
-    throw damaged(path, `it was truncated to ${segment.capacity} bytes`)
+    throw damaged(path, `the file was truncated to ${segment.capacity} bytes`)
   }
 
   /**

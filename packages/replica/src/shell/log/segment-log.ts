@@ -165,8 +165,8 @@ function check(path: string, record: Uint8Array, expected: Index): RecordHeader 
   try {
     const header = openRecord(record, nodeBytes.crc32)
     if (header.firstIndex !== expected)
-      throw new DecodeError(`its header gives the wrong first index, ${header.firstIndex}`)
-    if (header.entries < 1) throw new DecodeError('it has no entries')
+      throw new DecodeError(`the record's header gives the wrong first index, ${header.firstIndex}`)
+    if (header.entries < 1) throw new DecodeError('the record has no entries')
     return header
   } catch (error) {
     if (error instanceof DecodeError) throw damaged(path, `log record ${expected} is damaged (${error.message})`)

@@ -139,7 +139,7 @@ export class Segment {
   writeLastAgain(): void {
     const bytes = this.#read(this.lastWriteAt, this.at - this.lastWriteAt)
     const n = writeSync(this.fd, bytes, 0, bytes.length, this.lastWriteAt)
-    if (n < bytes.length) throw new Error(`only ${n} of ${bytes.length} bytes of ${this.path} could be written again`)
+    if (n < bytes.length) throw new Error(`only ${n} of ${bytes.length} bytes of ${this.path} could be rewritten`)
     if (O_DSYNC === 0) fdatasyncSync(this.fd)
   }
 

@@ -64,7 +64,10 @@ function readManifest(file: string, bundle: string): Manifest | undefined {
     const manifest = manifestSchema.parse(JSON.parse(readFileSync(path, 'utf8')))
     return manifest.bundle === digestOf(bundle) ? manifest : undefined
   } catch (cause) {
-    throw new Error(`${path} is not a valid manifest. Remove it, and it is rebuilt from ${file}`, { cause })
+    throw new Error(
+      `${path} is not a valid manifest. Remove the manifest, and the server will rebuild it from ${file}`,
+      { cause },
+    )
   }
 }
 

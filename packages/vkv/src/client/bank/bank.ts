@@ -106,7 +106,10 @@ export class Bank {
         return { ok: false, reason: 'insufficient funds', balance: fromBalance }
       }
       if (!Number.isSafeInteger(toBalance + amount)) {
-        throw bankError(`account ${JSON.stringify(target)} cannot hold ${amount} more`, 'INVALID_ARGUMENT')
+        throw bankError(
+          `account ${JSON.stringify(target)} cannot hold ${amount} more: the balance would be too large`,
+          'INVALID_ARGUMENT',
+        )
       }
       const intent: Intent = {
         source,
@@ -170,7 +173,7 @@ export class Bank {
         const reply = decodeManyReply(await this.#clerk.read(encodeGetMany(keys, guards), budget.next('audit')))
         // A lock was lost meanwhile, so the balances do not form a consistent total.
         if (reply.kind === 'fenced') continue
-        if (reply.entries.length < keys.length) throw bankError('too many accounts for one audit', 'CONFLICT')
+        if (reply.entries.length < keys.length) throw bankError('there are too many accounts for one audit', 'CONFLICT')
         let total = 0
         reply.entries.forEach((found, i) => {
           if (found !== undefined) total += parseBalance(accounts[i]!, this.#ports.text.decode(found.value))

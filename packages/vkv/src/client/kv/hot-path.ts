@@ -93,7 +93,7 @@ export class HotPath<K, V> {
     const codec = this.#values
     this.#decodeGet = (buffer, start, end, key) => {
       if (buffer[start] === 0 && end === start + 1) return undefined
-      if (end < start + FOUND_HEAD_BYTES) throw new DecodeError('the answer of a get is truncated')
+      if (end < start + FOUND_HEAD_BYTES) throw new DecodeError('the reply to a get is truncated')
       try {
         return codec.decodeAt(buffer, start + FOUND_HEAD_BYTES, end)
       } catch (error) {

@@ -78,7 +78,7 @@ export class Kv<K = string, V = string> {
       const operation = encodePut(key, made ?? view.value(key, written.value, 'value'))
       const reply = await submitWrite(this.#writing, operation, budget ?? this.#budget(undefined), 'put', true)
       if (reply.kind === 'mismatch')
-        throw new CoppiceError('put: unexpected reply mismatch to a write without conditions', INTERNAL)
+        throw new CoppiceError('put: the server reported a failed condition, but the write had no conditions', INTERNAL)
       return { ...written, version: reply.version, next: reply.version + 1 }
     })
   }

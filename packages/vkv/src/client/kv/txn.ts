@@ -255,7 +255,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         throw fencedError(this.#ports.text, 'txn', this.#guards[reply.guard]!, reply.fence, budget.tried)
       case 'replyTooLarge':
         throw tooLarge(
-          `the values that its gets return are above the limit of ${MAX_STORED_REPLY_BYTES} bytes for a reply`,
+          `the values that the transaction reads are above the limit of ${MAX_STORED_REPLY_BYTES} bytes for a reply`,
           budget.tried,
         )
       case 'success':

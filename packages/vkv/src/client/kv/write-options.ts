@@ -84,7 +84,11 @@ export function refusal(
     case 'reused':
       return notApplied(`${what}: its idempotency key was used for another operation`, 'IDEMPOTENCY_CONFLICT', tried)
     case 'mergeable':
-      return notApplied(`${what}: the key has a mergeable value; merge into it, or delete it`, 'CONFLICT', tried)
+      return notApplied(
+        `${what}: the key has a mergeable value; use merge(), or delete the key first`,
+        'CONFLICT',
+        tried,
+      )
     case 'full':
       return full(reply.of, what, tried)
   }

@@ -158,7 +158,7 @@ export class HeldLock {
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
     // The lock can have been released after the renewal.
-    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'it expired before it could be detached')
+    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'the lock expired before it could be detached')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was detached for another process'))
     return this.token
@@ -167,7 +167,7 @@ export class HeldLock {
   async #renewNow(ttlMs: Millis, value: Uint8Array | undefined, options: Options | undefined): Promise<void> {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    if (!this.valid) throw lost(what, 'it had already been lost')
+    if (!this.valid) throw lost(what, 'the lock had already been lost')
     try {
       const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
       if (decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) return
@@ -175,8 +175,8 @@ export class HeldLock {
       if (isPermanent(error)) this.#fail(error)
       throw error
     }
-    this.#lose('another client has acquired it')
-    throw lost(what, 'another client has acquired it')
+    this.#lose('another client has acquired the lock')
+    throw lost(what, 'another client has acquired the lock')
   }
 
   /** Releases the lock. This has no effect after the lock was lost, detached or released by `db.close()`. */
@@ -229,7 +229,7 @@ export class HeldLock {
       // A renewal must not wait for the application's writes.
       const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs), ordered: false }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
-      if (!held) return this.#lose('another client has acquired it')
+      if (!held) return this.#lose('another client has acquired the lock')
       // Use the ttl that this renewal requested, because the lock can have been extended meanwhile.
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
     } catch (error) {

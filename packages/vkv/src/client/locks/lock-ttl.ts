@@ -12,5 +12,5 @@ const MAX_TTL_MS = 24 * 3_600_000
 export function lockTtlMs(ttl: Duration | undefined): Millis {
   const ttlMs = Math.round(ttl === undefined ? DEFAULT_TTL_MS : durationMs(ttl, 'ttl'))
   if (ttlMs >= MIN_TTL_MS && ttlMs <= MAX_TTL_MS) return ttlMs
-  throw invalid(`ttl of ${ttlMs} ms is not between 200 ms and 24 h`)
+  throw invalid(`a ttl of ${ttlMs} ms is not between 200 ms and 24 h`)
 }

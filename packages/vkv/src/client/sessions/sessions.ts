@@ -93,10 +93,10 @@ export class Sessions {
     checkOptions(options, KNOWN.session, 'session')
     const ttlMs = Math.ceil(options.ttl === undefined ? DEFAULT_TTL_MS : durationMs(options.ttl, 'ttl'))
     if (!(ttlMs >= MIN_TTL_MS && ttlMs <= MAX_TTL_MS))
-      throw invalid(`ttl of ${ttlMs} ms is not between 200 ms and 24 h`)
+      throw invalid(`a ttl of ${ttlMs} ms is not between 200 ms and 24 h`)
     const name = textBytes(options.name ?? this.#ports.processName ?? '', 'name of a session', this.#ports.text)
     if (name.length > MAX_SESSION_NAME_BYTES) {
-      throw invalid(`name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
+      throw invalid(`the name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
     }
     return heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, new Budget(this.#clerk, this.#ports, options)))
   }

@@ -127,7 +127,7 @@ export class TableLoader implements StateLoader {
       }
       if (number === NOTHING) continue
       const table = this.#tables[number]
-      if (table === undefined) throw new DecodeError(`state names unknown table ${number}`)
+      if (table === undefined) throw new DecodeError(`the stored state refers to the unknown table ${number}`)
       const version = r.u53()
       if (number === 0 && version > this.#lastChange) this.#lastChange = version
       const keyLength = r.u8() | (r.u8() << 8)
@@ -141,16 +141,17 @@ export class TableLoader implements StateLoader {
   }
 
   finish(): void {
-    if (this.#marks === undefined) throw new DecodeError('state has no header')
+    if (this.#marks === undefined) throw new DecodeError('the stored state has no header')
     this.#tables.forEach((table, number) => {
       const expected = this.#counts[number]!
-      if (table.count !== expected) throw new DecodeError(`state has ${table.count} entries instead of ${expected}`)
+      if (table.count !== expected)
+        throw new DecodeError(`the stored state has ${table.count} entries instead of ${expected}`)
     })
     this.#onFinish(this.#marks, Math.max(this.#lastChange, this.#tables[0]!.lastDelete))
   }
 
   #readHeader(r: Reader): void {
-    if (this.#marks !== undefined) throw new DecodeError('state has two headers')
+    if (this.#marks !== undefined) throw new DecodeError('the stored state has two headers')
     const format = r.u8()
     if (format !== this.#format) throw new DecodeError(`state format ${format} is not known`)
     this.#marks = { lastIndex: r.u53(), elapsedMs: r.u53(), onceBytes: r.u53() }

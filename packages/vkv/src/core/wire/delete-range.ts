@@ -85,6 +85,6 @@ export function decodeDeleteRangeReply(bytes: Uint8Array): DeleteRangeReply {
   const status = r.u8()
   if (status === WRITE_FENCED) return { kind: 'fenced', guard: r.u8(), fence: r.u53() }
   if (status === WRITE_BLOCKED) return { kind: 'blocked', waitMs: r.u32() }
-  if (status !== WRITE_OK) throw new DecodeError(`unknown reply ${status} to deleteRange`)
+  if (status !== WRITE_OK) throw new DecodeError(`the reply to deleteRange has the unknown status ${status}`)
   return { kind: 'ok', index: r.u53(), deleted: r.u32(), last: r.u8() === 1 ? copyOf(r.rest()) : undefined }
 }

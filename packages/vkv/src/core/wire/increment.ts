@@ -110,6 +110,7 @@ export function decodeIncrementReply(bytes: Uint8Array): IncrementReply {
     return { ...done, value: isNegative ? -size : size, ttlMs: readTtl(r, true) }
   }
   const reply = decodeWriteReply(bytes)
-  if (reply.kind === 'ok' || reply.kind === 'mismatch') throw new DecodeError(`unknown reply ${status} to increment`)
+  if (reply.kind === 'ok' || reply.kind === 'mismatch')
+    throw new DecodeError(`the reply to an increment has the unknown status ${status}`)
   return reply
 }

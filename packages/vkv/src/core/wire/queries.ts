@@ -206,7 +206,7 @@ function order(a: Uint8Array, b: Uint8Array): number {
 
 /** Returns why the query in [start, end) is invalid, or undefined if it is valid. */
 export function queryProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start >= end) return 'query is empty'
+  if (start >= end) return 'the query is empty'
   switch (b[start]) {
     case QUERY_GET:
     case QUERY_MERGEABLE: {
@@ -215,12 +215,12 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     }
     case QUERY_MERGEABLE_SINCE: {
       if (start + SINCE_HEAD_BYTES > end || b[start + 1]! > 3 || wholeNumber(b, start + 2, end) < 0)
-        return 'getMergeable is truncated, or has unknown flags or an invalid version'
+        return 'the getMergeable query is truncated, or has unknown flags or an invalid version'
       const at = keyEnd(b, start + SINCE_HEAD_BYTES - 2, end, 'getMergeable: key')
       return typeof at === 'string' ? at : trailing('getMergeable', at, end)
     }
     case QUERY_ENTRY: {
-      if (start + 2 > end || b[start + 1]! > 1) return 'entry is truncated, or has unknown flags'
+      if (start + 2 > end || b[start + 1]! > 1) return 'the query for an entry is truncated, or has unknown flags'
       const at = keyEnd(b, start + 2, end, 'entry: key')
       return typeof at === 'string' ? at : trailing('entry', at, end)
     }
@@ -239,7 +239,7 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
 function manyProblem(b: Uint8Array, start: number, end: number): string | undefined {
   let at = start
   for (const [what, fixed] of [['guards', 8] as const, ['keys', 0] as const]) {
-    if (at + 2 > end) return 'getMany is truncated'
+    if (at + 2 > end) return 'the getMany query is truncated'
     const count = readU16(b, at)
     if (count > MAX_MANY) return `getMany has ${count} ${what}, above the limit of ${MAX_MANY}`
     at += 2
@@ -247,27 +247,27 @@ function manyProblem(b: Uint8Array, start: number, end: number): string | undefi
       const next = keyEnd(b, at, end, fixed === 0 ? 'getMany: key' : 'getMany: lock name')
       if (typeof next === 'string') return next
       at = next + fixed
-      if (at > end) return 'getMany: fence is truncated'
-      if (fixed !== 0 && readU32(b, at - 4) > 0x1f_ffff) return 'getMany: fence is above 2^53'
+      if (at > end) return 'getMany: the fencing token is truncated'
+      if (fixed !== 0 && readU32(b, at - 4) > 0x1f_ffff) return 'getMany: the fencing token is above 2^53'
     }
   }
   return trailing('getMany', at, end)
 }
 
 function rangeProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 7 > end) return 'range is truncated'
-  if (b[start + 1]! > TABLE_SESSIONS) return `range over unknown table ${b[start + 1]}`
+  if (start + 7 > end) return 'the range query is truncated'
+  if (b[start + 1]! > TABLE_SESSIONS) return `the range query refers to the unknown table ${b[start + 1]}`
   const known = b[start + 1] === TABLE_KEYS ? KNOWN_RANGE_FLAGS | RANGE_TTL : KNOWN_RANGE_FLAGS
-  if ((b[start + 2]! & ~known) !== 0) return `range has unknown flags ${b[start + 2]}`
+  if ((b[start + 2]! & ~known) !== 0) return `the range query has unknown flags ${b[start + 2]}`
   const limit = readU32(b, start + 3)
   if (limit === 0 || limit > MAX_RANGE_LIMIT) return `range: limit ${limit} is not between 1 and ${MAX_RANGE_LIMIT}`
   return boundsProblem('range', b, start + 7, end)
 }
 
 function countProblem(b: Uint8Array, start: number, end: number): string | undefined {
-  if (start + 3 > end) return 'count is truncated'
-  if (b[start + 1]! > TABLE_SESSIONS) return `count over unknown table ${b[start + 1]}`
-  if ((b[start + 2]! & ~RANGE_BEHIND_START) !== 0) return `count has unknown flags ${b[start + 2]}`
+  if (start + 3 > end) return 'the count query is truncated'
+  if (b[start + 1]! > TABLE_SESSIONS) return `the count query refers to the unknown table ${b[start + 1]}`
+  if ((b[start + 2]! & ~RANGE_BEHIND_START) !== 0) return `the count query has unknown flags ${b[start + 2]}`
   return boundsProblem('count', b, start + 3, end)
 }
 

@@ -129,7 +129,7 @@ export function decodeWriteReply(bytes: Uint8Array): WriteReply {
   if (status === WRITE_REUSED) return { kind: 'reused' }
   if (status === WRITE_FULL) return { kind: 'full', of: r.u8() }
   if (status === WRITE_MERGEABLE) return { kind: 'mergeable' }
-  throw new DecodeError(`unknown write reply ${status}`)
+  throw new DecodeError(`the reply to a write has the unknown status ${status}`)
 }
 
 /** Decodes the reply to an acquire. Throws DecodeError if it is malformed. */
@@ -151,7 +151,7 @@ export function decodeAcquireReply(bytes: Uint8Array): AcquireReply {
     case ACQUIRE_NO_SESSION:
       return { kind: 'noSession', fence }
     default:
-      throw new DecodeError(`unknown acquire reply ${status}`)
+      throw new DecodeError(`the reply to a lock request has the unknown status ${status}`)
   }
 }
 

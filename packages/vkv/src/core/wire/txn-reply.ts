@@ -56,7 +56,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   if (status === TXN_REUSED) return { kind: 'reused' }
   if (status === TXN_FULL) return { kind: 'full', of: r.u8() }
   if (status === TXN_MERGEABLE) return { kind: 'mergeable' }
-  if (status !== TXN_DONE) throw new DecodeError(`unknown txn reply ${status}`)
+  if (status !== TXN_DONE) throw new DecodeError(`the reply to a transaction has the unknown status ${status}`)
   const version = r.u53()
   const success = r.u8() === 1
   const failed = success ? 0 : u16(r)
@@ -77,7 +77,7 @@ function readResult(r: Reader): StepResult {
     case STEP_GET:
       return { kind: 'get', found: found ? { version: r.u53(), value: r.bytes() } : undefined }
     default:
-      throw new DecodeError(`unknown result of a txn step ${kind}`)
+      throw new DecodeError(`the result of a transaction step has the unknown kind ${kind}`)
   }
 }
 
