@@ -24,13 +24,9 @@ const SLOW = [
 const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
 
 /** End-to-end tests that take minutes each, or install other programs. Only `npm run test:extended` runs them. */
-const EXTENDED = [
-  'doctor-commands',
-  'drill',
-  'help-examples',
-  'host-loss',
-  'released-programs',
-].map((name) => `process/${name}.`)
+const EXTENDED = ['doctor-commands', 'help-examples', 'host-loss', 'released-programs'].map(
+  (name) => `process/${name}.`,
+)
 
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']
