@@ -46,7 +46,8 @@ function checkReply(reply, expected, mayReject) {
     return true
   }
   const { name, message, seen } = expected.error
-  expectSame('the error', print([reply.name, reply.message]), print([name, message]))
+  // A machine puts the name of the query before the message of an error that the engine has thrown.
+  expectSame('the error', print([reply.name, reply.message?.replace(/^ask: /, '')]), print([name, message]))
   // Large fields are left out of an error.
   if (print(seen).length < 8_000) expectSame("the error's fields", print(reply.fields?.seen), print(seen))
   return false
