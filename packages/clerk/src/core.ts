@@ -1,4 +1,5 @@
-// The clerk as portable code over injected ports. The simulator runs it, and other packages build on it.
+// The portable part of the clerk, whose I/O dependencies are injected. The simulator runs this code, and other packages
+// build on it.
 export type * from './client/api.js'
 export { Clerk } from './client/clerk.js'
 export { ToldChanges, type Told, type ToldOptions } from './client/told-changes.js'

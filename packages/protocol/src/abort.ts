@@ -1,6 +1,6 @@
 // Shared listeners for AbortSignals. A service often passes one shutdown signal to everything that it starts, and Node
-// warns of a leak at the eleventh listener. This module adds one listener per signal, however many calls share it, and
-// removes it with the last call.
+// warns of a leak at the eleventh listener. This module therefore adds only one listener to each signal, however many
+// calls share the signal, and removes the listener when the last of those calls ends.
 import type { AbortSignalLike } from './ports.js'
 
 interface Shared {
@@ -14,8 +14,8 @@ const sharedBySignal = new WeakMap<AbortSignalLike, Shared>()
 const nothing = (): void => undefined
 
 /**
- * Calls `listener` when the signal is aborted, unless the returned function was called before.
- * Without a signal, or with one that was aborted already, it never calls it.
+ * Calls `listener` when the signal is aborted, and returns a function that unregisters the listener. The listener is
+ * never called if there is no signal or if the signal has already been aborted.
  * @internal
  */
 export function whenAborted(signal: AbortSignalLike | undefined, listener: () => void): () => void {

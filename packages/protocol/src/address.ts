@@ -26,7 +26,8 @@ export function textOfHostPort({ host, port }: HostPort): string {
 }
 
 /**
- * Whether `host` is a wildcard address. A listener on it uses all interfaces, and a host that dials it reaches itself.
+ * Whether `host` is a wildcard address. A server that listens on such an address uses all interfaces, and a host that
+ * dials such an address reaches only itself.
  */
 export function isEveryInterface(host: string): boolean {
   return host === '0.0.0.0' || /^[0:]*::[0:]*$/.test(host)
@@ -54,12 +55,12 @@ export function advertiseProblem(address: string): string | undefined {
     : `advertise: ${problem}; give the address at which other hosts reach this server`
 }
 
-/** Multicast or broadcast: no connection can be made to it. */
+/** Whether `host` is a multicast or broadcast address. No connection can be made to such an address. */
 function isGroupAddress(host: string): boolean {
   return /^(22[4-9]|23\d)(\.\d+){3}$|^255\.255\.255\.255$|^ff[\da-f]{2}:/i.test(host)
 }
 
-/** Whether a URL accepts this host. The last label may be a number only in an IPv4 address. */
+/** Whether `host` is valid as the host of a URL. The last label may be a number only in an IPv4 address. */
 function isHostName(host: string): boolean {
   if (/[\s/@?#\\%<>^|"`{}]/.test(host)) return false
   const labels = host.split('.')

@@ -6,8 +6,8 @@ import type { Random } from './ports.js'
 const MAX_DOUBLINGS = 40
 
 /**
- * The delay after `attempt` earlier failures: `baseMs` · 2^attempt, at most `maxMs`. With `random`, the delay is
- * jittered to between half and all of that.
+ * The delay after `attempt` earlier failures: `baseMs` · 2^attempt, at most `maxMs`. With `random`, jitter reduces the
+ * delay to between 50 % and 100 % of that value.
  * @internal
  */
 export function backoffMs(attempt: number, baseMs: Millis, maxMs: Millis = Infinity, random?: Random): Millis {

@@ -16,11 +16,14 @@ export const backupHeadSchema = z.object({
   /** The replica that supplied the state, and the epoch that it was in. */
   from: nodeIdSchema,
   epoch: index,
-  /** An ISO date, by that replica's clock. */
+  /** The time of the backup as an ISO date, by the clock of the replica that supplied the state. */
   takenAt: z.iso.datetime(),
   /** The backup holds all entries below this index. */
   index,
-  /** Whether all entries were committed. Without a primary, the backup holds everything on the replica's disk. */
+  /**
+   * Whether all entries in the backup were committed. If the group had no primary, the backup holds everything on the
+   * replica's disk, committed or not.
+   */
   committed: z.boolean(),
   /** The state machine version and log format that the group was using. */
   version: z.string().min(1),
@@ -43,12 +46,15 @@ export type BackupHead = z.infer<typeof backupHeadSchema>
 
 /** The zod schema of a `BackupEnd`. */
 export const backupEndSchema = z.object({ blocks: index, bytes: index })
-/** The number of blocks, and their bytes of content, before the end of one group's backup. */
+/**
+ * The end marker of one group's backup. It holds the number of blocks before it and the total size of their content in
+ * bytes.
+ */
 export type BackupEnd = z.infer<typeof backupEndSchema>
 
 /** @internal */
 export const backupManifestSchema = z.object({
-  /** The groups in the file, in order. `main` is first if it is there. */
+  /** The groups in the file, in order. If the file contains `main`, that group comes first. */
   groups: z.array(nodeIdSchema).min(1),
   /** Groups of the cluster that are not in the file. */
   omitted: z.array(z.object({ group: nodeIdSchema, reason: z.string() })),

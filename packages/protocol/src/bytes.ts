@@ -38,7 +38,7 @@ export function writeU53(b: Uint8Array, at: number, value: number): void {
   writeU32(b, at + 4, Math.floor(value / TWO_32))
 }
 
-/** Below this a loop is cheaper than a view and a native call. */
+/** Below this length in bytes, copying in a loop is cheaper than creating a view and making a native call. */
 const SHORT = 48
 
 /** Copies from[start, end) to `at`. */
@@ -70,7 +70,7 @@ export class Writer {
     return at
   }
   u8(value: number): void {
-    // Grown first: growing may replace the buffer.
+    // Grow the buffer before accessing it, because growing may replace it.
     const at = this.grow(1)
     this.buffer[at] = value
   }
@@ -90,7 +90,7 @@ export class Writer {
     const at = this.grow(end - start)
     copyRange(bytes, start, end, this.buffer, at)
   }
-  /** A byte string: u32 length, then the bytes. */
+  /** Writes a byte string: its length as a u32, then the bytes. */
   bytes(bytes: Uint8Array): void {
     this.u32(bytes.length)
     this.raw(bytes)
@@ -110,7 +110,7 @@ export class Writer {
   }
 }
 
-/** A cursor over received bytes; nothing is copied. */
+/** A cursor that reads received bytes without copying them. */
 export class Reader {
   readonly buffer: Uint8Array
   at: number
@@ -143,13 +143,13 @@ export class Reader {
     const at = this.skip(n)
     return this.buffer.subarray(at, at + n)
   }
-  /** A view of all that is left. */
+  /** Returns a view of all remaining bytes. */
   rest(): Uint8Array {
     const at = this.at
     this.at = this.end
     return this.buffer.subarray(at, this.end)
   }
-  /** Throws unless everything was consumed: an unknown tail is a malformed message. */
+  /** Throws unless all bytes have been read, because a message with unknown trailing bytes is malformed. */
   finish(): void {
     if (this.at !== this.end) throw new DecodeError(`${this.end - this.at} unexpected trailing bytes`)
   }

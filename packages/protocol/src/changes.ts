@@ -12,13 +12,13 @@ export const CHANGE_HEADER_BYTES = 4 + 8 + 1 + 1 + 4
 export interface Change {
   /** The index of the entry that made the change. One entry may make several. */
   readonly index: Index
-  /** 0–255, a family of topics. */
+  /** The stream of the change, from 0 to 255. A stream is a family of related topics. */
   readonly stream: number
   /** 0–255, the kind of change, as defined by the state machine. */
   readonly kind: number
   readonly topic: Uint8Array
   readonly payload: Uint8Array
-  /** The bytes of the watch's window that the change occupies until it is consumed. */
+  /** The number of bytes that the change occupies in the watch's flow control window until it is consumed. */
   readonly size: number
 }
 

@@ -3,9 +3,12 @@
 import type { ClusterId, Millis } from './ids.js'
 
 const SEPARATOR = '~'
-/** Base-36 digits of the second in which the cluster was rebuilt. Fixed widths let stamps compare as strings. */
+/**
+ * The number of base-36 digits that encode the second in which the cluster was rebuilt. The width is fixed so that
+ * stamps can be compared as strings.
+ */
 const TIME_DIGITS = 7
-/** Base-36 digits that tell apart two rebuilds in the same second. */
+/** The number of random base-36 digits, which distinguish two rebuilds in the same second. */
 const RANDOM_DIGITS = 5
 /** A cluster id has at most 64 characters. */
 const MAX_NAME_CHARS = 64 - SEPARATOR.length - TIME_DIGITS - RANDOM_DIGITS
@@ -28,7 +31,7 @@ export function successorId(id: ClusterId, wallMs: Millis, random: number): Clus
 }
 
 /**
- * Whether the cluster `other` was rebuilt from the same original as `own`, and later.
+ * Whether the cluster `other` was rebuilt from the same original cluster as `own`, and more recently than `own`.
  * @internal
  */
 export function supersedes(other: ClusterId, own: ClusterId): boolean {

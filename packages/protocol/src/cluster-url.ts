@@ -16,15 +16,18 @@ export interface ClusterAddress {
   readonly group: GroupName
   /** Fingerprints of the cluster's CAs, each `sha256:` and 64 hex digits. If present, the client uses TLS. */
   readonly ca?: readonly string[]
-  /** For an address that a server advertises, the one to dial instead: `?map=ADVERTISED=REACHABLE,…`. */
+  /**
+   * Maps an address that a server advertises to the address that the client dials instead:
+   * `?map=ADVERTISED=REACHABLE,…`.
+   */
   readonly addressMap?: Readonly<Record<string, string>>
-  /** The addresses are those of proxies that terminate TLS: `coppice+wss://host[:port]`. */
+  /** True if the addresses belong to proxies that terminate TLS: `coppice+wss://host[:port]`. */
   readonly proxy?: true
   /** The secret with which a host joins, `join-…`. Clients do not use it. */
   readonly join?: string
 }
 
-/** Throws INVALID_ARGUMENT naming the part that is wrong. */
+/** Parses a cluster URL. Throws an INVALID_ARGUMENT error that names the invalid part. */
 export function parseClusterUrl(url: string): ClusterAddress {
   refuseUser(url)
   const proxy = url.startsWith(PROXY_SCHEME)
@@ -62,7 +65,10 @@ export function parseFingerprint(text: string): string {
   )
 }
 
-/** @internal Checks the pairs of an address map, and writes each address as it is dialed. */
+/**
+ * Validates the pairs of an address map, and normalizes each address to the form in which it is dialed.
+ * @internal
+ */
 export function parseAddressMap(pairs: readonly (readonly string[])[]): Readonly<Record<string, string>> {
   if (pairs.some((pair) => pair.length !== 2))
     throw wrong('map: each entry must be ADVERTISED=REACHABLE, both host:port')
@@ -93,7 +99,7 @@ function dialable(address: string): string {
   refuseUser(address)
   const at = parseHostPort(address)
   if (at !== undefined && at.port !== 0) return textOfHostPort(at)
-  // Text in the position of the port may be a password.
+  // Text in the position of the port may be a password, so the error message shows it only if it is a number.
   const shown = /^.*:\d*$/.test(address) ? address : address.replace(/:.*$/s, ':…')
   throw wrong(`${quoted(shown)} is not host:port`)
 }

@@ -4,8 +4,8 @@ import { conditionsInNote } from './released-sentences.js'
 /** The codes of this release. A later release may add more. */
 export type ConditionCode =
   | 'no-leader' // a config server knows no leader; a majority must be up to elect one
-  | 'not-formed' // the same before the first election, which needs all config servers
-  | 'unknown-store' // a config server has lost its data, and with it its vote
+  | 'not-formed' // no leader has been elected yet; the first election needs all config servers
+  | 'unknown-store' // a config server has lost its data and therefore may not vote
   | 'removed' // a config server was removed and can be stopped
   | 'not-a-voter' // a config server waits to be added
   | 'group' // the config leader reports a problem of a group, or a change in progress
@@ -18,7 +18,7 @@ export type ConditionCode =
   | 'sealed' // a replica is sealed for the next epoch
   | 'draining' // a replica takes part in a handover
   | 'becoming-primary' // a replica is the primary of its epoch, but does not accept writes yet
-  | 'other' // a released server reported something that has no code
+  | 'other' // a replica is the primary of its epoch, but does not accept writes yet
 
 /** One thing that an operator should know about a server. */
 export interface StatusCondition {

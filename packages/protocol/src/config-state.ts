@@ -24,20 +24,26 @@ export type ServerEntry = z.infer<typeof serverSchema>
 export const configServerSchema = z.strictObject({
   id: nodeIdSchema,
   /**
-   * The only store that may vote under this id. A server with this id and another store has lost its data and has no
-   * vote.
+   * The id of the only store that may vote under this server id. A server with the same id but another store has lost
+   * its data and may not vote.
    */
   storeId: z.string().min(1).max(64),
   address: z.string().min(1).max(255),
 })
 /** A voting config server, with the id of its store. */
 export type ConfigServerEntry = z.infer<typeof configServerSchema>
-/** A change of the config servers, as an operator asks for it: add, then remove. */
+/**
+ * A change of the config servers that an operator has requested. If both fields are set, the addition happens before
+ * the removal.
+ */
 export const configServerChangeSchema = z.strictObject({
   add: z.strictObject({ id: nodeIdSchema, address: z.string().min(1).max(255) }).nullable(),
   remove: nodeIdSchema.nullable(),
 })
-/** A change of the config servers, as an operator asks for it: add, then remove. */
+/**
+ * A change of the config servers that an operator has requested. If both fields are set, the addition happens before
+ * the removal.
+ */
 export type ConfigServerChange = z.infer<typeof configServerChangeSchema>
 
 /** The reason for which an epoch was started. */
@@ -67,14 +73,14 @@ export const epochSummarySchema = z.strictObject({
   detail: z.string().max(500),
   catchUp: z.array(catchUpSchema),
   /**
-   * The write pause in ms, by the leader's clock: from when the previous epoch stopped admitting (after a drain) or
-   * committing, until this epoch's primary could admit writes. null if it is not known yet, or if the leader or the
-   * epoch ended first.
+   * The write pause in ms, by the leader's clock. The pause starts when the previous epoch stopped admitting writes
+   * (after a drain) or stopped committing them, and ends when this epoch's primary could admit writes. null if the
+   * pause is not known yet, or if the leader's term or the epoch ended before it was measured.
    */
   writePauseMs: z.number().min(0).nullable(),
   /**
-   * The part of the pause in which no member held a lease: from the last relinquished lease of the old epoch until the
-   * first new grant.
+   * The part of the pause in which no member held a lease, in ms. It lasts from when the last lease of the old epoch
+   * was relinquished until the first lease of the new epoch was granted.
    */
   readPauseMs: z.number().min(0).nullable().default(null),
 })
@@ -87,23 +93,28 @@ export const adminResultSchema = z.strictObject({
   message: z.string().max(2000),
   epoch: index,
 })
-/** The answer to an operator's request, kept so that a repeated request gets it again. */
+/** The result of an operator's request. It is stored so that a retry of the request gets the same result. */
 export type AdminResult = z.infer<typeof adminResultSchema>
 
 export const configStateSchema = z.strictObject({
   clusterId: z.string().min(1).max(64),
   group: nodeIdSchema,
-  /** Grows by one with every chosen value. 0: nothing chosen yet. */
+  /**
+   * The version of the register, which grows by one with every chosen value. 0 means that no value has been chosen yet.
+   */
   version: index,
   /** The active epoch; 0 before bootstrap. */
   epoch: index,
   /** Members of `epoch`, primary first. */
   members: z.array(nodeIdSchema),
-  /** First index of `epoch`. In epoch 0 it is 0, or the end of the restored state that the group must start from (P7). */
+  /**
+   * The first index of `epoch`. In epoch 0 this is 0, unless the group must start from a restored state, in which case
+   * it is the end of that state (P7).
+   */
   start: index,
   /** checkpointId with which `epoch` was entered; '' for epoch 0. */
   checkpointId: z.string().max(64),
-  /** Highest epoch number handed to an attempt. */
+  /** The highest epoch number that has been reserved for an attempt at a reconfiguration. */
   reservedEpoch: index,
   /** How many members the group should have. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS),
@@ -114,8 +125,7 @@ export const configStateSchema = z.strictObject({
    */
   configServers: z.array(configServerSchema),
   /**
-   * Ids that were config servers of this cluster and are no longer; an id is never used again. Only
-   * in `main`.
+   * The ids of the cluster's former config servers, which are never used again. Only the register of `main` has them.
    */
   formerConfigServers: z.array(nodeIdSchema).default([]),
   params: paramsSchema,

@@ -1,6 +1,6 @@
-// The contract between a pure core and its driver, the same in production and in the simulator.
-// Every input is a value, time is an argument, and the effects come out as a list. A core never
-// sees a clock, a socket or a disk.
+// The contract between a pure core and its driver, which is the same in production and in the simulator. Every input is
+// a value, the time is passed as an argument, and the effects are returned as a list. A core never accesses a clock, a
+// socket or a disk.
 import type { EventName } from './events.js'
 import type { Millis, NodeId, StoreId } from './ids.js'
 import type { Caller } from './messages/access.js'
@@ -9,19 +9,19 @@ import type { Caller } from './messages/access.js'
 export type ConnectionId = number
 
 /**
- * A protocol state machine. `step` consumes one input and returns the effects in the order in which
- * they must be begun. The array belongs to the core and is reused by the next step: the driver
- * finishes with it before that.
+ * A protocol state machine. `step` consumes one input and returns the effects in the order in which the driver must
+ * start them. The core reuses the returned array, so the driver must finish reading it before the next step.
  */
 export interface Core<Input, Effect> {
   step(now: Millis, input: Input): readonly Effect[]
   /**
-   * The time at which the driver must give a `tick` input; Infinity for never. The driver reads it after every step.
+   * The time at which the driver must deliver a `tick` input, or Infinity if none is needed. The driver reads this
+   * field after every step.
    */
   readonly wakeAt: Millis
 }
 
-/** A server and its store. The same id with another store means that the server has lost its data. */
+/** The ids of a server and of its store. If a server id appears with another store id, the server has lost its data. */
 export interface ServerStore {
   readonly id: NodeId
   readonly storeId: StoreId
@@ -37,15 +37,15 @@ export interface Sender extends ServerStore {
 
 /** The inputs of every core. `M` is the type of messages from servers, `C` of those from clients. */
 export type CommonInput<M, C> =
-  /** From the driver: `wakeAt` was reached. */
+  /** The driver reports that `wakeAt` has been reached. */
   | { readonly kind: 'tick' }
-  /** From another server. */
+  /** A message from another server. */
   | { readonly kind: 'message'; readonly from: Sender; readonly message: M }
-  /** From a client connection (a clerk or the CLI). `version` is the protocol version, as in `Sender`. */
+  /** A message from a client connection (a clerk or the CLI). `version` is the protocol version, as in `Sender`. */
   | { readonly kind: 'client'; readonly connection: ConnectionId; readonly version: number; readonly message: C }
   /**
-   * Identifies the caller on a client connection, before its first message and whenever that changes. The default is
-   * `anybody`.
+   * Identifies the caller on a client connection. This input arrives before the connection's first message and whenever
+   * the caller changes. The default caller is `anybody`.
    */
   | { readonly kind: 'caller'; readonly connection: ConnectionId; readonly caller: Caller }
   /** A client connection has closed. Its pending replies are dropped. */
@@ -58,18 +58,21 @@ export type CommonInput<M, C> =
 
 /** The effects of every core. `M` goes to servers, `C` to clients, `W` to the disk. */
 export type CommonEffect<M, C, W> =
-  /** To another server, by the link to it; lost when there is none. Never fails, never blocks. */
+  /**
+   * Sends a message to another server. The message is lost if there is no link to that server. Sending never fails and
+   * never blocks.
+   */
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: M }
-  /** To a client connection; dropped when it is gone. */
+  /** Sends a message on a client connection. The message is dropped if the connection has closed. */
   | { readonly kind: 'reply'; readonly connection: ConnectionId; readonly message: C }
   /**
-   * Make `writes` durable, in order, after every earlier write effect; then give `written` with the
-   * token.
+   * Makes `writes` durable, in order and after every earlier write effect. The driver then delivers a `written` input
+   * with the same token.
    */
   | { readonly kind: 'write'; readonly token: number; readonly writes: readonly W[] }
   /** Sets the address of a server. With `dial`, the driver connects now instead of at the first message. */
   | { readonly kind: 'address'; readonly id: NodeId; readonly address: string; readonly dial?: true }
-  /** A fact for the log and the metrics; `name` is from the list in events.ts. */
+  /** Records an event for the log and the metrics. `name` is one of the names in events.ts. */
   | { readonly kind: 'event'; readonly name: EventName; readonly fields: Readonly<Record<string, unknown>> }
   /** Stops the process, because an invariant is broken or the store cannot be trusted. */
   | { readonly kind: 'halt'; readonly reason: string }

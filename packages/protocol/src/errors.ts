@@ -1,5 +1,5 @@
-// The errors of the SDK. Every one has a code, an outcome, retryable, attempts, epoch, requestId
-// and cause.
+// The errors of the SDK. Every error has the fields `code`, `outcome`, `retryable`, `attempts`, `epoch`, `requestId`
+// and `cause`.
 import type { ClerkId, Epoch, Index, RequestId } from './ids.js'
 
 /**
@@ -16,7 +16,7 @@ export type ErrorCode =
   | 'SESSION_EXPIRED' // the cluster has removed the client session; the next call registers a new one
   | 'OVERLOADED' // rejected because of overload; retry later
   | 'NO_SPACE' // the servers' disks or memory are nearly full; deletes are still accepted
-  | 'TOO_LARGE' // key, value or operation above its limit
+  | 'TOO_LARGE' // a key, a value or an operation exceeds its size limit
   | 'INVALID_ARGUMENT' // rejected by the client or by the server's validation
   | 'INVALID_VALUE' // a value does not match its codec or schema
   | 'WRONG_CLUSTER' // the server belongs to another cluster or group
@@ -25,7 +25,7 @@ export type ErrorCode =
   | 'UNAUTHORIZED' // the cluster is secured, and the token is missing, expired, revoked or insufficient
   | 'FENCED' // a lock's fencing token is stale
   | 'LOCK_LOST' // the lock expired or was released
-  | 'LOCK_BUSY' // not acquired within `wait`
+  | 'LOCK_BUSY' // the lock was not acquired within `wait`
   | 'SESSION_ENDED' // a session expired, was closed or was revoked; its keys and locks are gone
   | 'IDEMPOTENCY_CONFLICT' // this idempotency key belongs to another operation
   | 'LIMIT_REACHED' // the store has reached its limit for this kind of object
@@ -64,7 +64,7 @@ export class CoppiceError extends Error {
   readonly clerkId: ClerkId | undefined
   readonly requestId: RequestId | undefined
   /**
-   * Set on an INVALID_ARGUMENT error if the servers do not support the call yet, and may after an upgrade.
+   * Set on an INVALID_ARGUMENT error if the servers do not support the call yet. They may support it after an upgrade.
    * @internal
    */
   declare readonly unsupported?: true
@@ -103,9 +103,9 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /**
- * Whether no retry on the same connection can cure this error: the client was closed, the cluster or
- * group was replaced or removed, or the servers do not admit the client. Such an error ends locks,
- * sessions, watches and everything else that is long-lived.
+ * Whether this error is permanent, so that no retry on the same connection can succeed: the client was closed, the
+ * cluster or group was replaced or removed, or the servers do not admit the client. Such an error ends locks, sessions,
+ * watches and all other long-lived objects.
  */
 export function isPermanent(error: unknown): error is CoppiceError {
   return error instanceof CoppiceError && PERMANENT.has(error.code)

@@ -1,5 +1,5 @@
-// The fixed list of events that servers log about themselves. Keys and values are never among the
-// fields.
+// The fixed list of events that servers log about themselves. The fields of an event never contain users' keys or
+// values.
 
 /** Every event that a server logs. */
 export const EVENT_NAMES = [

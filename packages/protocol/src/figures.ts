@@ -1,5 +1,5 @@
 // The stats of servers, for metrics and the status page. Labels (a cause, a member, an outcome) come from a fixed set
-// or from an operator, and are never keys. Counters last for the life of the process.
+// or are chosen by an operator; they never contain users' keys. Counters are never reset while the process runs.
 import type { Cause } from './config-state.js'
 import type { CountedDurations } from './durations.js'
 import type { Epoch, GroupName, Index, Millis, NodeId } from './ids.js'
@@ -29,7 +29,7 @@ export interface ReplicaFigures {
   readonly stateBytes: number
   /** Free bytes on the data directory's disk, less the space for the next snapshot. */
   readonly freeDiskBytes: number
-  /** The memory limit and the free part of it; undefined if the system does not report them. */
+  /** The memory limit and the free memory; undefined if the system does not report them. */
   readonly memory?: MemoryRoom | undefined
   /** 1 if the group currently rejects writes that need free space. */
   readonly refusesForRoom: 0 | 1
@@ -37,7 +37,7 @@ export interface ReplicaFigures {
   readonly calls: Readonly<Record<CallKind, Readonly<Partial<Record<CallOutcome, number>>>>>
   /** The number of the state machine's timer commands that failed while this replica was the primary. */
   readonly failedTimers: number
-  /** The number of accepted operations and queries, by the state machine's names for them. */
+  /** The number of accepted operations and queries, keyed by the name that the state machine gives to each kind. */
   readonly operations: Readonly<Record<string, number>>
   /** Latencies: of a write from its arrival until all members have it, and of a read until its reply is sent. */
   readonly writes: CountedDurations
@@ -53,11 +53,14 @@ export interface ReplicaFigures {
   readonly slowWatchers: number
   /** The number of client sessions that the group remembers. */
   readonly clerks: number
-  /** The number of objects in the state, by the state machine's names for them: keys, locks, sessions. */
+  /**
+   * The number of objects in the state, keyed by the name that the state machine gives to each kind, such as keys,
+   * locks and sessions.
+   */
   readonly holds: Readonly<Record<string, number>>
 }
 
-/** How the config service sees a group. */
+/** The config service's stats about one group. */
 export interface GroupFigures {
   readonly epoch: Epoch
   /** The number of members that the group should have. */
@@ -71,7 +74,10 @@ export interface GroupFigures {
   readonly hasPrimary: 0 | 1
 }
 
-/** The servers that the config leader hears from, and those that it has given up on. A new leader may list a server in neither. */
+/**
+ * The servers that the config leader considers up, and those that it considers down. A new leader may not have
+ * classified a server yet, in which case the server is in neither list.
+ */
 export interface ServerLiveness {
   readonly up: readonly NodeId[]
   readonly down: readonly NodeId[]

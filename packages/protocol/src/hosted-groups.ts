@@ -18,7 +18,7 @@ const specSchema = z.object({ format: z.literal(1), ...specFields })
 const hostSchema = z.strictObject({
   group: nodeIdSchema,
   ...specFields,
-  /** True: only check whether the server could host the group. */
+  /** If true, the server only checks whether it could host the group. */
   check: z.boolean().optional(),
 })
 const dropSchema = z.strictObject({ group: nodeIdSchema })

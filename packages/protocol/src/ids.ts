@@ -1,5 +1,5 @@
-// The identifiers of the system (PROTOCOL 0). Indexes are exclusive ends where they name a prefix
-// ("all below").
+// The identifiers of the system (PROTOCOL 0). An index that describes a prefix of the log is an exclusive end: the
+// prefix consists of all entries below it.
 
 /** Name of one cluster, chosen when it is first formed. A message of another cluster is refused. */
 export type ClusterId = string
@@ -8,22 +8,22 @@ export type GroupName = string
 /** Name of one server process, chosen by its operator: 1–64 of `[a-z0-9._-]`. */
 export type NodeId = string
 /**
- * Random identity of one formatted store. A server id with another storeId is another server
- * (amnesia).
+ * The random id that a store gets when it is formatted. A server that returns with the same id but another storeId has
+ * lost its data and counts as a different server.
  */
 export type StoreId = string
-/** Number of a configuration. Epoch 0 never runs; 1 is the first. */
+/** The number of a configuration. Epoch 0 is never active; the first active epoch is 1. */
 export type Epoch = number
 /**
  * Position of an entry in the log. Index 0 is the genesis entry, so a version of 0 means "never
  * written".
  */
 export type Index = number
-/** Index of the Register entry that made the clerk. */
+/** The id of a client session, which is the index of the Register entry that created the session. */
 export type ClerkId = number
-/** Per-clerk number of a request, from 1, without gaps. */
+/** The number of a request. Each clerk numbers its requests consecutively, starting at 1. */
 export type RequestId = number
-/** Milliseconds of one process's monotonic clock. Two processes' values are never compared. */
+/** A time in ms on one process's monotonic clock. Values from two processes are never compared. */
 export type Millis = number
 
 /** The group that is used when none is named. */
@@ -40,7 +40,8 @@ export function storeIdWithin(first: StoreId, own: string): StoreId {
 }
 
 /**
- * The id of the first store of the server that has this store. Two stores with the same result are on the same server.
+ * Given any store of a server, returns the id of that server's first store. Two stores with the same result are on the
+ * same server.
  */
 export function firstStoreOf(storeId: StoreId): StoreId {
   const end = storeId.indexOf(WITHIN)
@@ -52,7 +53,10 @@ export function isName(name: string): boolean {
   return NAME.test(name)
 }
 
-/** @internal In place of a server's id in `Dialer.dial`: any server of the dialer's role will do. */
+/**
+ * Passed to `Dialer.dial` instead of a server's id, to accept any server of the dialer's role.
+ * @internal
+ */
 export const ANY_SERVER = '*'
 
 /**

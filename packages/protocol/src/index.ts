@@ -1,5 +1,5 @@
-// The words every process shares: ids, limits, errors, ports, log records, messages and their
-// bytes. Pure.
+// The definitions that all processes share: ids, limits, errors, I/O interfaces, log records, and messages with their
+// encodings. This package does no I/O.
 export { backoffMs } from './backoff.js'
 export * from './ids.js'
 export * from './limits.js'

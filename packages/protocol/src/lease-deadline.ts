@@ -1,22 +1,26 @@
 // The holder's deadline for a time-limited grant: a replica's lease (PROTOCOL 3), or a client's locks, sessions and
-// cached values (PROTOCOL 9). The time counts from when the confirmed request was sent, by the upper bound of the
-// clock, so it is safe even if the host has slept.
+// cached values (PROTOCOL 9). The grant's duration counts from when the holder sent the request for it. The time is
+// measured with the clock's upper bound, so the deadline is safe even if the host has slept.
 import type { Millis } from './ids.js'
 import type { Clock } from './ports.js'
 
-/** `Clock.latest` has a resolution of one millisecond, and a jump of less than one more goes undetected. */
+/**
+ * The safety margin in ms: `Clock.latest` has a resolution of one millisecond, and a clock jump of less than another
+ * millisecond goes undetected.
+ */
 const UNSEEN_MS = 2
 
 /**
- * An upper bound of the current time. Use it only for lease deadlines and for times that are compared with them. Everything
- * else uses `clock.now()`, and the two are never mixed.
+ * An upper bound of the current time. Use it only for lease deadlines and for times that are compared with them. All
+ * other code uses `clock.now()`, and values from the two sources must never be mixed.
  */
 export function latestOf(clock: Clock): Millis {
   return clock.latest === undefined ? clock.now() : clock.latest()
 }
 
 /**
- * The time until which to trust a grant that was requested at `sentAt` and lasts `forMs` from the request's arrival.
+ * Returns the time until which the holder may rely on a grant. The holder requested the grant at `sentAt`, and the
+ * granter counts `forMs` from the arrival of that request.
  */
 export function trustedUntil(sentAt: Millis, forMs: Millis): Millis {
   return sentAt + forMs - UNSEEN_MS
@@ -31,7 +35,9 @@ export class LeaseDeadline {
     return this.#until
   }
 
-  /** Records a renewal that was requested at `sentAt`. Replies that arrive out of order never shorten the tenure. */
+  /**
+   * Records a renewal that was requested at `sentAt`. Replies that arrive out of order never move the deadline back.
+   */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#until = Math.max(this.#until, trustedUntil(sentAt, forMs))
   }

@@ -1,11 +1,11 @@
-// Every bound of the system, and the relations that must hold between them (PROTOCOL 4–7).
+// All limits of the system, and the relations that must hold between them (PROTOCOL 4–7).
 
 const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * The base version of the wire protocol, which every handshake names first. Released peers reject any other, and all
- * peers support it.
+ * The base version of the wire protocol, which all peers support. Every handshake names this version first, because
+ * released peers reject a handshake that names any other.
  */
 export const PROTOCOL_VERSION = 3
 /**
@@ -17,23 +17,29 @@ export const NEWEST_PROTOCOL = 8
 export const VERSIONS_PROTOCOL = 4
 /** The first wire version whose servers can host several groups and multiplex them over one link. */
 export const GROUPS_PROTOCOL = 7
-/** The first version whose servers send a code wherever a client has to make a decision. */
+/**
+ * The first wire version whose servers send a code, instead of only a message, wherever a client must decide how to
+ * react.
+ */
 export const CODES_PROTOCOL = 8
 /** The first wire version whose clients understand the reply to a put on a mergeable key. */
 export const MERGES_PROTOCOL = 5
 
-/** The most groups in a cluster. Removed groups count, because names are never reused. */
+/** The maximum number of groups in a cluster. Removed groups count, because their names are never reused. */
 export const MAX_GROUPS = 1_024
-/** The most members in a configuration. */
+/** The maximum number of members in a configuration. */
 export const MAX_MEMBERS = 15
 /** The longest zone name, in characters. */
 export const MAX_ZONE_CHARS = 64
 
-/** The most prefixes of one token. */
+/** The maximum number of prefixes of one token. */
 export const MAX_TOKEN_PREFIXES = 64
-/** The most tokens in a group, including revoked ones that are still remembered. */
+/** The maximum number of tokens in a group, including revoked ones that are still remembered. */
 export const MAX_TOKENS = 10_000
-/** The most characters in the prefixes of all tokens of a group, so that their list fits into one message. */
+/**
+ * The maximum total length of the prefixes of all tokens of a group, in characters. It keeps the list of tokens small
+ * enough for one message.
+ */
 export const MAX_TOKEN_PREFIX_CHARS = 4 * MiB
 
 /** Largest key of the key-value store, in bytes. */
@@ -42,30 +48,33 @@ export const MAX_KEY_BYTES = KiB
 export const MAX_VALUE_BYTES = 16 * MiB
 /** Longest ttl of a key, a session or an idempotency key, ms: ten years. */
 export const MAX_TTL_MS = 10 * 365 * 24 * 3_600_000
-/** The most concurrent sessions in a key-value store. */
+/** The maximum number of concurrent sessions in a key-value store. */
 export const MAX_SESSIONS = 100_000
-/** The most keys bound to one session. They expire together, in one entry. */
+/** The maximum number of keys bound to one session. The keys expire together, in one log entry. */
 export const MAX_SESSION_KEYS = 4_096
-/** The most sessions that one operation keeps alive. */
+/** The maximum number of sessions that one operation keeps alive. */
 export const MAX_KEPT_ALIVE = 1_024
 /** The longest session name, in bytes. */
 export const MAX_SESSION_NAME_BYTES = 128
 /** The longest idempotency key, in bytes. */
 export const MAX_IDEMPOTENCY_KEY_BYTES = 128
-/** The most idempotency keys that a key-value store remembers at one time. */
+/** The maximum number of idempotency keys that a key-value store remembers at one time. */
 export const MAX_IDEMPOTENCY_KEYS = 1_000_000
-/** The most bytes of idempotency keys and their replies that a key-value store remembers at one time. */
+/**
+ * The maximum total size, in bytes, of the idempotency keys and their replies that a key-value store remembers at one
+ * time.
+ */
 export const MAX_IDEMPOTENCY_BYTES = 256 * MiB
 /**
  * Largest stored text of a mergeable value, in bytes. It was 1 MiB before vkv/7.
  * @alias
  */
 export const MAX_MERGED_BYTES = MAX_VALUE_BYTES
-/** The most values that one operation merges. */
+/** The maximum number of values that one operation merges. */
 export const MAX_MERGES = 256
 /** Largest merge operation, in bytes: one value and its ancestor. It was 4 MiB before vkv/7. */
 export const MAX_MERGE_BYTES = 2 * MAX_MERGED_BYTES + 32 * KiB
-/** The most older versions of a short mergeable value that are kept as ancestors. */
+/** The maximum number of older versions of a short mergeable value that are kept as ancestors. */
 export const KEPT_VERSIONS = 16
 /** An older version of a short value is dropped this many entries after it was replaced. */
 export const KEPT_ENTRIES = 10_000
@@ -74,7 +83,8 @@ export const MAX_OPERATION_BYTES = 2 * MAX_VALUE_BYTES + 64 * KiB
 /** Largest message a connection assembles from its fragments. */
 export const MAX_MESSAGE_BYTES = MAX_OPERATION_BYTES + 64 * KiB
 /**
- * A message above this is cut into fragments of this size, sent between other messages (rule R6).
+ * A message larger than this many bytes is split into fragments of this size, which are interleaved with other messages
+ * (rule R6).
  */
 export const FRAGMENT_BYTES = 128 * KiB
 /**
@@ -82,75 +92,87 @@ export const FRAGMENT_BYTES = 128 * KiB
  * headers.
  */
 export const MAX_FRAME_BYTES = FRAGMENT_BYTES + KiB
-/** Bytes a connection may have queued towards its socket before bulk fragments wait. */
+/** The number of bytes that a connection may have queued on its socket before fragments of large messages must wait. */
 export const BULK_WINDOW_BYTES = 4 * FRAGMENT_BYTES
-/** Bytes of messages one connection may hold back before it is closed as too slow. */
+/**
+ * The maximum size of one connection's send queue, in bytes. A connection that exceeds it is closed because it is too
+ * slow.
+ */
 export const MAX_SEND_QUEUE_BYTES = 256 * MiB
 
 /**
- * The lowest assumed throughput of a healthy link or disk, in bytes per ms. Timeouts for large operations are extended
- * by it.
+ * The lowest assumed throughput of a healthy link or disk, in bytes per ms. The timeout of a large operation is
+ * extended by the time that its bytes take at this rate.
  */
 export const SLOWEST_BYTES_PER_MS = (4 * MiB) / 1_000
 
 /**
- * The lowest assumed rate at which a replica loads a snapshot, in bytes per ms. The replica sends nothing meanwhile.
+ * The lowest assumed rate at which a replica loads a snapshot, in bytes per ms. The replica sends no messages while it
+ * loads.
  */
 export const LOADED_BYTES_PER_MS = (16 * MiB) / 1_000
 
 /**
- * Operations a primary keeps in flight (admitted, not yet committed) before it refuses more as
- * overloaded.
+ * The maximum number of operations that a primary has in flight (admitted but not yet committed). Further operations
+ * are rejected as overloaded.
  */
 export const MAX_UNCOMMITTED_OPERATIONS = 65_536
-/** The most bytes of uncommitted operations at a primary. A larger operation is admitted alone. */
+/**
+ * The maximum total size of the uncommitted operations at a primary, in bytes. A larger operation is admitted only when
+ * no other is in flight.
+ */
 export const MAX_UNCOMMITTED_BYTES = 64 * MiB
 /**
  * A record is closed when its operations reach this many bytes; a larger operation makes a record
  * of its own.
  */
 export const MAX_RECORD_BYTES = MiB
-/** The most entries in one record. */
+/** The maximum number of entries in one record. */
 export const MAX_RECORD_ENTRIES = 8_192
-/** The most bytes of out-of-order records that a backup buffers. Any excess is dropped and retransmitted. */
+/**
+ * The maximum total size of the out-of-order records that a backup buffers, in bytes. The backup drops any further
+ * records, and the primary retransmits them.
+ */
 export const MAX_OUT_OF_ORDER_BYTES = 128 * MiB
 /**
- * The most operations beyond the end of its log that a backup accepts: all that a primary may have in flight, plus the
- * record that exceeds that limit.
+ * The maximum number of operations beyond the end of its log that a backup accepts. It covers all operations that a
+ * primary may have in flight, plus the one record that exceeds the primary's limit.
  */
 export const MAX_OUT_OF_ORDER_OPERATIONS = MAX_UNCOMMITTED_OPERATIONS + MAX_RECORD_ENTRIES
 
-/** Window of a clerk: a requestId ≥ firstIncomplete + W is refused. */
+/** The size W of a clerk's request window. A request with requestId ≥ firstIncomplete + W is rejected. */
 export const CLERK_WINDOW = 4_096
 /** Replies above this size are not stored for de-duplication (PROTOCOL 6). */
 export const MAX_STORED_REPLY_BYTES = 64 * KiB
-/** Requests one frame of a clerk may carry. */
+/** The maximum number of requests in one frame of a clerk. */
 export const MAX_RUN_REQUESTS = 1_024
 /**
- * Operations above this size count as large: the clerk is slower to retransmit them, and an unordered
- * one travels on a session of its own, so that it delays no small one.
+ * An operation above this size in bytes counts as large. The clerk waits longer before it retransmits a large
+ * operation. If the operation is unordered, the clerk sends it on a separate session, so that it does not delay small
+ * operations.
  */
 export const BULK_OPERATION_BYTES = 64 * KiB
 
 /** The largest snapshot chunk, in bytes, unless a single value makes it longer. */
 export const CHUNK_BYTES = 256 * KiB
 /**
- * The size of a log chunk in a transfer, in bytes. Only one is in flight at a time, so it must be worth a round trip.
+ * The size of a log chunk in a state transfer, in bytes. Only one chunk is in flight at a time, so it must be large
+ * enough to justify a round trip.
  */
 export const LOG_PIECE_BYTES = MiB
 /**
- * The most snapshot bytes that a target has requested and not yet received. Enough to fill a link with high latency
- * (R6).
+ * The maximum number of snapshot bytes that the target of a transfer has requested but not yet received. It is large
+ * enough to saturate a link with high latency (R6).
  */
 export const TRANSFER_WINDOW_BYTES = 4 * MiB
 /**
- * A target requests no more snapshot chunks while this many bytes wait for its disk. This bounds how long one commit
- * delays the log.
+ * The target of a transfer requests no more snapshot chunks while this many bytes wait to be written to its disk. This
+ * bounds how long one commit of such chunks delays writes to the log.
  */
 export const TRANSFER_WRITING_BYTES = 2 * MiB
 /** Bytes of log that are kept before the newest snapshot, so that returning members can catch up. */
 export const MIN_LOG_BYTES_KEPT = 64 * MiB
-/** Log bytes after which a new snapshot is begun. */
+/** A new snapshot is started after this many bytes have been appended to the log. */
 export const SNAPSHOT_EVERY_BYTES = 128 * MiB
 /**
  * Below this many free bytes on the data directory's disk, a replica rejects writes that need space. The reserve is for
@@ -164,13 +186,13 @@ export const FREE_MEMORY_WATERMARK_BYTES = 256 * MiB
  */
 export const FREE_MEMORY_PART = 1 / 8
 
-/** Admin results the configuration remembers, so that a repeated request gets its answer again. */
+/** The number of results of admin requests that the register stores, so that a retried request gets the same result. */
 export const MAX_ADMIN_RESULTS = 64
-/** The most bytes of reads that a replica holds while they wait for a commit. */
+/** The maximum total size, in bytes, of the reads that wait for a commit at a replica. */
 export const MAX_WAITING_READ_BYTES = 64 * MiB
-/** The most reads that a replica holds while they wait for a commit. */
+/** The maximum number of reads that wait for a commit at a replica. */
 export const MAX_WAITING_READS = 65_536
-/** Bytes of one page of a range answer. */
+/** The maximum size of one page of the reply to a range query, in bytes. */
 export const MAX_PAGE_BYTES = MiB
 
 /**
@@ -180,36 +202,51 @@ export const MAX_PAGE_BYTES = MiB
 export const CHANGE_LOG_BYTES = 40 * MiB
 /** The memory in which a replica of the key-value store keeps earlier values of keys, in bytes. */
 export const HISTORY_BYTES = 128 * MiB
-/** The default history of a group that uses the etcd API. A compaction shrinks it back towards HISTORY_BYTES. */
+/**
+ * The default size of the history of a group that uses the etcd API, in bytes. A compaction shrinks the history back
+ * towards HISTORY_BYTES.
+ */
 export const ETCD_HISTORY_BYTES = 512 * MiB
-/** The history of such a group if it is configured to keep none, because etcd watches are served from it. */
+/**
+ * The size of the history, in bytes, of a group that uses the etcd API but is configured to keep no history. Such a
+ * group still needs one, because etcd watches are served from it.
+ */
 export const MIN_ETCD_HISTORY_BYTES = 40 * MiB
-/** The comparisons and steps of an etcd transaction, including those of nested transactions. */
+/** The maximum number of comparisons and steps in an etcd transaction, including those of nested transactions. */
 export const MAX_ETCD_TXN_PARTS = 2_048
 /** The depth to which etcd transactions may be nested. */
 export const MAX_ETCD_TXN_DEPTH = 128
 /** The longest TTL of an etcd lease, in seconds. It is the same as in etcd. */
 export const MAX_ETCD_TTL_S = 9_000_000_000
-/** The keys and values in one reply to an etcd query. The gateway reads larger ranges page by page. */
+/**
+ * The maximum size of the keys and values in one reply to an etcd query, in bytes. The gateway reads larger ranges page
+ * by page.
+ */
 export const MAX_ETCD_READ_BYTES = 4 * MiB
-/** The keys and values in the reply to an etcd transaction that writes. */
+/** The maximum size, in bytes, of the keys and values in the reply to an etcd transaction that writes. */
 export const MAX_ETCD_WRITE_REPLY_BYTES = 24 * MiB
 /** A page of etcd watch events ends with the event that exceeds this size. */
 export const MAX_ETCD_EVENT_PAGE_BYTES = 256 * KiB
 /** The size of one chunk of the change log, in bytes. A change above FRAGMENT_BYTES has a chunk of its own. */
 export const CHANGE_CHUNK_BYTES = 256 * KiB
-/** The number of recent entries whose effects a state machine remembers as hashes, for members to compare. */
+/**
+ * The number of recent entries for which a state machine keeps a hash of the entry's effects. Members compare these
+ * hashes.
+ */
 export const DEEDS_KEPT = 16_384
 /** The number of entries that one checksum covers. */
 export const DEED_BLOCK = 256
-/** The most checksums in one message. If a group writes more, only the newest entries are compared. */
+/**
+ * The maximum number of checksums in one message. If a group writes more entries than they cover, only the newest
+ * entries are compared.
+ */
 export const MAX_DEED_BLOCKS = 32
 
 /** Largest topic of a change. */
 export const MAX_TOPIC_BYTES = 4 * KiB
-/** The most watches on one connection. */
+/** The maximum number of watches on one connection. */
 export const MAX_WATCHES_PER_CONNECTION = 10_000
-/** The most watches on all connections of a replica. */
+/** The maximum number of watches on all connections of a replica. */
 export const MAX_WATCHES = 100_000
 /** The default flow control window of a watch, in bytes. A larger change is sent alone. */
 export const WATCH_WINDOW_BYTES = MiB
@@ -220,14 +257,14 @@ export const WATCH_BATCH_BYTES = 64 * KiB
 /** The largest number of consumed bytes that a clerk accumulates before it returns them as credit. */
 export const WATCH_CREDIT_BYTES = 32 * KiB
 /**
- * Above this many bytes in flight to all watchers of a replica, each is limited to one portion of credit plus one
- * message.
+ * When more than this many bytes are in flight to all watchers of a replica together, each watcher may have only one
+ * portion of credit (WATCH_CREDIT_BYTES) plus one message in flight.
  */
 export const MAX_WATCH_BYTES_UNDER_WAY = 64 * MiB
 
 /**
- * Throws when two bounds contradict each other; called once at load, so that a wrong edit cannot
- * run.
+ * Throws if two limits contradict each other. It is called once when the module loads, so that a program with
+ * inconsistent limits cannot start.
  */
 function assertRelations(): void {
   const holds: [string, boolean][] = [

@@ -1,5 +1,5 @@
-// The scope `metrics` (PROTOCOL 10). It is stored as the scope `read` on a reserved prefix, so it needs no
-// new log format, and a released server that meets such a token grants it no keys of any application.
+// The scope `metrics` (PROTOCOL 10). It is stored as the scope `read` on a reserved prefix. It therefore needs no new
+// log format, and an older server that does not know the scope gives such a token no access to any application's keys.
 import type { Scope } from './messages/access.js'
 
 const RESERVED_PREFIX = '\u0000coppice:metrics\u0000'
@@ -18,7 +18,8 @@ export function isMetricsOnly({ scopes, prefixes }: Rights<Scope>): boolean {
 }
 
 /**
- * The rights of a token as they are stored. Every other scope includes `metrics`.
+ * Converts the rights of a token to the form in which they are stored. `metrics` is dropped if the token has any other
+ * scope, because every other scope includes it.
  * @internal
  */
 export function storedScopesOf({ scopes, prefixes }: Rights<Scope>): {

@@ -1,14 +1,14 @@
-// Timing parameters of a group (PROTOCOL 2, 3), chosen at bootstrap and kept in its configuration,
-// so that every node uses the same. The relations that safety and liveness need are asserted where
-// they are made.
+// The timing parameters of a group (PROTOCOL 2, 3). They are chosen at bootstrap and stored in the group's
+// configuration, so that all servers use the same values. The relations between them that safety and liveness require
+// are checked when the parameters are created.
 import { z } from 'zod'
 
-/** Whether, and how reluctantly, the primary follows the zone that most writes come from. */
+/** The affinity settings: whether, and after what delays, the primary moves to the zone from which most writes come. */
 export const affinitySchema = z.strictObject({
   mode: z.enum(['off', 'auto']),
   /** The time for which a zone must have the most writes before it gets the primary, in ms. */
   windowMs: z.number().positive(),
-  /** The minimum time between two such handovers, in ms. */
+  /** The minimum time between two handovers for affinity, in ms. */
   pauseMs: z.number().positive(),
   /** The time for which a primary that an operator chose is not moved, in ms. */
   operatorMs: z.number().positive(),
@@ -18,24 +18,27 @@ export type Affinity = z.infer<typeof affinitySchema>
 export const DEFAULT_AFFINITY: Affinity = { mode: 'off', windowMs: 30_000, pauseMs: 60_000, operatorMs: 600_000 }
 
 export const paramsSchema = z.strictObject({
-  /** ρ: bound on the drift of any monotonic clock against real time (A1). */
+  /** ρ: the maximum rate at which any monotonic clock drifts from real time (A1). */
   drift: z.number().min(0).max(0.2),
-  /** D: how long the granter counts a lease, ms. */
+  /** D: the duration of a lease by the granter's clock, in ms. */
   leaseMs: z.number().positive(),
   /** The interval at which a replica renews its lease, in ms (± 20 %). */
   renewMs: z.number().positive(),
-  /** T_fail: silence, or a stuck disk, after which a member is replaced, ms. */
+  /** T_fail: the time in ms after which a member is replaced if it is silent or its disk is stuck. */
   failMs: z.number().positive(),
   /**
    * The longest wait for seal replies from members that are not known to be dead, in ms. Members of the next epoch get
    * `failMs` (PROTOCOL 2.3).
    */
   sealWaitMs: z.number().positive(),
-  /** Whether reads may rely on leases; without it every read pings or goes through the log. */
+  /** Whether reads may rely on leases. If false, every read needs a ping round or goes through the log. */
   leaseReads: z.boolean(),
-  /** Fewest members an automatic reconfiguration may leave; null: a majority of wanted. */
+  /**
+   * The minimum number of members that an automatic reconfiguration may leave. null means a majority of the wanted
+   * number.
+   */
   minReplicas: z.number().int().min(1).nullable(),
-  /** A clerk idle longer than this by the log's elapsed time is removed, ms. */
+  /** A client session that is idle for longer than this many ms, by the log's time, is removed. */
   clerkTtlMs: z.number().positive(),
   affinity: affinitySchema.default(DEFAULT_AFFINITY),
 })
@@ -62,19 +65,20 @@ export const DEFAULT_PARAMS: Params = {
 export const NEW_GROUP_PARAMS: Params = { ...DEFAULT_PARAMS, leaseMs: 450, renewMs: 150 }
 
 /**
- * The timing of a new group with these overrides. If they do not fit the short leases, the longer defaults are used.
+ * Returns the timing of a new group with these overrides. If the overrides are incompatible with the short leases of
+ * NEW_GROUP_PARAMS, the longer defaults are used instead.
  */
 export function paramsOfNewGroup(given: Partial<Params> = {}): Params {
   const params = { ...NEW_GROUP_PARAMS, ...given }
   return paramsProblem(params) === undefined ? params : { ...DEFAULT_PARAMS, ...given }
 }
 
-/** D_r: how long the holder counts a lease (L4): D (1−ρ)/(1+ρ). */
+/** D_r: the duration of a lease by the holder's clock (L4), which is D (1−ρ)/(1+ρ). */
 export function holderLeaseMs(params: Params): number {
   return (params.leaseMs * (1 - params.drift)) / (1 + params.drift)
 }
 
-/** Why these parameters cannot work together, or undefined. */
+/** Returns the reason why these parameters are inconsistent, or undefined if they are valid. */
 export function paramsProblem(p: Params): string | undefined {
   if (p.failMs < p.leaseMs) return `failMs (${p.failMs}) must be at least leaseMs (${p.leaseMs})`
   if (p.renewMs * 1.2 * 2 > holderLeaseMs(p))
@@ -88,7 +92,7 @@ export const electionSchema = z.strictObject({
   heartbeatMs: z.number().positive(),
   /** A leader steps down after this long without a confirmed round, in ms. */
   stepDownMs: z.number().positive(),
-  /** Randomised election timeout: between this and twice this, ms. */
+  /** The shortest election timeout, in ms. Each timeout is chosen at random between this value and twice this value. */
   timeoutMs: z.number().positive(),
 })
 /** Timing of the config service's own election (P5); the same on every config server. */

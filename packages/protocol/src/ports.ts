@@ -5,18 +5,18 @@ import type { Millis } from './ids.js'
 /** Monotonic time and timers. */
 export interface Clock {
   /**
-   * A monotonic lower bound of elapsed time, in ms (fractions allowed), including any sleep of the host that it can
-   * confirm. Use it for anything that must not expire early.
+   * A monotonic lower bound of elapsed time, in ms (fractions allowed). It includes the time for which the host slept,
+   * as far as that time can be confirmed. Use it for anything that must not expire early.
    */
   now(): Millis
   /**
-   * An upper bound of `now`, from comparing the host's clocks during this call. Use it for anything that must not be
-   * trusted too long (a lease, a lock), counting from when the confirmed request was sent. If it is absent, `now` is
-   * used, and a sleep of the host goes undetected.
+   * An upper bound of elapsed time, which is computed by comparing the host's clocks during this call. Use it for
+   * anything that must not be trusted too long, such as a lease or a lock, and count from when the request for it was
+   * sent. If this method is absent, `now` is used instead, and a sleep of the host goes undetected.
    */
   latest?(): Millis
   /**
-   * By how much `latest` was ahead of `now` when the clocks were compared last. It grows with each
+   * The difference between `latest` and `now` when the clocks were last compared, in ms. The difference grows with each
    * jump of a clock.
    */
   readonly doubtMs?: Millis
@@ -31,8 +31,8 @@ export interface Clock {
    */
   after(delayMs: number, run: () => void): () => void
   /**
-   * Calls `run` once when the current turn's inputs are consumed, before waiting for I/O: where
-   * batches are closed.
+   * Calls `run` once after the inputs of the current event loop turn have been processed, before the loop waits for
+   * I/O. Batches are closed at this point.
    */
   endOfTurn(run: () => void): void
 }
@@ -49,10 +49,11 @@ export interface AbortSignalLike {
 }
 
 /**
- * Bytes and strings, injected so that the real one is native (Buffer) and cores stay free of Node.
+ * Conversions between bytes and strings. They are injected, so that production can use the native Buffer while cores do
+ * not depend on Node.
  */
 export interface BytesPort {
-  /** One char per byte. Order of such strings is the order of the bytes. */
+  /** Decodes each byte as one character. Such strings sort in the same order as their bytes. */
   latin1(bytes: Uint8Array, start: number, end: number): string
   /** Writes a latin1 string; returns the number of bytes. */
   writeLatin1(target: Uint8Array, text: string, offset: number): number
@@ -69,11 +70,14 @@ export interface BytesPort {
  */
 export interface ClientLink<Out, In> {
   send(message: Out): void
-  /** Bytes accepted by `send` and not yet handed to the kernel: what backpressure looks at. */
+  /**
+   * The number of bytes that `send` has accepted but not yet passed to the kernel. Backpressure is based on this
+   * number.
+   */
   readonly queuedBytes: number
   /**
-   * Bytes received so far, including fragments of unfinished messages. Distinguishes a large reply in transit from
-   * silence. Optional.
+   * The number of bytes received so far, including fragments of unfinished messages. It lets the caller distinguish a
+   * large reply in transit from a silent server. Optional.
    */
   readonly receivedBytes?: number
   readonly open: boolean
@@ -94,9 +98,8 @@ export interface ClientLink<Out, In> {
 /** Makes links to servers. */
 export interface Dialer<Out, In> {
   /**
-   * Begins to connect; failures come as `onClose`. Reconnecting is the caller's affair (with
-   * jitter). `id` names the server that is meant; `*` lets a replica at that address relay to any config
-   * server.
+   * Starts to connect. A failure is reported through `onClose`, and the caller is responsible for reconnecting (with
+   * jitter). `id` names the intended server; `*` allows a replica at that address to relay to any config server.
    */
   dial(address: string, id?: string): ClientLink<Out, In>
 }

@@ -13,13 +13,14 @@ export type Range = readonly [from: number, to: number]
 export class RangeCounter {
   /** The low-water mark: all numbers below it have arrived. */
   low: number
-  /** from, to, from, to, …: ascending, above `low`, none touching the next. */
+  /**
+   * The ranges above `low`, flattened as from, to, from, to, … They are in ascending order, and no range touches the
+   * next.
+   */
   readonly #above: number[] = []
   readonly #window: number
 
-  /**
-   * `window`: numbers at or above low + window are not taken, unless they follow without a hole.
-   */
+  /** Numbers at or above `low` + `window` are rejected, unless they follow the low-water mark without a gap. */
   constructor(low: number, window = Infinity) {
     this.low = low
     this.#window = window

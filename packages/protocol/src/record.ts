@@ -27,7 +27,7 @@ import type { ClerkId, Epoch, Index, Millis, RequestId } from './ids.js'
 
 /** Kind of a run: requests of one clerk. */
 export const RUN_REQUESTS = 1
-/** Kind of a run: a clerk is made; its index is the clerkId. */
+/** Kind of a run: registers a clerk. The index of the entry becomes the clerkId. */
 export const RUN_REGISTER = 2
 /** Kind of a run: requests that will not be sent again. */
 export const RUN_SKIP = 3
@@ -134,7 +134,7 @@ export type Run =
   /** The state machine's description of the abort is in [start, end) of the record's bytes. */
   | { readonly kind: 'abort'; readonly index: Index; readonly start: number; readonly end: number }
 
-/** Reads the run at the reader's place. */
+/** Reads the run at the reader's current position. */
 export function readRun(r: Reader): Run {
   const kind = r.u8()
   switch (kind) {

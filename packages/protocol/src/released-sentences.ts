@@ -1,5 +1,5 @@
-// Text that peers of wire versions 3 to 7 use in place of codes. These peers match parts of our
-// messages, and we must match parts of theirs, so nothing in this file may be reworded. Peers of
+// Text that peers of wire versions 3 to 7 use in place of codes. These peers match parts of the messages that this
+// release sends, and this release must match parts of their messages, so nothing in this file may be reworded. Peers of
 // version 8 and later send and read codes. No other file may match the text of a message.
 import type { StatusCondition } from './conditions.js'
 
@@ -9,7 +9,7 @@ import type { StatusCondition } from './conditions.js'
  */
 export const NO_LEADER_KNOWN = 'no leader is known'
 /**
- * Part of the status note of a config server that has lost its data, and with it its vote.
+ * Part of the status note of a config server that has lost its data and therefore may not vote.
  * @internal
  */
 export const STORE_NOT_KNOWN = 'is not the one the cluster knows under this name'
@@ -29,11 +29,14 @@ export const UPGRADE_FAILED = 'the upgrade to'
  */
 export const NOT_YET = ': not yet: '
 
-/** Rejections of an operation or query that the server's program does not know, or not in this form. */
+/**
+ * Matches the messages with which a server rejects an operation or query that its program does not know, or does not
+ * know in this form.
+ */
 const UNKNOWN = /unknown (operation|query|flags|step|relation) \d|operation \d+ takes no|^txn .* limit of 1024$/
 
 /**
- * Whether a rejection by a released server means what the reason `unsupported` means today.
+ * Whether the rejection message of a server before wire version 8 corresponds to the reason `unsupported`.
  * @internal
  */
 export function saysUnsupported(message: string): boolean {
@@ -41,7 +44,7 @@ export function saysUnsupported(message: string): boolean {
 }
 
 /**
- * The conditions in the status note of a released server.
+ * Extracts the conditions from the status note of a server before wire version 8.
  * @internal
  */
 export function conditionsInNote(note: string): StatusCondition[] {

@@ -1,4 +1,5 @@
-// Decides whether a server has free space for writes, on its disk and in its memory, which holds the state.
+// Decides whether a server has enough free space for writes, both on its disk and in its memory. Memory matters because
+// the whole state is kept there.
 import type { Millis } from './ids.js'
 import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from './limits.js'
 import type { MemoryRoom } from './messages/control.js'
@@ -8,7 +9,7 @@ const MiB = 1024 * 1024
 /** The free disk space and memory of a server. */
 export interface Room {
   readonly freeDiskBytes: number
-  /** Undefined: not known. */
+  /** Undefined if the free memory is not known. */
   readonly memory?: MemoryRoom | undefined
 }
 

@@ -14,8 +14,8 @@ import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from './limits.js'
 import type { Message } from './messages/index.js'
 
 /**
- * Converts a message to the previous version. Returns the same object if nothing in it is new, and undefined if that
- * version cannot express it.
+ * Converts a message to the previous wire version. Returns the same object if the message has no new fields, and
+ * undefined if the previous version cannot express the message.
  */
 type Older<M extends Message> = (message: M) => M | undefined
 /** The additions of one wire version, by kind of message. */
@@ -43,7 +43,7 @@ const NEWS: Readonly<Record<number, News>> = {
     askAccess: unknown,
     access: unknown,
     refused: (message) => (message.reason === 'denied' ? { ...message, reason: 'invalid' } : message),
-    // An older client retries at other replicas, which also reject it, until the watch fails.
+    // An older client retries the watch at other replicas, which also reject it, until the watch fails.
     watchEnd: (message) => (message.reason === 'denied' ? { ...message, reason: 'overloaded' } : message),
   },
   6: {
@@ -51,7 +51,7 @@ const NEWS: Readonly<Record<number, News>> = {
     report: without('memory'),
     grant: without('noSpace'),
     answer: without('noSpace'),
-    // An older client retries until its timeout, by which time space may be free.
+    // An older client retries until its timeout expires. Space may become free in the meantime.
     refused: (message) => (message.reason === 'noSpace' ? { ...message, reason: 'overloaded' } : message),
   },
   7: {
@@ -63,25 +63,26 @@ const NEWS: Readonly<Record<number, News>> = {
     report: without('wanted', 'rests'),
     // An older replica keeps reporting, and is rejected.
     answer: without('ended'),
-    // Nothing is compared with older members.
+    // The primary does not compare checksums with older members.
     deeds: unknown,
     otherDeeds: unknown,
-    // Without the field, the request would ask for something else.
+    // Without the field, the request would have another meaning, so it is not sent.
     admin: (message) => (message.remove === true ? undefined : message),
   },
   8: {
-    // Older members are compared, but they neither vote nor stop serving.
+    // The states of older members are still compared, but those members neither vote on the result nor stop serving if
+    // they diverge.
     sameDeeds: unknown,
     diverged: unknown,
     fetchSnapshot: without('minIndex'),
     statusAnswer: without('status.conditions'),
-    // An older primary lets later requests pass one that has to be repeated.
+    // An older primary lets later requests overtake a request that has to be repeated.
     requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),
     // Older clients recognize the case by its text (released-sentences.ts).
     refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
     // An older config leader keeps its regular heartbeat.
     report: without('idle'),
-    // Without the field, the request would ask for something else.
+    // Without the field, the request would have another meaning, so it is not sent.
     admin: (message) => (message.unregister === undefined ? message : undefined),
   },
 }
@@ -100,7 +101,8 @@ export function asKnownBy(message: Message, version: number, news = NEWS): Messa
 }
 
 /**
- * The version that a link uses, given the versions in both handshakes. A peer that names none uses the base version.
+ * Returns the version that a link uses, given the versions in both handshakes. A peer that names no version uses the
+ * base version.
  */
 export function commonVersion(own: number, theirs: number | undefined): number {
   return Math.min(own, theirs ?? PROTOCOL_VERSION)

@@ -34,13 +34,13 @@ export interface CallOptions {
 /** Options of one write. */
 export interface SubmitOptions extends CallOptions {
   /**
-   * False: the write may overtake earlier writes of this clerk and be overtaken by later ones. It then
-   * waits for no large operation, and delays no other write. Default: the clerk's setting.
+   * If false, the write may overtake earlier writes of this clerk, and later writes may overtake it. Such a write does
+   * not wait for large operations and does not delay other writes. Default: the clerk's setting.
    */
   readonly ordered?: boolean | undefined
   /**
-   * Called with the reply or the error before the clerk sends anything else, and so in time for
-   * `pauseWrites`. Only `submit` calls it.
+   * Called with the reply or the error before the clerk sends anything else, so the callback can still call
+   * `pauseWrites` in time. Only `submit` supports this option.
    * @internal
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
@@ -51,7 +51,7 @@ export interface SubmitOptions extends CallOptions {
  * @internal
  */
 export interface WritePause {
-  /** Up to `limit` of the operations that wait, in their order. */
+  /** Returns up to `limit` of the waiting operations, in the order in which they will be sent. */
   waiting(limit: number): Uint8Array[]
   /** Ends this pause. Must be called exactly once. */
   resume(): void
@@ -116,16 +116,19 @@ export type Decode<T, C = undefined> = (
 
 /** The buffer into which the next operation is encoded. */
 export interface Space {
-  /** Reserves `bytes` bytes and returns their offset in `buffer`. They are reused unless a call takes them. */
+  /**
+   * Reserves `bytes` bytes and returns their offset in `buffer`. The next `begin` reuses these bytes unless a call has
+   * been started with them.
+   */
   begin(bytes: number): number
   /** The buffer in which `begin` has reserved space. Each `begin` may replace it. */
   readonly buffer: Uint8Array
 }
 
 /**
- * The zero-copy hot path of portable clients: operations are encoded into the send buffer, and replies are decoded in
- * the receive buffer. The bytes written to `operations` (or `queries`) from its last `begin` up to `end` become the
- * operation (or query). Otherwise the same as `submit` and `read`.
+ * The zero-copy hot path of portable clients. Operations are encoded directly into the send buffer, and replies are
+ * decoded directly in the receive buffer. The operation (or query) of a call consists of the bytes of `operations` (or
+ * `queries`) from the offset of the last `begin` up to `end`. Otherwise the methods behave like `submit` and `read`.
  */
 export interface DirectCalls {
   readonly operations: Space
@@ -142,8 +145,8 @@ export interface WatchFilter {
   /** The first index to deliver. Default 0: start now, at the index that the first `synced` reports. */
   readonly from?: Index | undefined
   /**
-   * The flow control window: the number of unconsumed bytes that may be sent. A larger change is sent alone. Default 1
-   * MiB, at most 16 MiB.
+   * The flow control window: the number of bytes that the replica may send before the client has consumed them. A
+   * change that is larger than the window is sent alone. Default 1 MiB, at most 16 MiB.
    */
   readonly windowBytes?: number | undefined
 }
@@ -151,8 +154,8 @@ export interface WatchFilter {
 /** Receives the changes of a watch, in order and exactly once. Its methods must not throw. */
 export interface WatchHandler {
   /**
-   * Delivers changes, whose bytes the handler may keep. All changes below `next` have then been delivered, and possibly
-   * the first ones of entry `next`.
+   * Delivers a batch of changes. The handler may keep their bytes. After this call, all changes below `next` have been
+   * delivered, and possibly also the first changes of entry `next`.
    */
   changes(batch: readonly Change[], next: Index): void
   /**
@@ -206,8 +209,9 @@ export interface ClerkLike {
    */
   submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array>
   /**
-   * Holds back the ordered writes that have not been executed yet, while an earlier one is repeated. Returns
-   * undefined if that one, whose option was `ordered`, has no place in the order. See `WriteSlot`.
+   * Holds back the ordered writes that have not been executed yet, while an earlier write is being repeated. `ordered`
+   * is the option with which that earlier write was submitted. If the earlier write is unordered, nothing is held back
+   * and the result is undefined. See `WriteSlot`.
    * @internal
    */
   pauseWrites?(ordered: boolean | undefined): WritePause | undefined
@@ -216,8 +220,9 @@ export interface ClerkLike {
   /** Like `read`, but also returns the age and index of the answer. */
   readAnswer(query: Uint8Array, options?: ReadOptions): Promise<ReadAnswer>
   /**
-   * Returns the outcome of a request of this clerk that failed with the outcome `unknown`. Pass the error or its
-   * requestId. Waits for the reply to the Skip. The newest 1,024 outcomes are remembered; an older one is `unknown`.
+   * Returns the final outcome of a request of this clerk that failed with the outcome `unknown`. Pass the error or its
+   * requestId. The clerk sends a Skip for such a request, and this call waits for the reply to that Skip. The newest
+   * 1,024 outcomes are remembered; an older one is reported as `unknown`.
    */
   resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution>
   /**
@@ -226,14 +231,14 @@ export interface ClerkLike {
    */
   watch(filter: WatchFilter, handler: WatchHandler): WatchHandle
   /**
-   * Calls `listener` once, at the next permanent error of the connection (see `isPermanent`), whether
-   * or not a call is in flight. Returns a function that removes the listener. Anything long-lived
-   * registers here and ends with that error. The listener must not throw.
+   * Calls `listener` once, at the next permanent error of the connection (see `isPermanent`), whether or not a call is
+   * in flight. Returns a function that removes the listener. Long-lived objects, such as locks and sessions, register
+   * here so that they end with that error. The listener must not throw.
    */
   onPermanentError?(listener: (error: CoppiceError) => void): () => void
   /**
    * Returns the current time by the clocks of the group's servers. To act no earlier than a given time, wait until
-   * `earliest` has reached it. To act no later, act only while `latest` is below it.
+   * `earliest` has reached that time. To act no later than a given time, act only while `latest` is below that time.
    */
   time?(options?: CallOptions): Promise<TimeRange>
   /** Fails pending calls and open watches with CLOSED, and releases all links, timers and listeners. */
@@ -247,8 +252,8 @@ export interface ClerkPorts {
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   /**
-   * Called with true when the clerk is created and with false when it is closed. The shell keeps the
-   * process alive in between.
+   * Called with true when the clerk is created and with false when it is closed. The I/O layer keeps the process alive
+   * between these two calls.
    */
   readonly hold?: ((busy: boolean) => void) | undefined
 }
@@ -265,9 +270,9 @@ export interface ClerkOptions {
   readonly timeoutMs?: number | undefined
   /** False: writes are unordered unless a call says otherwise. Default true. */
   readonly ordered?: boolean | undefined
-  /** The most requests in flight per session. Default 1,024, at most CLERK_WINDOW. */
+  /** The maximum number of requests in flight per session. Default 1,024, at most CLERK_WINDOW. */
   readonly maxInFlight?: number | undefined
-  /** The most bytes in flight per session. A larger operation is sent alone. Default 16 MiB. */
+  /** The maximum number of bytes in flight per session. A larger operation is sent alone. Default 16 MiB. */
   readonly maxInFlightBytes?: number | undefined
   /** The clerk's zone. Reads prefer a replica in this zone. Default: none. */
   readonly zone?: string | undefined

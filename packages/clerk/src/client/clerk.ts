@@ -136,7 +136,7 @@ export class Clerk implements ClerkLike {
   get closed(): boolean {
     return this.#closed
   }
-  /** Sizes of everything that grows with use: for tests and metrics. */
+  /** The sizes of all collections that grow with use, for tests and metrics. */
   get counts(): Readonly<Record<'open' | 'signals' | 'fates' | 'queued' | 'incomplete' | 'reads' | 'watches', number>> {
     let queued = 0
     let incomplete = 0
@@ -274,7 +274,7 @@ export class Clerk implements ClerkLike {
     const code = call.owner.overloaded === true ? 'OVERLOADED' : reachable ? 'TIMEOUT' : this.#routing.unreachableCode()
     const servers = this.#routing.describe()
     this.#fail(call, code, timeoutMessage(call, lastWord, servers), this.#routing.cause())
-    // Once a call has failed with a permanent error, nothing long-lived may carry on.
+    // Once a call has failed with a permanent error, all long-lived objects, such as watches and locks, must end too.
     const error = refusedCall(code, servers)
     if (isPermanent(error)) this.#endLongLived(() => error)
   }

@@ -1,5 +1,5 @@
 // Buffers the changes of a watch and hands them out one at a time. This is the iterator that implements every `for
-// await (const event of …watch(…))`. A slow reader delays no other.
+// await (const event of …watch(…))`. A slow reader does not delay the readers of other watches.
 import { CoppiceError, whenAborted, type AbortSignalLike, type Change, type Index } from '@coppice/protocol'
 import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
 
@@ -98,8 +98,9 @@ export class ToldChanges<Event> {
   }
 
   /**
-   * Resolves when the watch has started: every write that any client begins afterwards is delivered. (This client's own
-   * writes are delivered from the `watch` call on.) Rejects with the error that ended the watch before that.
+   * Resolves when the watch has started. The watch delivers every write that any client begins after that point, and
+   * every write that this client has made since the `watch` call. Rejects if an error ends the watch before it has
+   * started.
    */
   get ready(): Promise<void> {
     this.#ready ??= new Promise((resolve, reject) => {

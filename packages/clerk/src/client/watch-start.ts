@@ -1,6 +1,7 @@
-// Determines the first index of a watch that starts "now". The replica starts at the end of its log, but by then this
-// client may have written something that its user expects to see. Delivery therefore waits until the index of the
-// client's first write since the call is known, and the watch starts there if that is earlier.
+// Determines the first index of a watch that starts "now". The replica starts the watch at the end of its log. By that
+// time, this client may already have made a write that its user expects the watch to deliver. Delivery therefore waits
+// until the index of the client's first write since the `watch` call is known, and the watch starts at that index if it
+// is the earlier one.
 import type { Change, Index } from '@coppice/protocol'
 import type { Moment } from './writes/moments.js'
 

@@ -32,7 +32,7 @@ import type { Routing } from './routing/routing.js'
 import { type Told, WatchStart } from './watch-start.js'
 
 const AVOID_BASE_MS = 10
-/** Credit is returned in portions of this fraction of the window, at most WATCH_CREDIT_BYTES. */
+/** Credit is returned in portions of this fraction of the window. A portion is at most WATCH_CREDIT_BYTES. */
 const CREDIT_PART = 1 / 4
 const DENIED = 'the token does not allow this watch, or has expired or been revoked'
 /** A watch fails after this many consecutive rejections per member. */
@@ -148,7 +148,7 @@ export class Watches {
     this.#waiting.clear()
   }
 
-  /** Called when a session has received replies, which may determine where watches start. */
+  /** Called when a session has received replies. The indexes in those replies may determine where watches start. */
   onOwnReplies(): void {
     if (this.#held.size > 0) this.#ports.schedule()
   }

@@ -47,7 +47,8 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
-  // A released replica serves requests even if it learns after its hello that it is of another cluster.
+  // Dial only replicas that already know their cluster id. An older replica keeps serving requests even if it learns
+  // after the handshake that it belongs to another cluster.
   const dialers = dialersFor(group, target.token, target.dial, true, target.routes)
   return new Clerk(
     {
@@ -117,7 +118,8 @@ function optionalMs(duration: ConnectOptions['timeout']): number | undefined {
   return duration === undefined ? undefined : positiveDuration(duration)
 }
 
-// Timers and reconnecting sockets alone would let the process exit during an outage.
+// Returns a function that keeps the process alive while the client is busy. Timers and reconnecting sockets do not keep
+// it alive, so it would otherwise exit during an outage.
 function newHold(): (busy: boolean) => void {
   let release: (() => void) | undefined
   return (busy) => {

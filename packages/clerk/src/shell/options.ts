@@ -51,13 +51,13 @@ export interface ConnectOptions {
   /** The timeout of each call and of connecting. A number is milliseconds. Default '10s'. */
   readonly timeout?: Duration | undefined
   /**
-   * False: concurrent writes may take effect in any order, so that none waits for a large or a delayed
-   * one. Suits a connection that many independent callers share. Default true.
+   * If false, concurrent writes may take effect in any order, so that no write waits for a large or delayed one. This
+   * suits a connection that many independent callers share. Default true.
    */
   readonly ordered?: boolean | undefined
-  /** The most requests in flight; further calls wait. Default 1,024, at most 4,096. */
+  /** The maximum number of requests in flight; further calls wait. Default 1,024, at most 4,096. */
   readonly maxInFlight?: number | undefined
-  /** The most bytes of requests in flight. Default 16 MiB. */
+  /** The maximum total size of the requests in flight, in bytes. Default 16 MiB. */
   readonly maxInFlightBytes?: number | undefined
   /** The time to wait for a server's reply before trying other servers. Default '1s'. */
   readonly silence?: Duration | undefined
@@ -76,13 +76,14 @@ export interface ConnectOptions {
    */
   readonly ca?: string | readonly string[] | undefined
   /**
-   * For an address that a server advertises, the one to dial instead: `{ '10.0.0.1:7111': '127.0.0.1:8111' }`.
-   * Overrides `map` of the URL.
+   * Maps an address that a server advertises to the address that the client dials instead: `{ '10.0.0.1:7111':
+   * '127.0.0.1:8111' }`. Overrides `map` of the URL.
    */
   readonly addressMap?: Readonly<Record<string, string>> | undefined
   /**
-   * True: the addresses are those of proxies that terminate TLS, as in a `coppice+wss://` URL. Their certificates
-   * are verified by host name, against `ca` (PEM) or else the CAs that Node trusts.
+   * If true, the addresses belong to proxies that terminate TLS, as in a `coppice+wss://` URL. The proxies'
+   * certificates are verified by host name, against `ca` (PEM) if it is given and otherwise against the CAs that Node
+   * trusts.
    */
   readonly proxy?: boolean | undefined
   /** Aborts the attempt to connect with an AbortError. Has no effect on an established connection. */

@@ -13,8 +13,8 @@ import { type ConnectOptions, checkConnectOptions } from './options.js'
 
 /**
  * `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of addresses of config servers. With `ca`, the
- * client uses TLS and trusts only servers whose certificates that CA has issued. One address of any server is enough,
- * also a forwarded one. `coppice+wss://host[:port][/group]` names a proxy that terminates TLS.
+ * client uses TLS and trusts only servers whose certificates that CA has issued. The address of any one server is
+ * enough, even if it is a forwarded port. `coppice+wss://host[:port][/group]` names a proxy that terminates TLS.
  */
 export type ClusterUrl = string | readonly string[]
 
@@ -77,7 +77,7 @@ function dialByPem(ca: string): Dial {
   try {
     if (certificatesIn(ca).length > 0) return secureDial({ ca })
   } catch {
-    // Reported below. The parser's details would not help the user.
+    // The error is reported below, because the parser's details would not help the user.
   }
   throw wrong('ca: this PEM contains no readable certificate')
 }

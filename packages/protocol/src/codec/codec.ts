@@ -75,8 +75,9 @@ import {
 } from './kinds.js'
 
 /**
- * Whether the receiver of this message either processes its bytes synchronously or, up to FRAGMENT_BYTES, copies them.
- * All other messages, and values that an application keeps, may remain views of the received bytes indefinitely.
+ * Whether the receiver keeps no reference to the bytes of this message: it either processes them synchronously or, for
+ * a message of up to FRAGMENT_BYTES, copies them. All other messages, and values that an application keeps, may remain
+ * views of the received bytes indefinitely.
  */
 export function isUsedAtOnce(bytes: Uint8Array): boolean {
   switch (bytes[0]) {
@@ -113,8 +114,8 @@ export function tailOf(message: Message): Uint8Array | undefined {
 }
 
 /**
- * Encodes a bulk message without its tail. A large tail is sent after the head as it is, because copying it would block
- * the event loop.
+ * Encodes a bulk message without its trailing payload (the tail). A large tail is sent separately after this head,
+ * because copying it into one buffer would block the event loop.
  */
 export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   switch (message.kind) {
@@ -129,7 +130,7 @@ export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   }
 }
 
-/** Encodes any message; the returned bytes are the caller's. */
+/** Encodes any message. The caller owns the returned bytes. */
 export function encodeMessage(message: Message, text: TextPort): Uint8Array {
   switch (message.kind) {
     case 'requests':
@@ -176,7 +177,10 @@ export function encodeMessage(message: Message, text: TextPort): Uint8Array {
   }
 }
 
-/** Decodes one message received on a link of this kind. Throws DecodeError with what is wrong. */
+/**
+ * Decodes one message that was received on a link of this kind. Throws a DecodeError that describes the problem if the
+ * message is malformed.
+ */
 export function decodeMessage(bytes: Uint8Array, link: LinkKind, text: TextPort): Message {
   const r = new Reader(bytes)
   const kind = r.u8()

@@ -18,8 +18,8 @@ import { KIND_CONTROL } from './kinds.js'
 /** The roles of a link's two ends, which determine the messages that are valid on it. */
 export type LinkKind = 'config-config' | 'replica-config' | 'replica-replica' | 'client-config' | 'client-replica'
 
-// The control schemas by link. The receiver decodes messages of either direction, and its core rejects those that are
-// not meant for it.
+// The schema of the control messages for each kind of link. The receiver decodes messages of both directions, and its
+// core then rejects the messages that are not meant for it.
 const CONTROL: Record<LinkKind, z.ZodType> = {
   'config-config': configToConfigSchema,
   'replica-config': z.union([replicaToConfigSchema, configToReplicaSchema]),

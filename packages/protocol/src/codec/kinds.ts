@@ -1,5 +1,5 @@
-// The first byte of a message is its kind. 1–3 are the run kinds of record.ts: requests, register and skip have the
-// same layout on the wire as in a record. A layout never changes; a new layout gets a new kind.
+// The first byte of a message is its kind. Kinds 1–3 are the run kinds of record.ts, because requests, register and
+// skip have the same layout on the wire as in a record. A layout never changes; a new layout gets a new kind.
 export const KIND_CONTROL = 0
 export const KIND_READS = 16
 export const KIND_REPLIES = 17

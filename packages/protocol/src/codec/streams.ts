@@ -12,7 +12,7 @@ import { RUN_REQUESTS, RUN_SKIP } from '../record.js'
 import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
 
 /**
- * The stream of a message that belongs to none.
+ * The stream id of a message that belongs to no ordered stream.
  * @internal
  */
 export const NO_STREAM = 0
@@ -30,7 +30,7 @@ export function streamOf(encoded: Uint8Array): number {
     case KIND_REPLIES:
       return readU53(encoded, 1)
     case KIND_REFUSED:
-      // The clerkId is 0, and so NO_STREAM, in refusals of reads and registrations.
+      // In refusals of reads and registrations the clerkId is 0, which equals NO_STREAM.
       return readU53(encoded, 2)
     case KIND_CHANGES:
     case KIND_WATCH_END:

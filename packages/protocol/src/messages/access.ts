@@ -1,5 +1,6 @@
-// Authorization in a secured cluster (PROTOCOL 10): access tokens in the group's state, their changes, and the messages
-// by which config servers, which store no tokens, have them checked.
+// Authorization in a secured cluster (PROTOCOL 10). This file defines the access tokens in a group's state and the
+// changes to them. It also defines the messages by which config servers, which store no tokens, ask the members to
+// check a token.
 import { z } from 'zod'
 import type { GroupName } from '../ids.js'
 import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../limits.js'
@@ -55,11 +56,11 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
   }),
   /** Adds a secret. Only the newest of the earlier secrets stays valid. */
   z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash }),
-  /** Once this is answered, no server accepts the token. */
+  /** Revokes the token. Once this request has been answered, no server accepts the token. */
   z.strictObject({ kind: z.literal('revoke'), id: tokenId }),
   /**
-   * Sent by servers: consumes one use of the token with this secret. `use` identifies the request, so that it counts
-   * once.
+   * Consumes one use of the token with this secret. Only servers send this change. `use` identifies the request, so
+   * that a retry is not counted again.
    */
   z.strictObject({ kind: z.literal('use'), hash, use: z.string().min(1).max(64) }),
 ])
@@ -68,8 +69,9 @@ export type TokenChange = z.infer<typeof tokenChangeSchema>
 
 // ---- client -> primary
 /**
- * With `change` null, only lists the tokens. Needs the scope `admin` or a server's certificate; a `use` needs the
- * certificate. A retry after a lost answer changes nothing. Since protocol 5.
+ * Applies a change to the tokens, or only lists them if `change` is null. The caller needs the scope `admin` or a
+ * server's certificate; a change of kind `use` always needs the certificate. A retry after a lost answer changes
+ * nothing. Since protocol 5.
  */
 export const tokensRequest = z.strictObject({
   kind: z.literal('tokens'),
@@ -83,11 +85,11 @@ export const tokensAnswer = z.strictObject({
   result: z
     .strictObject({
       ok: z.boolean(),
-      /** The reason, if not ok. A retry helps only if the message says so. */
+      /** The reason for a failure. A retry can succeed only if this message says so. */
       message: text,
       /** All tokens, or for a change only the affected one. */
       tokens: z.array(tokenSchema),
-      /** For a `use`, its number among all uses in this group, starting at 1. Otherwise 0. */
+      /** For a change of kind `use`, the number of this use among all uses in the group, starting at 1. Otherwise 0. */
       ordinal: index,
     })
     .nullable(),
@@ -101,8 +103,8 @@ export type Denial = (typeof DENIALS)[number]
 export const NO_TOKEN =
   'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
- * Any server -> client: the answer to a control request that its token does not allow; operations,
- * reads and watches have refusals of their own. Since protocol 5.
+ * Any server -> client: the answer to a control request that the client's token does not allow. Operations, reads and
+ * watches are denied with their own refusal messages. Since protocol 5.
  */
 export const denied = z.strictObject({
   kind: z.literal('denied'),
@@ -114,8 +116,8 @@ export const denied = z.strictObject({
 
 // ---- config server or spare -> member, and back. Since protocol 5.
 /**
- * Asks whether the secret with this hash currently grants this scope. A member answers as it answers a read: under a
- * lease that is valid after the request arrived, or after a ping round.
+ * Asks whether the secret with this hash currently grants this scope. A member answers under the same condition as for
+ * a read: it holds a lease that is valid after the request arrived, or it has completed a ping round.
  */
 export const askAccess = z.strictObject({
   kind: z.literal('askAccess'),
@@ -136,10 +138,12 @@ export const access = z.strictObject({
 })
 
 /**
- * The authenticated caller on a client connection. `anybody`: no authentication is required; `lacks` is the reason why
- * a secured cluster would reject this client. `server`: presented the certificate of a server of this cluster, as an
- * operator on that server's host also does. `token`: `hash` is the SHA-256 of the secret in the handshake, or '' if
- * there was none; `group` is the group whose tokens apply, by default `main`.
+ * The authenticated caller on a client connection.
+ * - `anybody`: no authentication is required. `lacks` is the reason why a secured cluster would reject this client.
+ * - `server`: the caller presented the certificate of a server of this cluster. An operator on that server's host also
+ * uses this certificate.
+ * - `token`: `hash` is the SHA-256 of the secret in the handshake, or '' if there was no secret. `group` is the group
+ * whose tokens apply, by default `main`.
  */
 export type Caller =
   | { readonly kind: 'anybody'; readonly lacks?: 'tls' | 'token' }

@@ -4,7 +4,10 @@ import { z } from 'zod'
 import { configServerSchema, configStateSchema } from '../config-state.js'
 import { group, index, nobodyOrNode } from './fields.js'
 
-/** (round, nodeId): ordered by round, then by nodeId. {0, ''} is below every real ballot. */
+/**
+ * A ballot is the pair (round, nodeId). Ballots are ordered by round, then by nodeId. (0, '') is below every real
+ * ballot.
+ */
 export const ballotSchema = z.strictObject({ round: index, node: z.string().max(64) })
 /** A Paxos ballot, ordered by round, then by node. */
 export type Ballot = z.infer<typeof ballotSchema>
@@ -26,7 +29,8 @@ const preVote = z.strictObject({ kind: z.literal('preVote'), round: index, stand
 const preVoteReply = z.strictObject({ kind: z.literal('preVoteReply'), round: index, granted: z.boolean() })
 const prepare = z.strictObject({ kind: z.literal('prepare'), ballot: ballotSchema, standing })
 /**
- * Answer to prepare: accepted values of all groups. `formed`: this store ever accepted anything.
+ * The answer to a prepare, with the accepted values of all groups. `formed` is true if this store has ever accepted a
+ * value.
  */
 const promise = z.strictObject({
   kind: z.literal('promise'),
@@ -42,11 +46,11 @@ const propose = z.strictObject({
   value: configStateSchema,
 })
 const accepted = z.strictObject({ kind: z.literal('accepted'), ballot: ballotSchema, group, version: index })
-/** Answer to prepare, propose or confirm of a ballot below `promised`. */
+/** The answer to a prepare, propose or confirm whose ballot is below `promised`. */
 const ballotRefused = z.strictObject({ kind: z.literal('ballotRefused'), ballot: ballotSchema, promised: ballotSchema })
 /**
- * Leader heartbeat and confirm round (P4). `chosen`: newest chosen version per group, so that
- * followers learn it.
+ * The leader's heartbeat, which is also a confirm round (P4). `chosen` lists the newest chosen version of each group,
+ * so that followers learn which values are chosen.
  */
 const confirm = z.strictObject({
   kind: z.literal('confirm'),
@@ -55,8 +59,8 @@ const confirm = z.strictObject({
   chosen: z.array(z.tuple([group, index])),
 })
 /**
- * `missing`: groups whose chosen version this acceptor does not hold; the leader proposes them
- * again.
+ * The answer to a confirm. `missing` lists the groups whose chosen version this acceptor does not hold; the leader
+ * proposes those values again.
  */
 const confirmed = z.strictObject({
   kind: z.literal('confirmed'),
@@ -71,7 +75,10 @@ const confirmed = z.strictObject({
 const stand = z.strictObject({ kind: z.literal('stand'), ballot: ballotSchema })
 /** A non-voting server requests the chosen values. `known` lists the versions that it has. */
 const askChosen = z.strictObject({ kind: z.literal('askChosen'), known: z.array(z.tuple([group, index])) })
-/** The chosen values, for a non-voting server, which learns from them that it was removed or what it is joining. */
+/**
+ * The chosen values, sent to a non-voting server. From them, the server learns either that it was removed or which
+ * cluster it is joining.
+ */
 const chosen = z.strictObject({
   kind: z.literal('chosen'),
   leader: nobodyOrNode,

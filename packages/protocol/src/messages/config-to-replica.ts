@@ -6,7 +6,7 @@ import { group, index, lineage, nobodyOrNode, tag, text } from './fields.js'
 
 /** If present, the group rejects writes that need free space, for this reason. Since protocol 6. */
 const noSpace = text.optional()
-/** L2: the lease asked for by `nonce` is granted. */
+/** Grants the lease that was requested with `nonce` (L2). */
 const grant = z.strictObject({
   kind: z.literal('grant'),
   group,
@@ -15,7 +15,7 @@ const grant = z.strictObject({
   configuration: configurationSchema,
   noSpace,
 })
-/** The reply to a report that grants no lease. It names the leader and the chosen configuration. */
+/** The reply to a report when no lease is granted. The reply names the leader and the chosen configuration. */
 const answer = z.strictObject({
   kind: z.literal('answer'),
   group,
@@ -27,7 +27,7 @@ const answer = z.strictObject({
   /** The group was removed. A server that hosts it as an additional group moves its data aside. */
   ended: z.literal(true).optional(),
 })
-/** Activation pushed at once (PROTOCOL 2.7). */
+/** Announces the activation of an epoch as soon as it is chosen (PROTOCOL 2.7). */
 const activate = z.strictObject({ kind: z.literal('activate'), group, configuration: configurationSchema })
 const seal = z.strictObject({ kind: z.literal('seal'), group, epoch: index, prev: index })
 const learn = z.strictObject({
@@ -49,8 +49,8 @@ const enter = z.strictObject({
   lineage,
   digest: tag,
   /**
-   * Sealed members that can ship [base, start), the source first. Empty for epoch 1: every store is
-   * at genesis.
+   * The sealed members that can send the entries [base, start), with the source first. Empty for epoch 1, because every
+   * store is then at genesis.
    */
   sources: z.array(z.strictObject({ server: serverSchema, base: index })),
   /** Members of the new epoch, primary first, with their addresses. */
@@ -63,8 +63,8 @@ const enter = z.strictObject({
 })
 const relinquish = z.strictObject({ kind: z.literal('relinquish'), group, epoch: index })
 /**
- * Planned changes only, while `prev` runs: these will be the members of `epoch`, primary first.
- * Nothing is stopped yet.
+ * Announces the members of `epoch`, primary first. It is sent only in planned changes, while epoch `prev` is still
+ * running, and it does not stop that epoch.
  */
 const announce = z.strictObject({
   kind: z.literal('announce'),
@@ -74,8 +74,8 @@ const announce = z.strictObject({
   members: z.array(serverSchema),
 })
 /**
- * Planned changes only: the primary of `prev` stops admitting writes and redirects to the primary of `epoch`, which
- * holds requests until it leads.
+ * Starts the drain of a planned change. The primary of `prev` stops admitting writes and redirects clients to the
+ * primary of `epoch`, which holds their requests until it leads.
  */
 const drain = z.strictObject({
   kind: z.literal('drain'),
@@ -84,10 +84,11 @@ const drain = z.strictObject({
   prev: index,
   members: z.array(serverSchema),
 })
-/** The attempt at `epoch` was abandoned: admit writes again and stop holding requests. */
+/** Reports that the attempt at `epoch` was abandoned. The receiver admits writes again and stops holding requests. */
 const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index })
 /**
- * Allows a leaving server to exit: the group either continues without it or cannot, so there is nothing to wait for.
+ * Allows a server that is shutting down to exit. Either the group now continues without that server, or the group
+ * cannot do so; in both cases the server has nothing left to wait for.
  */
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
 export const configToReplicaSchema = z.discriminatedUnion('kind', [

@@ -1,5 +1,5 @@
-// Control messages: everything that is not an operation or a read. JSON on the wire, checked by zod
-// at the receiver; rare enough that clarity beats speed.
+// Control messages are all messages except operations and reads. They are sent as JSON, and the receiver validates them
+// with zod. They are rare, so clarity matters more than speed.
 export * from './config-to-config.js'
 export * from './config-to-replica.js'
 export type { FullIn, MemoryRoom } from './fields.js'

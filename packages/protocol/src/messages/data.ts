@@ -2,7 +2,10 @@
 // encoded by codec/. A batch travels as a byte range and is decoded once, by the code that processes its operations.
 import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../ids.js'
 
-/** count × (u32 length · operation) inside `buffer` at [start, end). A view of a received frame: valid for one step only. */
+/**
+ * A batch of operations in `buffer` at [start, end), in the layout count × (u32 length · operation). It is a view of a
+ * received frame, and is valid only during the current step.
+ */
 export interface Ops {
   readonly buffer: Uint8Array
   readonly start: number
@@ -19,11 +22,14 @@ export interface RequestsMessage {
   readonly kind: 'requests'
   readonly clerkId: ClerkId
   readonly firstRequestId: RequestId
-  /** All requests below are complete at the clerk: their replies may be forgotten. */
+  /** The clerk has completed all requests below this id, so the group may forget their replies. */
   readonly firstIncomplete: RequestId
   readonly count: number
   readonly ops: Ops
-  /** Requests after one that the clerk has to repeat are refused with `wait` (rule O3). Since protocol 8. */
+  /**
+   * If set, and the clerk has to repeat a request, the primary refuses the later requests with `wait` (rule O3). Since
+   * protocol 8.
+   */
   readonly ordered?: true | undefined
 }
 /** Clerk → primary: requests a clerkId. The same nonce gets the same id. */
@@ -47,8 +53,8 @@ export interface ReadsMessage {
   readonly kind: 'reads'
   readonly firstReadId: number
   /**
-   * Refused as `behind` by a replica that has not reached this epoch or nextIndex
-   * (read-your-writes).
+   * A replica that has not reached this epoch, or whose nextIndex is below `minIndex`, refuses the reads as `behind`.
+   * This guarantees read-your-writes.
    */
   readonly minEpoch: Epoch
   readonly minIndex: Index
@@ -68,9 +74,9 @@ export interface WatchMessage {
   readonly stream: number
   readonly exact: boolean
   readonly topic: Uint8Array
-  /** First index of interest; 0: from now on. */
+  /** The first index whose changes are wanted, or 0 to start now. */
   readonly from: Index
-  /** Bytes that may be sent before more credit comes. */
+  /** The number of bytes that the replica may send before the clerk grants more credit. */
   readonly credit: number
 }
 /** Clerk → replica: cancels a watch. */
@@ -102,8 +108,8 @@ export interface RepliesMessage {
   readonly firstRequestId: RequestId
   readonly count: number
   /**
-   * The replying primary's epoch, and the index below which these requests lie: minEpoch / minIndex
-   * of later reads.
+   * The epoch of the replying primary, and an index above the entries of all these requests. The clerk sends both as
+   * minEpoch and minIndex in later reads.
    */
   readonly epoch: Epoch
   readonly minIndex: Index
@@ -125,18 +131,18 @@ export type RefusalReason =
   | 'moved' // not the primary of an active epoch; `primary` and `epoch` name it, if known
   | 'outOfOrder' // `expected` is the next requestId this clerk must send
   | 'stale' // requestId < firstIncomplete: the clerk itself has reported the request complete
-  | 'window' // beyond firstIncomplete + W
+  | 'window' // the requestId lies beyond the window, firstIncomplete + W
   | 'overloaded' // too much in flight, or a member with free space is about to lead; retry later
-  | 'sessionExpired' // unknown clerk
+  | 'sessionExpired' // the group does not know this clerkId
   | 'behind' // this replica has not reached minEpoch / minIndex, or the clerk's own firstIncomplete
   | 'retry' // the epoch or the lease ended while the read waited
   | 'invalid' // the operation or query failed validation; `message` says why
   | 'tooLarge'
   | 'denied' // the token does not allow it; `message` says why. Since protocol 5
   | 'noSpace' // the group lacks free space; `message` says where. Since protocol 6
-  | 'unsupported' // as `invalid`, but only until the group runs a newer state machine version. Since protocol 8
-  | 'wait' // send it again once all requests below `expected` are answered. Only for ordered requests
-/** Replica → clerk: the requests from `firstId` on (count of them) were refused. */
+  | 'unsupported' // like `invalid`, but a newer state machine version would accept it. Since protocol 8
+  | 'wait' // resend once all requests below `expected` are answered. Only for ordered requests
+/** Replica → clerk: `count` requests, starting at `firstId`, were refused. */
 export interface RefusedMessage {
   readonly kind: 'refused'
   readonly of: 'requests' | 'register' | 'skip' | 'reads'
@@ -145,13 +151,18 @@ export interface RefusedMessage {
   /** First refused requestId or readId. */
   readonly firstId: number
   /**
-   * For denied requests and skips: the whole frame if the token is no longer valid or the session belongs to another
-   * token; the session's later requests and skips are then rejected too. 1, with `expected` above 0, if only this
-   * operation is not allowed; as with `invalid`, its id needs a skip.
+   * The number of refused ids. For the reason `denied`, there are two cases:
+   * - If the token is no longer valid, or the session belongs to another token, the count covers the whole frame. All
+   * later requests and skips of the session are then rejected too.
+   * - If only one operation is not allowed, the count is 1 and `expected` is above 0. As with `invalid`, the clerk must
+   * send a skip for that id.
    */
   readonly count: number
   readonly reason: RefusalReason
-  /** For outOfOrder, invalid, unsupported, noSpace, wait and one denied operation: the requestId to send next. Otherwise 0. */
+  /**
+   * The requestId that the clerk must send next, if the reason is outOfOrder, invalid, unsupported, noSpace or wait, or
+   * if a single operation was denied. Otherwise 0.
+   */
   readonly expected: RequestId
   readonly epoch: Epoch
   readonly primary: NodeId | ''
@@ -163,16 +174,16 @@ export interface ReadRepliesMessage {
   readonly firstReadId: number
   readonly count: number
   readonly epoch: Epoch
-  /** Index below which everything these answers depend on lies. */
+  /** All entries that these answers depend on are below this index. */
   readonly minIndex: Index
   /** For stale reads, the time in ms since this replica last knew that it was up to date. Otherwise 0. */
   readonly ageMs: number
   readonly replies: Ops
 }
 /**
- * Replica → clerk: changes of a watch, in the layout of changes.ts. All changes below `next` have now been sent, and
- * any changes of entry `next` in this message are its first ones. A message without changes means that the watch has
- * caught up with the commit index.
+ * Replica → clerk: changes of a watch, in the layout of changes.ts. With this message, all changes below `next` have
+ * been sent. The message may also contain the first changes of entry `next`. A message without changes means that the
+ * watch has caught up with the commit index.
  */
 export interface ChangesMessage {
   readonly kind: 'changes'
@@ -183,7 +194,7 @@ export interface ChangesMessage {
 }
 /** The reason why a replica has ended a watch. */
 export type WatchEndReason =
-  | 'compacted' // the next change is no longer kept; all changes from `floor` on are
+  | 'compacted' // the next change is no longer kept; changes are available from `floor` on
   | 'moved' // this replica has left the group or cannot confirm its membership; resume elsewhere
   | 'overloaded' // too many watches here
   | 'denied' // the token does not, or no longer, allow the watch. Since protocol 5
@@ -193,14 +204,14 @@ export interface WatchEndMessage {
   readonly watchId: number
   readonly epoch: Epoch
   readonly reason: WatchEndReason
-  /** For compacted; otherwise 0. */
+  /** The compaction floor if the reason is `compacted`; otherwise 0. */
   readonly floor: Index
 }
 /** A data-plane message from a replica to a clerk. */
 export type ReplicaToClerk =
   RepliesMessage | RegisteredMessage | RefusedMessage | ReadRepliesMessage | ChangesMessage | WatchEndMessage
 
-/** Primary → backup (R1): one record, and how far the primary has committed. */
+/** Primary → backup (R1): one record, and the primary's commit index. */
 export interface AppendMessage {
   readonly kind: 'append'
   readonly epoch: Epoch
@@ -210,8 +221,8 @@ export interface AppendMessage {
   readonly record: Uint8Array
 }
 /**
- * Backup → primary (R2): everything below durableIndex is on this disk; `holds` are received ranges
- * above it.
+ * Backup → primary (R2): all entries below durableIndex are on the backup's disk. `holds` lists the ranges above that
+ * index that the backup has received.
  */
 export interface AppendAckMessage {
   readonly kind: 'appendAck'
@@ -220,19 +231,22 @@ export interface AppendAckMessage {
   readonly nextIndex: Index
   readonly holds: readonly (readonly [from: Index, to: Index])[]
 }
-/** Primary → backup (C1): commit alone, and the primary's heartbeat. */
+/** Primary → backup (C1): the commit index without a record. This message is also the primary's heartbeat. */
 export interface CommitMessage {
   readonly kind: 'commit'
   readonly epoch: Epoch
   readonly commitIndex: Index
-  /** The primary's nextIndex: a backup that has less asks for resend by its ack. */
+  /**
+   * The primary's nextIndex. A backup whose log is shorter replies with an acknowledgement, which makes the primary
+   * retransmit the missing records.
+   */
   readonly nextIndex: Index
   /** The log's time and a lower bound of true time when the message was sent. Since protocol 4. */
   readonly time?: { readonly elapsedMs: Millis; readonly earliestMs: Millis }
 }
 /**
- * Any member → every member: are you unsealed in this epoch, with its activation known? (lease-less
- * read)
+ * Any member → every member: asks whether the receiver is in this epoch, is unsealed, and knows that the epoch is
+ * active. It is used for reads without a lease.
  */
 export interface PingMessage {
   readonly kind: 'ping'

@@ -1,4 +1,4 @@
-// Fields that control messages of several links have.
+// Fields that are shared by the control messages of several kinds of links.
 import { z } from 'zod'
 import { nodeIdSchema } from '../config-state.js'
 
@@ -12,9 +12,9 @@ export const nobodyOrNode = z.union([nodeIdSchema, z.literal('')])
 export const versions = z.array(tag).max(256)
 /** One element for each epoch that wrote something, over the whole life of a group. */
 export const lineage = z.array(z.tuple([index, index])).max(100_000)
-/** A server's memory limit and the free part of it. */
+/** A server's memory limit and its free memory, in bytes. */
 export const memory = z.strictObject({ freeBytes: index, limitBytes: index })
-/** A server's memory limit and the free part of it, in bytes. */
+/** A server's memory limit and its free memory, in bytes. */
 export type MemoryRoom = z.infer<typeof memory>
 /** The projected time until the disk and the memory are full. A field is absent if usage is not growing. */
 export const fullIn = z.strictObject({ diskMs: index.optional(), memoryMs: index.optional() })

@@ -10,23 +10,24 @@ const trouble = z.strictObject({
   kind: z.enum(['fsync', 'uncommitted']),
   /** The duration of the problem, in ms. */
   sinceMs: z.number(),
-  /** Members whose acks are missing (the reporter itself for its own fsync). */
+  /** The members whose acknowledgements are missing. The reporter lists itself if it is waiting for its own fsync. */
   waitingFor: z.array(nodeIdSchema),
 })
 /**
- * The index at which an ENTER after `epoch` made this store truncate its log. Entries above it do not count as lost.
+ * The index at which this store truncated its log because of an ENTER for an epoch after `epoch`. The entries that it
+ * removed do not count as lost data.
  */
 const cut = z.strictObject({ epoch: index, at: index })
 /**
- * The number of operations from one zone that the primary has admitted since it began to lead. Only for zones of
- * members.
+ * The number of operations from one zone that the primary has admitted since it began to lead. Only zones that contain
+ * a member are counted.
  */
 const zoneWrites = z.strictObject({ zone: z.string().min(1).max(MAX_ZONE_CHARS), operations: index })
 /** The number of operations from one zone that the primary has admitted since it began to lead. */
 export type ZoneWrites = z.infer<typeof zoneWrites>
 /**
- * Registration, heartbeat and lease request in one; sent every renewMs to the config leader (to all
- * until it is known).
+ * A report serves as registration, heartbeat and lease request. A replica sends one every renewMs to the config leader,
+ * or to all config servers until it knows the leader.
  */
 export const reportSchema = z.strictObject({
   kind: z.literal('report'),
@@ -36,24 +37,30 @@ export const reportSchema = z.strictObject({
   checkpointId: tag,
   sealedFor: index,
   /**
-   * claim == epoch was durable before this incarnation started: it will never propose in this epoch
-   * again.
+   * True if the replica had durably claimed this epoch before the current process started. The replica will then never
+   * propose in this epoch again.
    */
   cannotLead: z.boolean(),
-  /** Whether this incarnation has learned the activation of its epoch. */
+  /** Whether the replica has learned, since its process started, that its epoch is active. */
   activated: z.boolean(),
-  /** The replica's claim of `epoch` is durable, and it admits operations. Reported immediately. */
+  /**
+   * Whether the replica's claim of `epoch` is durable and the replica admits operations. The replica reports this
+   * immediately.
+   */
   leading: z.boolean(),
   nextIndex: index,
   durableIndex: index,
   commitIndex: index,
-  /** First index its log can ship. */
+  /** The first index that the replica can send from its log. */
   base: index,
   cut: cut.optional(),
   digest: tag,
-  /** All versions that the program supports, if there are several. `digest` is the one that the state uses. */
+  /**
+   * All versions that the program supports, if there are several. The field `digest` names the version that the state
+   * uses.
+   */
   versions: versions.optional(),
-  /** Non-empty: grant me a lease for `epoch` (L1). */
+  /** If not empty, the replica requests a lease for `epoch` under this nonce (L1). */
   nonce: tag,
   trouble: trouble.optional(),
   /** The process is about to exit, so the group should continue without it now rather than after T_fail. */
@@ -66,36 +73,36 @@ export const reportSchema = z.strictObject({
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
   /** Free disk space for writes, less the space for the next snapshot. */
   freeDiskBytes: index,
-  /** Since protocol 6, where it is known. */
+  /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
   memory: memory.optional(),
   /** The latency of a small durable write, in ms, once it is known. Since protocol 4. */
   diskMs: z.number().min(0).optional(),
   /** The number of members with which the group is to be formed, if specified. Since protocol 7. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
 })
-/** Registration, heartbeat and lease request of a replica in one. */
+/** A replica's report, which serves as its registration, heartbeat and lease request. */
 export type Report = z.infer<typeof reportSchema>
 /** The log's time at a sealed member, when it answered. */
 const logTime = z.strictObject({
   /**
-   * The epoch of the last primary that this member received a message from. If a later epoch has entries, the other
-   * fields are meaningless.
+   * The epoch of the last primary from which this member received a message. If the log has entries of a later epoch,
+   * the other fields are meaningless.
    */
   epoch: index,
   /** A lower bound of the log's time, by the clock of this process. */
   sureMs: index,
   /**
-   * The primary's latest statement of the time, from which `sureMs` counts. Later statements, in entries that this
-   * member lacks, may lower the bound.
+   * The time that the primary last sent to this member, from which `sureMs` is counted. If the primary wrote later
+   * times into entries that this member lacks, those times may lower the bound.
    */
   sureWordMs: index,
   /**
-   * Like `sureMs`, but including what the host's clocks measured before this process started. Several members must
-   * agree on it.
+   * Like `sureMs`, but includes the time that the host's clocks measured before this process started. This value is
+   * used only if several members confirm it.
    */
   keptMs: index,
   keptWordMs: index,
-  /** A lower bound of true time, which may already have been returned to a client. */
+  /** A lower bound of true time. A client may already have received this bound. */
   earliestMs: index,
 })
 /** A sealed member's report of the log's time. */
@@ -103,9 +110,12 @@ export type MemberTime = z.infer<typeof logTime>
 const sealReply = z.strictObject({
   kind: z.literal('sealReply'),
   group,
-  epoch: index, // r, as asked
+  epoch: index, // the epoch that the request named
   ok: z.boolean(),
-  /** The reason, if not ok: lost data, an older epoch, or another attempt that got further. */
+  /**
+   * The reason for a failure: the member has lost data, it is in an older epoch, or another attempt has progressed
+   * further.
+   */
   reason: text,
   ownEpoch: index,
   sealedFor: index,
@@ -134,16 +144,25 @@ const enterReply = z.strictObject({
   epoch: index,
   checkpointId: tag,
   ok: z.boolean(),
-  /** `busy`: still installing, so ask again. Otherwise `reason` explains the rejection. */
+  /**
+   * True if the member is still installing the state, in which case the leader asks again. Otherwise `reason` explains
+   * a rejection.
+   */
   busy: z.boolean(),
   reason: text,
   how: z.enum(['none', 'delta', 'full']),
   bytes: index,
-  /** Lease request for the epoch entered, answered by the round that activates it. */
+  /**
+   * The nonce of a lease request for the epoch that was entered. The leader answers the request in the round that
+   * activates the epoch.
+   */
   nonce: tag,
 })
 const relinquished = z.strictObject({ kind: z.literal('relinquished'), group, epoch: index })
-/** The reply to drain: nothing is in flight and nothing more is admitted, so all members seal at the same nextIndex. */
+/**
+ * The reply to a drain. No write is in flight and the primary admits no more, so all members are sealed at the same
+ * nextIndex.
+ */
 const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index, nextIndex: index })
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,

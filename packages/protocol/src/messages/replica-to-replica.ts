@@ -10,11 +10,11 @@ const fetchLog = z.strictObject({
   group,
   token: index,
   from: index,
-  /** Epoch of entry from − 1: the source ships only if its own log agrees there. */
+  /** The epoch of entry `from` − 1. The source sends records only if its own log has the same epoch at that index. */
   fromEpoch: index,
-  /** Exclusive end; shipped no further than this. */
+  /** The exclusive end of the requested entries. */
   to: index,
-  /** True: ship only what is committed (learning while the epoch runs). */
+  /** If true, the source sends only committed entries. A learner sets this while the epoch is still running. */
   committedOnly: z.boolean(),
 })
 const fetchSnapshot = z.strictObject({
@@ -24,18 +24,21 @@ const fetchSnapshot = z.strictObject({
   /** '' asks for the newest usable one. */
   snapshotId: tag,
   chunk: index,
-  /** Only a snapshot at or above this index will do. The source takes one if necessary. */
+  /** Only a snapshot at or above this index is acceptable. The source takes a new snapshot if necessary. */
   minIndex: index.optional(),
 })
 const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),
   group,
   token: index,
-  /** `onItsWay`: a repeated request whose answer is still being read or sent. */
+  /**
+   * `onItsWay` means that the request is a repetition, and that the answer to the original is still being read or sent.
+   */
   reason: z.enum(['compacted', 'mismatch', 'noSnapshot', 'notServing', 'onItsWay']),
 })
 /**
- * The primary takes the hash of its state at this index; a member that gets there takes its own.
+ * Announces that the primary hashes its state at this index. Each member hashes its own state when it reaches the
+ * index.
  */
 const hashAt = z.strictObject({ kind: z.literal('hashAt'), group, epoch: index, index })
 /** Checksums of the effects of these entries at the primary, one for each block. */
@@ -49,7 +52,10 @@ const deeds = z.strictObject({
   to: index,
   sums: z.array(index).max(MAX_DEED_BLOCKS),
 })
-/** A member's checksum differs from the primary's. Carries a hash for each entry from `from` on. */
+/**
+ * Reports that a member's checksum differs from the primary's. The message carries the member's hash of each entry,
+ * starting at `from`.
+ */
 const otherDeeds = z.strictObject({
   kind: z.literal('otherDeeds'),
   group,
@@ -59,7 +65,10 @@ const otherDeeds = z.strictObject({
 })
 /** A member's checksums match the primary's up to `to`. */
 const sameDeeds = z.strictObject({ kind: z.literal('sameDeeds'), group, epoch: index, to: index })
-/** The primary tells a member that its state differs since `index`. `rebuild` is true if a majority has outvoted it. */
+/**
+ * The primary notifies a member that the member's state has diverged since `index`. `rebuild` is true if a majority of
+ * the members disagrees with that member.
+ */
 const diverged = z.strictObject({
   kind: z.literal('diverged'),
   group,

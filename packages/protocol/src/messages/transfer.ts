@@ -1,19 +1,22 @@
-// Answers of a transfer (PROTOCOL 5): log records and snapshot chunks, hand-encoded because they
-// carry bytes. They travel as bulk.
+// The replies of a state transfer (PROTOCOL 5): log records and snapshot chunks. They have a binary encoding because
+// they carry raw bytes, and they are sent as bulk messages.
 import type { Index } from '../ids.js'
 import type { Lineage } from '../lineage.js'
 
-/** Whole records [from, next), concatenated. `next == from` with `end`: nothing more to ship. */
+/**
+ * The whole records [from, next), concatenated. If `next` equals `from` and `end` is set, the source has nothing more
+ * to send.
+ */
 export interface LogChunkMessage {
   readonly kind: 'logChunk'
   readonly token: number
   readonly from: Index
   readonly next: Index
-  /** True: nothing further up to what was asked for. */
+  /** True if the source has no further records in the requested range. */
   readonly end: boolean
   readonly records: Uint8Array
 }
-/** Chunk `chunk` of `chunks` of a committed snapshot of all entries below `index`. */
+/** One chunk (number `chunk`, out of `chunks`) of a committed snapshot, which covers all entries below `index`. */
 export interface SnapshotChunkMessage {
   readonly kind: 'snapshotChunk'
   readonly token: number

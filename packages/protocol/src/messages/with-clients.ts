@@ -32,15 +32,15 @@ export const processStatusSchema = z.strictObject({
   lease: z.union([z.literal('none'), z.number()]),
   sealedFor: index,
   /**
-   * The first index that the log can ship, the bytes of log from there on, and the bytes of a full transfer (snapshot
-   * and later log).
+   * The first index that the replica can send from its log, the size of the log from that index on, and the size of a
+   * full state transfer (the snapshot and the log after it). Sizes are in bytes.
    */
   base: index,
   logBytes: index,
   fullBytes: index,
   /** A message about anything that an operator should know; '' if all is well. */
   note: text,
-  /** The same with a code for each part; read them with `conditionsOf`. Since protocol 8. */
+  /** The parts of `note`, each with a code. Read them with `conditionsOf`. Since protocol 8. */
   conditions: z
     .array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional(), index: index.optional() }))
     .optional(),
@@ -51,7 +51,7 @@ export const processStatusSchema = z.strictObject({
   freeDiskBytes: index.optional(),
   /** The number of connected clients that a secured cluster would reject. Since protocol 5. */
   lacking: index.optional(),
-  /** Since protocol 6, where it is known. */
+  /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
   memory: memory.optional(),
   /** Since protocol 6. */
   fullIn: fullIn.optional(),
@@ -63,16 +63,22 @@ export type ProcessStatus = z.infer<typeof processStatusSchema>
 const statusAnswer = z.strictObject({ kind: z.literal('statusAnswer'), requestId: index, status: processStatusSchema })
 
 /**
- * State hash of a member, for comparing members at one index (I9). `index` 0: the primary chooses
- * one, and all members take theirs there.
+ * Requests a member's state hash, so that the members can be compared at one index (I9). If `index` is 0, the primary
+ * chooses an index, and all members hash their state at that index.
  */
 const hashRequest = z.strictObject({ kind: z.literal('hash'), requestId: index, index })
-/** `index` is that of the hash. The client polls with it until the state is `done`. */
+/**
+ * The answer to a hash request. `index` is the index at which the hash is taken. The client polls with this index until
+ * `state` is `done`.
+ */
 const hashAnswer = z.strictObject({
   kind: z.literal('hashAnswer'),
   requestId: index,
   index,
-  /** `missed`: this server has taken no hash at that index. `notPrimary`: it cannot choose one. */
+  /**
+   * `missed`: this server has taken no hash at that index. `notPrimary`: this server cannot choose an index, because it
+   * is not the primary.
+   */
   state: z.enum(['running', 'done', 'missed', 'notPrimary']),
   hash: z.string(),
 })
@@ -100,10 +106,13 @@ const config = z.strictObject({
   leader: nobodyOrNode,
   /** null: this server knows no such group (yet). */
   configuration: configurationSchema.nullable(),
-  /** The group was removed, and none will have its name again. Since protocol 7. */
+  /** The group was removed, and its name will never be used again. Since protocol 7. */
   ended: z.literal(true).optional(),
 })
-/** The whole register of a group, from the leader or the newest this server learned. */
+/**
+ * Requests the whole register of a group. The leader returns the current value, and any other server returns the newest
+ * value that it has learned.
+ */
 const getGroup = z.strictObject({ kind: z.literal('getGroup'), requestId: index, group })
 const groupAnswer = z.strictObject({
   kind: z.literal('groupAnswer'),
@@ -114,7 +123,7 @@ const groupAnswer = z.strictObject({
 const admin = z.strictObject({
   kind: z.literal('admin'),
   requestId: index,
-  /** Unique name of this request across retries. */
+  /** The unique id of this request, which stays the same across retries. */
   adminId: tag,
   group,
   /** The members of the next epoch, primary first. For a handover, only the new primary. */
@@ -130,7 +139,10 @@ const admin = z.strictObject({
    */
   unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
 })
-/** P6: one config server in or out, or one in and then one out; answered like `admin`. */
+/**
+ * Adds a config server, removes one, or adds one and then removes one (P6). The request is answered like an `admin`
+ * request.
+ */
 const changeConfigServers = z.strictObject({
   kind: z.literal('changeConfigServers'),
   requestId: index,
@@ -141,7 +153,7 @@ const adminAnswer = z.strictObject({
   kind: z.literal('adminAnswer'),
   requestId: index,
   leader: nobodyOrNode,
-  /** null: this server does not lead; ask `leader`. */
+  /** null if this server is not the leader. The client should then ask `leader`. */
   result: adminResultSchema.nullable(),
 })
 export const clientToConfigSchema = z.discriminatedUnion('kind', [
@@ -175,8 +187,8 @@ export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
 /** A control message from a client to a replica. */
 export type ClientToReplicaControl = z.infer<typeof clientToReplicaControlSchema>
 /**
- * Primary → its clerks: members of the epoch that is being prepared, so that links to them are open
- * when it begins.
+ * Primary → its clerks: the members of the epoch that is being prepared. The clerks connect to them now, so that the
+ * links are open when the epoch begins.
  */
 const announced = z.strictObject({ kind: z.literal('announced'), epoch: index, members: z.array(serverSchema) })
 export const replicaToClientControlSchema = z.discriminatedUnion('kind', [

@@ -11,23 +11,27 @@ const FRAME_LAST = 0xf5
 
 const FIRST_HEADER_BYTES = 9
 const NEXT_HEADER_BYTES = 5
-/** Messages in reassembly at one time. A sender finishes one before it begins the next. */
+/**
+ * The maximum number of messages that are being reassembled at one time. A sender finishes one fragmented message
+ * before it starts the next.
+ */
 const MAX_PARTIAL_MESSAGES = 4
 
 /**
- * How messages are cut. The simulator uses small sizes, so that ordinary messages are fragmented.
+ * The sizes by which messages are fragmented. The simulator uses small sizes, so that even ordinary messages are
+ * fragmented.
  * @internal
  */
 export interface Framing {
   readonly fragmentBytes: number
   /** Fragments wait while the socket has buffered this many bytes. At least `fragmentBytes`. */
   readonly windowBytes: number
-  /** Returns memory whose every byte will be overwritten. */
+  /** Allocates a buffer. The buffer need not be zeroed, because every byte will be overwritten. */
   readonly allocate: (length: number) => Uint8Array
 }
 
 /**
- * The sizes of production.
+ * The sizes that are used in production.
  * @internal
  */
 export const DEFAULT_FRAMING: Framing = {
@@ -49,7 +53,10 @@ export function isFragment(kind: number | undefined): boolean {
  * @internal
  */
 export class Fragmenter {
-  /** Bytes that many messages may share. Their identity tells a retransmission from a new message. */
+  /**
+   * The trailing payload, which many messages may share. A message with the same tail object is a retransmission rather
+   * than a new message.
+   */
   readonly tail: Uint8Array
   readonly #bytes: Uint8Array
   readonly #id: number
@@ -130,7 +137,7 @@ export class Reassembly {
     if (this.#byId.has(id)) throw new DecodeError(`received the first fragment of message ${id} twice`)
     if (this.#byId.size >= MAX_PARTIAL_MESSAGES)
       throw new DecodeError(`more than ${MAX_PARTIAL_MESSAGES} fragmented messages are in flight`)
-    // The announced size is allocated at once, so it is checked first.
+    // The whole announced size is allocated immediately, so check the size first.
     if (total > MAX_MESSAGE_BYTES || this.#announced + total > 2 * MAX_MESSAGE_BYTES) {
       throw new DecodeError(`a message of ${total} bytes is above the limit of ${MAX_MESSAGE_BYTES}`)
     }

@@ -1,12 +1,12 @@
 // Decides in which order the frames of one connection are sent. Large messages are sent in fragments, one message at a
-// time and subject to the socket's backpressure. A small message overtakes them (rule R6), unless one of them belongs
-// to its own ordered stream (rule O1).
+// time and subject to the socket's backpressure. A small message overtakes the waiting large messages (rule R6), unless
+// one of them belongs to the same ordered stream as the small message (rule O1).
 import { assert } from '../assert.js'
 import { NO_STREAM, streamOf } from '../codec/streams.js'
 import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.js'
 
 /**
- * The socket below a scheduler.
+ * The socket to which a scheduler writes.
  * @internal
  */
 export interface FrameSink {
@@ -19,7 +19,9 @@ export interface FrameSink {
 interface LargeMessage {
   readonly fragmenter: Fragmenter
   readonly stream: number
-  /** Small messages of the same stream that were sent after this one and before its next large one. */
+  /**
+   * The small messages of the same stream that were sent after this message and before the stream's next large message.
+   */
   readonly followers: Uint8Array[]
 }
 
@@ -45,7 +47,7 @@ export class FrameScheduler {
     this.#framing = framing
   }
 
-  /** Whether a large message with this very tail is still waiting. */
+  /** Whether a large message with this same tail object is still waiting to be sent. */
   isSending(tail: Uint8Array): boolean {
     return this.#large.some(({ fragmenter }) => fragmenter.tail === tail)
   }
@@ -95,7 +97,8 @@ export class FrameScheduler {
     if (this.#lastByStream.get(large.stream) === large) this.#lastByStream.delete(large.stream)
     for (const follower of large.followers) {
       this.waitingBytes -= follower.length
-      // Followers may fill the window, so the next fragment needs a callback when they have drained.
+      // The followers may fill the socket's window. Pass the callback, so that the next fragment is sent once the
+      // kernel has taken them.
       this.#sink.send(follower, this.#onTaken)
     }
   }

@@ -21,7 +21,8 @@ import { lastingRefusal } from '../routing/refusal.js'
 /** Options of one call of the admin client. */
 export interface AdminCallOptions {
   /**
-   * Aborting it ends the call at once with an AbortError; a change that was sent may still happen.
+   * Aborting this signal ends the call immediately with an AbortError. A change that was already sent may still take
+   * effect.
    */
   readonly signal?: AbortSignalLike | undefined
   /**
@@ -173,7 +174,8 @@ export class AdminCall {
   }
 
   /**
-   * The error of a call that got no answer. `words` describes the last responses; `silences` has each server's reason.
+   * Creates the error of a call that got no answer. `words` describes the servers' last responses, and `silences` holds
+   * the reason for each server.
    */
   failure(words: string, silences: readonly Silence[]): CoppiceError {
     if (this.#signal?.aborted === true)
@@ -191,8 +193,8 @@ export class AdminCall {
     return this.#error(code, `no answer: ${words}`, refused === undefined, full && refusedCall('OVERLOADED', full.said))
   }
 
-  // As for any call, the error is retryable only if the call certainly had no effect. A change can always be repeated
-  // under its adminId.
+  // Creates the call's error. As for any call, the error is retryable only if the call certainly had no effect.
+  // However, a change can always be retried safely under the same adminId.
   #error(code: ErrorCode, message: string, passing: boolean, cause?: unknown): CoppiceError {
     const outcome: Outcome = this.#changes === 0 ? 'not-applied' : 'unknown'
     const retryable = passing && outcome === 'not-applied'

@@ -29,7 +29,8 @@ import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 /** The time to wait for one config server before trying the next, in ms. */
 const TIMEOUT_MS = 1_000
 /**
- * A change that has no result after this many ms is retried, first at another server, in case its server has stalled.
+ * A change that has no result after this many ms is retried. The retry goes to another server first, because the
+ * original server may have stalled.
  */
 const ADMIN_TIMEOUT_MS = 5_000
 const POLL_BASE_MS = 50
@@ -45,8 +46,8 @@ export interface AdminPorts {
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   /**
-   * Called with true when the first call starts and with false when the last one ends. The shell keeps the process
-   * alive in between.
+   * Called with true when the first call starts and with false when the last call ends. The I/O layer keeps the process
+   * alive between these two calls.
    */
   readonly hold?: ((busy: boolean) => void) | undefined
   /** Required for creating and rotating tokens. */
@@ -218,9 +219,10 @@ export class AdminClient {
   }
 
   /**
-   * Removes lost replicas from the group's register; the number of members that the group should have stays the same.
-   * If one of them is a member, the call only starts an epoch without them: repeat it under a new `adminId`. Replicas
-   * that are still running are refused. Otherwise the same as `reconfigure`.
+   * Removes lost replicas from the group's register, without changing the number of members that the group should have.
+   * If one of the replicas is a member, the call only starts an epoch without these replicas, and the caller must
+   * repeat it under a new `adminId` to remove them. Replicas that are still running cannot be removed. Otherwise the
+   * same as `reconfigure`.
    */
   async unregister(replicas: readonly NodeId[], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], unregister: [...replicas] }, options)
@@ -254,7 +256,8 @@ export class AdminClient {
     return this.#ofLeader((requestId) => ({ kind: 'changeConfigServers', requestId, adminId, change }), options)
   }
 
-  // The leader replies when the change is complete. Any other server replies at once that it is not the leader.
+  // Sends a change to the config leader. The leader replies when the change is complete, whereas any other server
+  // replies immediately that it is not the leader.
   #ofLeader(
     question: (requestId: number) => Extract<ConfigQuestion, { adminId: string }>,
     options: AdminCallOptions | undefined,

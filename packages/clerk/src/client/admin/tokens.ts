@@ -18,8 +18,8 @@ export interface NewToken {
   /** The token's public name. Default: a random name. */
   readonly id?: string | undefined
   /**
-   * `read`, `write`, `lock`, `admin`; `metrics` for monitoring without access to data; or `join` alone, for a secret
-   * with which hosts join the cluster.
+   * The token's scopes: `read`, `write`, `lock` and `admin`, or `metrics` for monitoring without access to data. The
+   * scope `join` creates a secret with which hosts join the cluster, and cannot be combined with other scopes.
    */
   readonly scopes: readonly Scope[]
   /** The allowed prefixes of keys, locks and elections. Default: no restriction. */
@@ -158,8 +158,11 @@ function listed(token: TokenInfo): TokenInfo {
   return { ...token, ...listedScopesOf(token) }
 }
 
-/** Servers store an unsalted hash, which is safe only for secrets as random as those made here. */
-// The second form is the token that a client certificate stands for.
+/**
+ * Validates a secret that the caller wants to reuse. Servers store an unsalted hash, which is safe only for secrets
+ * that are as random as the generated ones.
+ */
+// The form `certificate:…` is the token that corresponds to a client certificate.
 function reusable(secret: string | undefined): string | undefined {
   if (secret === undefined || /^(cop_[\w-]{43,}|certificate:[0-9a-f]{64})$/.test(secret)) return secret
   throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that was returned by create() or rotate()')

@@ -9,13 +9,13 @@ import { copyOut } from './run-builder.js'
 /** The component that processes a call: a session, the reads, or the request outcomes. */
 export interface CallOwner {
   /**
-   * Called when the user stops waiting. Forgets the call, or keeps its id until its outcome is known. Returns the
-   * outcome as known now.
+   * Called when the user stops waiting for the call. The owner either forgets the call or keeps its id until the
+   * outcome is known. Returns the outcome as far as it is known now.
    */
   withdraw(call: Call): Outcome
-  /** The latest rejection of such calls, for the error message; '' if there was none. */
+  /** Returns the latest rejection that the owner has received, for the call's error message; '' if there was none. */
   lastWord(call: Call): string
-  /** Whether the latest rejection of such calls was for overload, with no progress since. */
+  /** Whether the owner's latest rejection was for overload, and there has been no progress since. */
   readonly overloaded?: boolean
 }
 
@@ -47,8 +47,9 @@ export class Call {
   /** Whether the call's promise is settled. */
   settled = false
   /**
-   * The message of a `noSpace` rejection, or ''. Such a call is skipped, and its outcome is that of the Skip, because
-   * another server may have accepted another copy of the request.
+   * The message of a `noSpace` rejection, or ''. The clerk sends a Skip for a call that was rejected in this way. The
+   * reply to the Skip determines the call's outcome, because another server may have accepted another copy of the
+   * request.
    */
   noSpace = ''
   /** The caller wants a ReadAnswer instead of bytes. */
@@ -111,7 +112,7 @@ function take(resolve: Resolve, reject: Reject): void {
   takenReject = reject
 }
 
-/** A promise and the call that will settle it; its operation is [start, end) of `buffer`. */
+/** Creates a promise and the call that will settle it. The call's operation is [start, end) of `buffer`. */
 export function newCall<T>(
   owner: CallOwner,
   buffer: Uint8Array,

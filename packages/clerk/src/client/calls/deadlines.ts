@@ -1,5 +1,5 @@
-// The deadlines of all open calls of a clerk under one timer. Calls that are due in the same slice
-// of time share a bucket, and a heap orders the buckets.
+// Tracks the deadlines of all open calls of a clerk with a single timer. Calls that are due in the same slice of time
+// share a bucket, and a heap orders the buckets.
 import type { Clock, Millis } from '@coppice/protocol'
 import type { Call } from './call.js'
 
@@ -91,7 +91,7 @@ export class Deadlines {
     while (this.#heap.length > 0 && this.#heap[0]!.due <= now) {
       const bucket = this.#pop()
       this.#bucketByDue.delete(bucket.due)
-      // The callback removes each call that it is given.
+      // The loop ends because the callback removes each call from the bucket.
       while (bucket.head !== undefined) this.#onDue(bucket.head)
     }
     if (this.#heap.length > 0) this.#arm(this.#heap[0]!.due)

@@ -1,5 +1,5 @@
-// The zero-copy hot path: operations are encoded into the send buffer, and replies are decoded in the receive buffer.
-// Other clerks get an adapter that copies.
+// The zero-copy hot path: operations are encoded into the send buffer, and replies are decoded in the receive buffer. A
+// clerk that has no such path gets an adapter that copies the bytes.
 import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions, SubmitOptions } from '../api.js'
 import type { Sessions } from '../writes/sessions.js'
 import type { Call, CallOwner } from './call.js'

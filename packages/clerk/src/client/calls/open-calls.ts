@@ -1,5 +1,5 @@
-// Every open call of a clerk. A call ends by its answer, its deadline or its signal, and its
-// promise is settled exactly once. Calls that share a signal share one listener.
+// Tracks the open calls of a clerk. A call ends when its answer arrives, its deadline passes or its signal is aborted,
+// and its promise is settled exactly once. Calls that share a signal share one listener.
 import { whenAborted } from '@coppice/protocol'
 import type { AbortSignalLike, Clock } from '@coppice/protocol'
 import type { Call } from './call.js'

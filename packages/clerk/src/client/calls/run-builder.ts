@@ -7,7 +7,10 @@ import type { Call } from './call.js'
 /** Below this length, a loop copies faster than a native call. */
 const SHORT = 48
 
-/** `bytes` is the sum of 4 + size over the calls. The link has consumed the returned bytes when its `send` returns. */
+/**
+ * Builds the operations of a frame. `bytes` is the total size of the calls' operations, plus 4 bytes for each length.
+ * The returned bytes need to stay valid only until the link's `send` returns.
+ */
 export function buildOps(calls: readonly Call[], bytes: number): Ops {
   return liesInPlace(calls) ? inPlace(calls, bytes) : copied(calls, bytes)
 }

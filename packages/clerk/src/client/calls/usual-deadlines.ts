@@ -9,7 +9,7 @@ export class UsualDeadlines {
   readonly #onDue: (call: Call) => void
   #head: Call | undefined = undefined
   #tail: Call | undefined = undefined
-  /** The first call that started in this turn. It and all later calls have no deadline yet. */
+  /** The first call that started in this turn. Neither this call nor any later one has a deadline yet. */
   #undated: Call | undefined = undefined
   #disarm: (() => void) | undefined = undefined
 
@@ -74,7 +74,7 @@ export class UsualDeadlines {
     this.#disarm = undefined
     const now = this.#clock.now()
     for (let call = this.#head; call !== undefined && call.due <= now; call = this.#head) this.#onDue(call)
-    // Calls without a deadline arm the timer when they get one.
+    // If the first call has no deadline yet, the timer is armed later, when the call gets its deadline.
     if (this.#head !== undefined && this.#head.due < Infinity) this.#arm(this.#head.due)
   }
 }

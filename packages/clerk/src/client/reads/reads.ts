@@ -179,7 +179,8 @@ export class Reads implements CallOwner {
     else this.#ports.routing.onSilent(member, false)
   }
 
-  // PROTOCOL 10: every replica judges a token alike, so the read is not retried.
+  // Fails denied reads without a retry, because every replica would reach the same decision about the token (PROTOCOL
+  // 10).
   #onDenied({ firstId, count, epoch, message }: RefusedMessage): void {
     for (let id = firstId; id < firstId + count; id++) {
       const call = this.#sent.get(id)

@@ -1,5 +1,6 @@
-// Time queries (PROTOCOL 3, timeRange). They go to the primary, which knows the error bound of its clock. One request
-// serves all calls of one turn and no later call, so `earliest` never decreases, even across clients.
+// Time queries (PROTOCOL 3, timeRange). They go to the primary, which knows the error bound of its clock. All calls of
+// one turn share one request, but a later call never reuses an earlier request. `earliest` therefore never decreases,
+// even across clients.
 import { DEFAULT_PARAMS, latestOf } from '@coppice/protocol'
 import type { Clock, Millis, Outcome, ReplicaToClient } from '@coppice/protocol'
 import type { TimeRange } from '../api.js'
@@ -113,7 +114,8 @@ export class Times implements CallOwner {
 
   #settle(calls: readonly Call[], earliestMs: Millis, latestMs: Millis): void {
     this.#earliest = Math.max(this.#earliest, earliestMs)
-    // A returned `earliest` is reliable, so an upper bound below it comes from a clock that was set back.
+    // An `earliest` that was returned before is reliable. If the upper bound is below it, a clock was set back, and the
+    // upper bound is discarded.
     const latest = latestMs < this.#earliest ? Infinity : Math.ceil(latestMs)
     const range: TimeRange = { earliest: this.#earliest, latest }
     for (const call of calls) this.#ports.calls.succeed(call, range)

@@ -30,7 +30,7 @@ export interface FinderPorts {
   readonly group: GroupName
   /** A newer configuration was learned. */
   readonly onConfiguration: (configuration: Configuration) => void
-  /** No known config server has a newer configuration. They may all have been replaced. */
+  /** Called when no known config server has a newer configuration. The known servers may all have been replaced. */
   readonly onFruitless: () => void
   /** The client's token was rejected, with this message. */
   readonly onDenied: (why: string) => void
@@ -52,7 +52,7 @@ interface Server {
   /** The server's last response, for the error message of a call that reached no server. */
   said: string
   refused: ErrorCode | undefined
-  /** The last link ended without having opened, and none has opened since. */
+  /** Whether the last attempt to connect failed, and no link has opened since. */
   dialFailed: boolean
   /** The server has reached its limit of clients. */
   full: boolean
@@ -101,13 +101,19 @@ export class ConfigurationFinder {
     if (configuration.clusterId === known.clusterId && configuration.version > known.version) this.#adopt(configuration)
   }
 
-  /** The refusal that all known config servers gave, if they did. */
+  /**
+   * The error code with which all known config servers have refused this client, or undefined if any of them has not
+   * refused it.
+   */
   get refused(): ErrorCode | undefined {
     const first = this.#servers[0]?.refused
     return this.#servers.every((s) => s.refused !== undefined) ? first : undefined
   }
 
-  /** The permanent rejection by any config server, if the last attempt to connect has failed for all of them. */
+  /**
+   * The error code with which any config server has permanently rejected this client. Undefined unless the last attempt
+   * to connect has failed for every config server.
+   */
   get shutOutBy(): ErrorCode | undefined {
     if (!this.#servers.every(({ dialFailed }) => dialFailed)) return undefined
     return this.#servers.find(({ refused }) => refused !== undefined)?.refused
@@ -226,7 +232,8 @@ export class ConfigurationFinder {
     this.#ports.onConfiguration(configuration)
   }
 
-  // Uses the configuration's addresses first, then the user's, which may be DNS names that outlive servers.
+  // Updates the list of config servers. The configuration's addresses come first. The user's addresses are kept after
+  // them, because they may be DNS names that stay valid when servers are replaced.
   #follow(configuration: Configuration): void {
     const current = this.#servers[this.#at % this.#servers.length]
     const byAddress = new Map(this.#servers.map((s) => [s.address, s]))
@@ -252,7 +259,8 @@ export class ConfigurationFinder {
   #leaderPlace(leader: NodeId | '', server: Server): number | undefined {
     const address = this.configuration?.configServers.find((s) => s.id === leader)?.address
     if (address === undefined) return undefined
-    // The leader has nothing newer yet. Keep polling it, because it will be the first to know.
+    // The leader has no newer configuration yet. Keep polling the leader, because it will be the first server to have
+    // one.
     if (address === server.address) return this.#at
     const place = this.#servers.findIndex((s) => s.address === address)
     return place < 0 ? undefined : place

@@ -15,7 +15,7 @@ import type {
 const REDIAL_BASE_MS = 50
 const REDIAL_MAX_MS = 1_000
 /**
- * If this many bytes arrive between two ticks, which is more than heartbeats account for, a large reply is in transit.
+ * If this many bytes arrive between two ticks, a large reply must be in transit, because heartbeats alone are smaller.
  */
 const ARRIVING_BYTES = 16 * 1024
 
@@ -35,7 +35,7 @@ export interface Member {
   failures: number
   /** The state of the link, for error messages. */
   said: string
-  /** The last link ended without having opened, and none has opened since. */
+  /** Whether the last attempt to connect failed, and no link has opened since. */
   dialFailed: boolean
   cancelRedial: (() => void) | undefined
 }

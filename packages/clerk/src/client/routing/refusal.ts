@@ -1,4 +1,4 @@
-// Translates the refusals of servers, of a hello or of a request, into the codes of errors.
+// Translates the reason for which a server refused a hello or a request into an error code.
 import { CODES_PROTOCOL, saysUnsupported, type ErrorCode, type RefusedMessage } from '@coppice/protocol'
 
 const LASTING: ReadonlyMap<string | undefined, ErrorCode> = new Map([
@@ -18,7 +18,10 @@ export function codeOfRefusal(refusal: string | undefined): ErrorCode | undefine
   return refusal === 'OVERLOADED' ? 'OVERLOADED' : lastingRefusal(refusal)
 }
 
-/** The refusal with the reason that a current server would give. `version` is that of the link. */
+/**
+ * Converts a refusal from an older server, so that it has the reason that a current server would give. `version` is the
+ * link's protocol version.
+ */
 export function withCurrentReason(message: RefusedMessage, version: number): RefusedMessage {
   const isUnsupported = version < CODES_PROTOCOL && message.reason === 'invalid' && saysUnsupported(message.message)
   return isUnsupported ? { ...message, reason: 'unsupported' } : message

@@ -22,8 +22,9 @@ export class ReplicaChoice {
     this.#avoided = avoided
   }
 
-  // Returns the preferred replica, or another connected one while it connects. A replica loses the preference when it
-  // is disconnected or avoided, or when it is in another zone and one in the clerk's zone becomes available.
+  // Returns the preferred replica, or another connected replica while the preferred one is connecting. A replica stops
+  // being preferred when it is disconnected or avoided. A replica in another zone also stops being preferred when a
+  // replica in the clerk's zone becomes available.
   replica(): Member | undefined {
     const { routing, zone } = this.#ports
     let candidates: Member[] = []

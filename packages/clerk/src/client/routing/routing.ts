@@ -1,5 +1,5 @@
 // Routes requests to the member that the clerk believes to be the primary, and decides when to query the config service
-// again. A wrong guess is harmless, because other members reject the request and every request is executed once.
+// again. A wrong guess is harmless, because other members reject the request and the group deduplicates retries.
 import { backoffMs } from '@coppice/protocol'
 import type {
   Clock,
@@ -34,7 +34,7 @@ const ANNOUNCED_DIAL_MS = 500
 /** A link that does not open within this multiple of silenceMs is dialled again. */
 const DIAL_SILENCES = 3
 
-/** The explanation for a client that was served before and is now refused. */
+/** The explanation for a client that the cluster served earlier but now refuses, by error code. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
   WRONG_CLUSTER:
     'the cluster of this client was replaced by another one, for example by a restore from a backup; open a new connection',
@@ -164,8 +164,8 @@ export class Routing {
     if (!this.isPrimary(member) || this.#blockedUntil > 0) return
     if (primary !== '' && primary !== member.id) this.#take(primary)
     else this.#hint = undefined
-    // If the named primary is reachable, its replies will report the new epoch, so a handover needs no lookup before
-    // that.
+    // If the named primary is reachable, its replies will report the new epoch. After a handover, the clerk therefore
+    // need not query the config service first.
     if (this.#refusals > 0 || this.primary() === undefined || this.isPrimary(member)) this.#finder.need()
     // Two servers may name each other, or the primary may not be activated yet. Retry at once the first time, then with
     // backoff.
@@ -204,12 +204,13 @@ export class Routing {
 
   /** The error code for a call that reached no server. */
   unreachableCode(): ErrorCode {
-    // One address that has passed to another cluster is no permanent error while other members answer.
+    // If one member's address now belongs to another cluster, the error is not permanent as long as other members
+    // answer.
     const byMembers = this.#refusedBy === 'OVERLOADED' || this.members.allFailed ? this.#refusedBy : undefined
     return this.#finder.refused ?? byMembers ?? (this.#finder.full ? 'OVERLOADED' : 'UNAVAILABLE')
   }
 
-  /** The cause for which no server was found, if one is known. */
+  /** The reason why no server was found, if it is known. */
   cause(): CoppiceError | undefined {
     if (!this.#finder.lacksGroup) return undefined
     return refusedCall('NOT_FOUND', `the cluster has no group ${this.#ports.group}`)
@@ -232,13 +233,15 @@ export class Routing {
     else this.#ports.onRefused(cause.code, cause.message)
   }
 
-  // In a quiescent group, the loss of the primary goes unnoticed until another member receives a message.
+  // Called when the primary is unreachable. Also contacts the other members, because a quiescent group does not notice
+  // the loss of its primary until another member receives a message.
   #missPrimary(): void {
     this.#finder.need()
     this.#askMembers()
   }
 
-  // All config servers that this clerk knows may have been replaced since its last query. Replicas know the new ones.
+  // Asks the replicas for the configuration. All config servers that this clerk knows may have been replaced since its
+  // last query, and the replicas know the new ones.
   #askMembers(): void {
     const { group } = this.#ports
     for (const { link } of this.members.all())
@@ -293,15 +296,15 @@ export class Routing {
     this.#newestEpoch = Math.max(this.#newestEpoch, configuration.epoch)
     this.#follow()
     if (begun) for (const member of this.members.all()) this.#tellZone(member)
-    // Keep searching if the primary is still lost after a change within the epoch (a reservation, a new server), or if
-    // a newer epoch has been reported.
+    // Keep searching in two cases: the configuration changed only within the epoch (a reservation, a new server) and
+    // the primary is still unreachable, or a server has reported a newer epoch.
     const lost = !begun && this.primary() === undefined
     if (lost || configuration.epoch < this.#newestEpoch) this.#finder.need()
     this.#ports.onChange()
   }
 
-  // The primary counts writes by zone. The zone is sent again because a server that was rebuilt from disk has forgotten
-  // it.
+  // Sends the clerk's zone, by which the primary counts writes. The zone is sent again in each epoch, because a server
+  // that was rebuilt from disk has forgotten it.
   #tellZone(member: Member): void {
     const { zone } = this.#ports
     if (zone !== '' && member.link?.open === true) member.link.send({ kind: 'zone', zone })
@@ -321,8 +324,9 @@ export class Routing {
     this.#ports.onChange()
   }
 
-  // A client is shut out when a config server refuses it for good and no known server admits it. Some
-  // may merely be unreachable: a restored cluster need not have a server at each of the old addresses.
+  // Reports a permanent error if one config server refuses the client permanently and no known server admits it. The
+  // other servers may be merely unreachable, because a restored cluster need not have a server at each of the old
+  // addresses.
   #maybeShutOut(): void {
     const code = this.#finder.shutOutBy
     if (code === undefined || this.configuration === undefined || !this.members.allFailed) return

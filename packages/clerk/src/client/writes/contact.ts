@@ -16,17 +16,20 @@ export class Contact {
     this.#silenceMs = silenceMs
   }
 
-  /** The time, by `latestOf`, at which the cluster last confirmed that it knows this session (0.8 TTL rule). */
+  /**
+   * The time, by `latestOf`, at which the cluster last confirmed that it knows this session. The session counts as
+   * expired when 0.8 of its TTL has passed since then.
+   */
   get provenAt(): Millis {
     return this.#provenAt
   }
 
-  /** The last refusal without progress since; '' when none. */
+  /** The last refusal, or '' if there was none or the session has made progress since. */
   get lastRefusal(): string {
     return this.#lastRefusal
   }
 
-  /** Whether the last refusal was for load. */
+  /** Whether the last refusal was for overload. */
   get overloaded(): boolean {
     return this.#lastReason === 'overloaded'
   }
@@ -53,7 +56,9 @@ export class Contact {
     this.#lastRefusal = ''
   }
 
-  /** Restarts the timeout, when waiting starts or when there is progress without a reply. */
+  /**
+   * Restarts the timeout. Called when the session starts to wait, and when it makes progress without receiving a reply.
+   */
   moved(now: Millis): void {
     this.#progressAt = now
   }

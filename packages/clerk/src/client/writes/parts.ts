@@ -17,7 +17,9 @@ export interface SessionPorts {
   readonly outcomes: RequestOutcomes
   /** Schedules a call of `flush` at the end of the turn. */
   readonly schedule: () => void
-  /** The primary has rejected the client's token as a whole, with this message. */
+  /**
+   * Called with the primary's message when the primary rejects the client's token itself, rather than one operation.
+   */
   readonly onTokenDenied: (message: string) => void
 }
 

@@ -26,7 +26,10 @@ export class Registration {
     return this.#asked
   }
 
-  /** The last server contacted was not the primary. Large requests are held until a server confirms that it is. */
+  /**
+   * Whether the last server that the session contacted turned out not to be the primary. Large requests are then held
+   * until a server confirms that it is the primary.
+   */
   get doubted(): boolean {
     return this.#doubted
   }
@@ -45,7 +48,7 @@ export class Registration {
     this.#doubted = true
   }
 
-  /** Called when a server has answered requests, which proves that it is the primary. */
+  /** Called when a server has answered requests, which proves that this server is the primary. */
   confirm(): void {
     this.#doubted = false
   }

@@ -16,8 +16,8 @@ const FRAME_HEADER_BYTES = 64
 const WHOLE_FRAME_BYTES = FRAGMENT_BYTES - FRAME_HEADER_BYTES
 const BULK_FRAME_BYTES = 1024 * 1024
 /**
- * A session that was idle for this fraction of its TTL is replaced before its next use, so that no call fails on its
- * expiry.
+ * A session that has been idle for this fraction of its TTL is replaced before its next use, so that no call fails
+ * because the session has expired.
  */
 const IDLE_PART = 0.5
 
@@ -33,7 +33,9 @@ export class Sender {
   readonly #contact: Contact
   /** The link to which `#cursor` refers. */
   #link: ReplicaLink | undefined = undefined
-  /** The next id to be put into a frame on this link. All incomplete ids below it are in flight there. */
+  /**
+   * The next id to be put into a frame on this link. All incomplete requests with lower ids are in flight on this link.
+   */
   #cursor: RequestId = 1
   /** Abandoned ids below `#cursor` whose Skip is still to be sent. */
   #skips: RequestId[] = []
@@ -77,7 +79,7 @@ export class Sender {
     if (link !== this.#link) this.#moveTo(link)
     this.#maybeReplaceIdle()
     const { clerkId, doubted } = this.#registration
-    // Registering again is a small, idempotent probe: a server that answers it is the primary.
+    // A repeated registration serves as a small, idempotent probe, because only the primary answers it.
     if (clerkId === 0 || (doubted && this.#hasLarge)) {
       this.#maybeRegister(link)
       return
@@ -88,19 +90,22 @@ export class Sender {
     while (more) more = this.#sendNext(link)
   }
 
-  /** Abandons a request. If it was sent, a Skip follows it; if it awaits retransmission, a Skip replaces it. */
+  /**
+   * Abandons a request. If the request was sent, a Skip is sent after it. If the request awaits retransmission, a Skip
+   * is sent instead of it.
+   */
   skip(id: RequestId): void {
     if (this.hasSent(id)) this.#skips.push(id)
     this.#ports.schedule()
   }
 
-  /** Sends again from `id` on. */
+  /** Retransmits all requests from `id` on. */
   rewind(id: RequestId): void {
     this.#cursor = Math.min(this.#cursor, Math.max(id, this.#window.firstIncomplete))
     this.#ports.schedule()
   }
 
-  /** Sends no request from `id` on until all below are answered. */
+  /** Sends no request from `id` on until all requests with lower ids are answered. */
   awaitAnswersBelow(id: RequestId): void {
     this.#awaited = id
   }
@@ -180,7 +185,8 @@ export class Sender {
     this.#registration.ask(link)
   }
 
-  // Skips for ids already sent on this link. They lie below `cursor`, so they break no order.
+  // Sends Skips for ids that were already sent on this link. These ids are below `#cursor`, so the Skips cannot break
+  // the order of requests.
   #sendSkips(link: ReplicaLink): void {
     if (this.#skips.length === 0) return
     const ids = this.#skips

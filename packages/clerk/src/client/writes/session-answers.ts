@@ -154,8 +154,8 @@ export class SessionAnswers {
     const silences = this.#contact.silence(now)
     if (silences === 0) return
     this.#registration.forgetQuestion()
-    // Retransmit on the same link first, large requests less eagerly, and finally restart the link. The transport
-    // detects a dead peer by its own means, and sooner.
+    // Retransmit on the same link first, waiting longer for large requests, and restart the link only after several
+    // timeouts. The link is not restarted sooner because the transport has its own, faster detection of a dead peer.
     const bulk = this.#window.liveLarge > 0
     const patience = bulk ? BULK_TIMEOUT : SMALL_TIMEOUT
     if (!bulk || silences % patience === patience - 1) this.#sender.rewind(0)
@@ -196,11 +196,11 @@ export class SessionAnswers {
     outcomes.settle(this.#registration.clerkId, call, resolution, abandoned)
   }
 
-  // A frame before this one is missing at the primary.
+  // Handles a rejection that means that the primary has not received an earlier frame.
   #onOutOfOrder(member: Member, message: RefusedMessage): void {
     const { expected } = message
     if (expected < this.#window.firstIncomplete) {
-      // The replica expects a request that was answered long ago, so it is behind.
+      // The replica expects a request that was answered long ago, so the replica's log must be lagging.
       this.#sender.rewind(0)
       this.#ports.routing.onNotPrimary(member, message.primary)
       return
@@ -214,8 +214,8 @@ export class SessionAnswers {
       this.#sender.rewind(expected)
       return
     }
-    // This probably rejects a frame that was sent before the retransmission. If not, the gap will still exist a little
-    // later.
+    // The rejection probably refers to a frame that was sent before the retransmission. Check again a little later, and
+    // retransmit only if the expected request is still unanswered.
     this.#cancelRecheck ??= this.#ports.clock.after(RESEND_GAP_MS, () => {
       this.#cancelRecheck = undefined
       if (this.#window.get(expected) !== undefined) this.#sender.rewind(expected)
@@ -230,7 +230,8 @@ export class SessionAnswers {
     this.#sender.rewind(message.of === 'register' ? 0 : message.firstId)
   }
 
-  // The first rejected request that was transmitted only once. Neither it nor any later one can have been executed.
+  // Returns the id of the first rejected request that was transmitted only once. Neither that request nor any later one
+  // can have been executed.
   #neverExecutedFrom(message: RefusedMessage): RequestId {
     const window = this.#window
     const end = message.firstId + message.count
@@ -238,8 +239,8 @@ export class SessionAnswers {
     return Infinity
   }
 
-  // The cluster considers these requests complete because this clerk reported them so. Any that is still pending here
-  // indicates an internal error.
+  // Handles a `stale` rejection. The cluster considers these requests complete because this clerk reported them as
+  // complete. If one of them is still pending here, the clerk has an internal error.
   #onStale(message: RefusedMessage): void {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
@@ -273,8 +274,8 @@ export class SessionAnswers {
     this.#sender.rewind(message.firstId)
   }
 
-  // PROTOCOL 10: the token does not allow this operation, or is not valid at all. In the second case no retry helps and
-  // even a Skip is rejected, so the next call starts a new session.
+  // Handles a denial (PROTOCOL 10): either the token does not allow this operation, or the token is not valid at all.
+  // In the second case a retry cannot succeed and even a Skip is rejected, so the next call starts a new session.
   #onDenied(message: RefusedMessage): void {
     if (message.of === 'requests' && message.expected === message.firstId) return this.#onInvalid(message)
     this.#expire(

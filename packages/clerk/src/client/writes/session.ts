@@ -104,8 +104,8 @@ export class Session implements CallOwner {
     }
     this.#window.abandon(call)
     this.#sender.skip(call.id)
-    // A rejected transmission proves nothing, because the network may hold a duplicate. Only a request that was never
-    // sent cannot arrive.
+    // The outcome is unknown even if a transmission was rejected, because the network may still deliver a duplicate.
+    // Only a request that was never sent is certain not to be applied.
     return call.attempts === 0 ? 'not-applied' : 'unknown'
   }
 

@@ -9,7 +9,7 @@ import { Session } from './session.js'
 
 export class Sessions {
   readonly all: readonly Session[]
-  /** The session of small writes that have no options. */
+  /** The session that carries small writes for which the caller passed no options. */
   readonly usual: Session
   readonly #ordered: Session
   readonly #small: Session
@@ -29,7 +29,8 @@ export class Sessions {
   choose(bytes: number, ordered = this.#orderedByDefault): Session {
     if (ordered) return this.#ordered
     if (bytes > BULK_OPERATION_BYTES) return this.#large
-    // Nothing can delay a write on an idle session, and most clients then never register a second one.
+    // Prefer the usual session if it is idle, because nothing can delay the write there. As a result, most clients
+    // never register a second session.
     return this.usual.idle && !this.usual.paused ? this.usual : this.#small
   }
 

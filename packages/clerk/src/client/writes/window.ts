@@ -9,10 +9,12 @@ const NONE: readonly (Call | undefined)[] = Array.from({ length: CLERK_WINDOW },
 export class RequestWindow {
   /** The id the next request will get. */
   nextId: RequestId = 1
-  /** Requests with an id whose users still wait, and the bytes of their operations. */
+  /**
+   * The number of requests that have an id and whose callers are still waiting, and the total size of their operations.
+   */
   live = 0
   liveBytes = 0
-  /** The number of these whose operation is large. */
+  /** The number of requests in `live` whose operation is large. */
   liveLarge = 0
   /** Incomplete requests, abandoned ones included. */
   size = 0
@@ -20,12 +22,12 @@ export class RequestWindow {
   /** Allocated with the first request, because most sessions of most clerks are never used. */
   #ring: (Call | undefined)[] | undefined = undefined
 
-  /** All ids below are complete. */
+  /** The lowest id of a request that is not complete. */
   get firstIncomplete(): RequestId {
     return this.#complete.low
   }
 
-  /** Whether one more id may be given out. */
+  /** Whether the window has space for one more request. */
   get open(): boolean {
     return this.nextId < this.firstIncomplete + CLERK_WINDOW
   }
@@ -55,7 +57,7 @@ export class RequestWindow {
     if (call.size > BULK_OPERATION_BYTES) this.liveLarge--
   }
 
-  /** Removes a request whose outcome is known. If it is `settled`, it was abandoned earlier. */
+  /** Removes a request whose outcome is known. If the call is already `settled`, its caller abandoned it earlier. */
   complete(call: Call): void {
     assert(this.get(call.id) === call, 'a request completes once')
     if (!call.settled) this.abandon(call)

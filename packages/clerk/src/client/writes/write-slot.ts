@@ -1,11 +1,12 @@
-// Keeps a write's place in the order of its connection while the write takes more than one request
-// (PROTOCOL 6, rule O3). From the first answer that calls for another request until the write ends, the
-// later ordered writes are paused, and the further requests of this write pass them as unordered ones.
+// Keeps a write's position in the order of its connection when the write takes more than one request (PROTOCOL 6, rule
+// O3). As soon as an answer shows that another request is needed, the connection's later ordered writes are paused
+// until this write ends. The further requests of this write are sent as unordered requests, so that they overtake the
+// paused writes.
 import { CoppiceError } from '@coppice/protocol'
 import type { ClerkLike, SubmitOptions, WritePause } from '../api.js'
 
 /**
- * The place of one write. Its owner must call `release` when the write has ended.
+ * The position of one write in the order of its connection. The owner must call `release` when the write has ended.
  * @internal
  */
 export class WriteSlot {
@@ -15,18 +16,24 @@ export class WriteSlot {
   /** The error of the last request, if that request may still be executed. */
   #inDoubt: CoppiceError | undefined = undefined
 
-  /** `ordered` is the option of the write. */
+  /** `ordered` is the value of the write's `ordered` option, or undefined to use the connection's default. */
   constructor(clerk: ClerkLike, ordered: boolean | undefined) {
     this.#clerk = clerk
     this.#ordered = ordered
   }
 
-  /** Pauses later writes. To keep the order, it must be called in the same tick in which an answer arrives. */
+  /**
+   * Pauses later writes. To preserve the order, this method must be called in the same tick in which the answer
+   * arrives.
+   */
   hold(): void {
     this.#pause ??= this.#clerk.pauseWrites?.(this.#ordered)
   }
 
-  /** Submits one request of the write. Holds the place if the servers do not support it yet, or if `isUnfinished(reply)`. */
+  /**
+   * Submits one request of the write. Pauses later writes if the servers do not support the operation yet, or if
+   * `isUnfinished` returns true for the reply.
+   */
   submit(
     operation: Uint8Array,
     options: SubmitOptions,
@@ -40,12 +47,15 @@ export class WriteSlot {
     return this.#clerk.submit(operation, { ...options, ordered, onSettled })
   }
 
-  /** Up to `limit` of the operations that wait for this write. */
+  /** Returns up to `limit` of the operations that are paused until this write ends. */
   waiting(limit: number): Uint8Array[] {
     return this.#pause?.waiting(limit) ?? []
   }
 
-  /** Lets later writes continue, as soon as no request of this write can overtake them. */
+  /**
+   * Resumes later writes. If the outcome of a request of this write is still unknown, they resume only once it is
+   * resolved, so that the request cannot be executed after them.
+   */
   release(): void {
     const pause = this.#pause
     if (pause === undefined) return
