@@ -1,6 +1,6 @@
 // Authorizes requests to a config server (PROTOCOL 10). A config server stores no tokens. It asks the group's members
-// about each request and does not cache the answer, so a revoked token is rejected here as soon as it is rejected
-// there.
+// about each request and does not cache the answer, so the config server rejects a revoked token as soon as the members
+// do.
 import { DEFAULT_GROUP, NO_TOKEN } from '@coppice/protocol'
 import type { Caller, ClientToConfig, ConnectionId, Denial, GroupName, Scope } from '@coppice/protocol'
 import type { MemberQuestions } from './member-questions.js'
@@ -57,7 +57,8 @@ export class Access {
 /** The group whose tokens apply: the one that the request concerns, or the caller's own. */
 function groupOf(message: ClientToConfig, own: GroupName = DEFAULT_GROUP): GroupName {
   if (message.kind === 'status') return own
-  // Config servers serve all groups, and are listed in the register of `main`.
+  // A change of the config servers needs a token of `main`, because that group's register lists the config servers of
+  // all groups.
   return message.kind === 'changeConfigServers' ? DEFAULT_GROUP : message.group
 }
 

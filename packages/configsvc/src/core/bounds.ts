@@ -9,34 +9,34 @@ export const LARGEST_RECORD_MS = 2_000
 /** The interval between `learn` messages, whose answers report progress, in ms. */
 export const LEARN_REPEAT_MS = 100
 /**
- * A learner that completes a round within this time is close enough. The value allows for a few retransmissions and the
- * age of a report, in ms.
+ * A learner that completes a round within this many ms is close enough to join. The value allows for a few
+ * retransmissions and for the age of a report.
  */
 export const SHORT_ROUND_MS = 300
-/** After this many consecutive rounds without improvement, the learner is considered to get no closer. */
+/** After this many consecutive rounds without improvement, the learner is considered unable to catch up further. */
 export const LONGER_ROUNDS = 3
-/** Such a learner joins if its rounds take at most this multiple of T_fail. */
+/** A learner that cannot catch up further still joins if its rounds take at most this multiple of T_fail. */
 export const MAX_ROUND_FACTOR = 3
 /** The time for which an indispensable target (minReplicas) may install without visible progress, in ms. */
 export const INSTALL_TIMEOUT_MS = 30_000
 /** A learner that makes no progress for this long has failed, in ms. */
 export const LEARN_TIMEOUT_MS = 15_000
 /**
- * A learner is given up after this multiple of T_fail in silence. Writes continue meanwhile, and installing a snapshot
- * can stall it.
+ * The leader gives up on a learner that is silent for this multiple of T_fail. The timeout is generous because writes
+ * continue meanwhile, and because installing a snapshot can stall the learner.
  */
 export const LEARNER_SILENCE_FACTOR = 10
 /**
- * The time for which an epoch's measured pauses wait for another register update to join, in ms. It is longer than
- * queued requests need to be admitted.
+ * How long the leader waits, in ms, before it writes an epoch's measured pauses to the register, so that it can combine
+ * them with another update. The wait is longer than the time needed to admit the queued requests.
  */
 export const MEASURED_AFTER_MS = 100
 /** The first and the longest backoff between consecutive failed attempts, in ms. */
 export const RETRY_MIN_MS = 50
 export const RETRY_MAX_MS = 2_000
 /**
- * The first and the longest time for which a server is excluded from automatic changes after it was replaced for
- * trouble or failed to join, in ms.
+ * The initial and the maximum time, in ms, for which a server is excluded from automatic changes after it was replaced
+ * because of a fault or failed to join.
  */
 export const DISTRUST_MIN_MS = 1_000
 export const DISTRUST_MAX_MS = 30_000
@@ -45,22 +45,28 @@ export const DISTRUST_MAX_MS = 30_000
  * returns within that time.
  */
 export const SPARE_AFTER_FACTOR = 3
-/** The time for which a member that shut down cleanly keeps its place, in ms. It allows for several process starts. */
+/**
+ * The time for which a member that shut down cleanly is not replaced by a spare, in ms. It is long enough for several
+ * process starts.
+ */
 export const RETURN_MS = 10_000
 /** The number of times that an operator's request is retried after a failover has interrupted it. */
 export const OPERATOR_TRIES = 5
 /**
- * A zone gets the primary when it has this many times the writes of the primary's zone, in each of AFFINITY_PARTS equal
- * parts of the window.
+ * The primary moves to a zone that has this many times as many writes as the primary's zone. The window is divided into
+ * AFFINITY_PARTS equal parts, and the condition must hold in each part.
  */
 export const AFFINITY_FACTOR = 2
 export const AFFINITY_PARTS = 3
-/** The minimum number of writes in each part. Fewer writes do not show where the load is. */
+/**
+ * The minimum number of writes in each part of the affinity window. Fewer writes do not show reliably where the load
+ * comes from.
+ */
 export const AFFINITY_MIN_WRITES = 3
 /** The limits for registered servers and for queued operator requests, per group. */
 export const MAX_SERVERS = 64
 export const MAX_WAITING_ADMINS = 64
-/** Lines of `coppice epochs` kept in the register. */
+/** The number of epochs whose summaries the register keeps for `coppice epochs`. */
 export const MAX_HISTORY = 64
 /** The largest factor by which slow fsyncs may stretch the election timeout. */
 export const MAX_TIMEOUT_FACTOR = 4
@@ -75,8 +81,8 @@ export const MAX_CONFIG_SERVERS = 8
 /** The number of former config server ids that are remembered to prevent their reuse. */
 export const MAX_FORMER_CONFIG_SERVERS = 1_000
 /**
- * A member's disk is slow when a small write takes at least this many ms, and the following factor longer than at any
- * other member.
+ * A member's disk is slow if a small write takes at least this many ms, and is also slower than at every other member
+ * by the factor below.
  */
 export const SLOW_DISK_MS = 50
 export const SLOW_DISK_FACTOR = 5

@@ -57,7 +57,7 @@ export function answerClient(
         const ended = hasEnded(state) ? { ended: true as const } : {}
         return { kind: 'config', requestId, leader, configuration: configurationOf(state), ...ended }
       }
-      // A leader that has not recommitted cannot know that a group does not exist.
+      // A leader cannot know that a group does not exist until it has recommitted the adopted values (P3).
       const isSure = k.leadership?.lacks(message.group) ?? true
       return { kind: 'config', requestId, leader: isSure ? leader : '', configuration: null }
     }
@@ -67,7 +67,7 @@ export function answerClient(
       const taken = k.leadership?.onAdmin(connection, message) ?? 'notYet'
       if (taken === 'taken') return undefined
       const refusal = { requestId: message.adminId, ok: false, message: `group ${message.group} is unknown`, epoch: 0 }
-      const result = taken === 'unknownGroup' ? refusal : null // P6: otherwise a leader hint
+      const result = taken === 'unknownGroup' ? refusal : null // P6: a null result makes the client follow the leader hint.
       return { kind: 'adminAnswer', requestId, leader, result }
     }
     case 'changeConfigServers': {

@@ -160,8 +160,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       }
       case 'propose': {
         if (message.ballot.node !== from.id || message.version !== message.value.version) return
-        // P6: these servers are the voters once this value is accepted, even if this server never learns that it was
-        // chosen.
+        // P6: the listed servers become the voters as soon as this value is accepted, even if this server never learns
+        // that the value was chosen.
         this.#meet(message.value.configServers)
         const answer = this.#acceptor.onPropose(message.ballot, message.version, message.value)
         if (answer !== undefined) this.#answerLeader(from, message.ballot, answer)
@@ -180,7 +180,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         if (this.#isOurs(message.ballot)) this.#leadership?.onConfirmed(from, message.round, message.missing)
         return
       case 'stand':
-        // Only the current leader is obeyed, so that a delayed message does not disturb its successor.
+        // Accept this message only from the current leader, so that a delayed message from a former leader does not
+        // disturb its successor.
         if (
           message.ballot.node === from.id &&
           sameBallot(message.ballot, this.#acceptor.promised) &&
@@ -217,7 +218,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #onPreVote(from: Sender, round: number, standing: LatestVoters): void {
     this.#meet(standing?.configServers ?? [])
     this.#election.onPreVote(this.#now, from, round, standing)
-    // P6: a sender that does not know that it has no vote is notified.
+    // P6: notify a sender that is not a voter, because it may not know that.
     if (!isVoter(this.#votersBy(standing), from))
       this.#tell(from.id, this.#learned.refusal(this.#election.leaderHint(this.#now)))
   }
@@ -309,8 +310,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     // A leader already knows all chosen values.
     if (this.#leadership !== undefined) return
     for (const value of this.#learned.ofCluster(values, this.view.clusterId)) this.#onLearned(value)
-    // Only a voter's hint counts, because it is first-hand. Servers without a vote could keep repeating a dead leader's
-    // name to each other.
+    // Accept a leader hint only from a voter, which has heard from the leader directly. Non-voting servers could
+    // otherwise keep repeating a dead leader's name to each other.
     if (leader !== '' && !isVoter(this.#voters, this.#self) && isVoter(this.#voters, from))
       this.#election.onHint(this.#now, leader)
   }
@@ -352,8 +353,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     this.#started = true
     for (const { value } of this.#acceptor.acceptedByGroup.values()) {
       for (const s of value.servers) this.#out.address(s.id, s.address)
-      // The links are opened in advance. If the other voter exits now, the leader needs this server's answer sooner
-      // than it would redial.
+      // Open the links in advance. If another voter exits now, the leader needs this server's answer sooner than a link
+      // could be dialed again.
       for (const s of value.configServers) this.#out.dial(s.id, s.address)
     }
     // Addresses in the options take precedence over stored ones.

@@ -48,7 +48,7 @@ interface Pending {
 }
 
 export class ConfigServerChanges {
-  /** This server is no longer in the chosen value, and a round has announced that. */
+  /** True once the chosen value no longer lists this server and a confirm round has announced that value. */
   removedSelf = false
   readonly #host: ChangesHost
   #pending: Pending | undefined
@@ -56,8 +56,8 @@ export class ConfigServerChanges {
   /** Groups whose copy of the list is being brought up to date. */
   readonly #copying = new Set<GroupName>()
   /**
-   * The list that all groups have, and the number of groups at that time. This cache avoids scanning hundreds of groups
-   * on every call.
+   * The list of config servers that all groups were last found to have, and the number of groups at that time. This
+   * cache avoids scanning hundreds of groups on every call.
    */
   #copied: { readonly list: ConfigState['configServers']; readonly groups: number } = { list: [], groups: 0 }
 
@@ -103,8 +103,8 @@ export class ConfigServerChanges {
     this.#copyToGroups(main)
     const p = this.#pending
     if (p === undefined) this.#addresses.follow(main)
-    // P6 after P3: the values of all groups must be recommitted and held by a quorum of the current voters, so that the
-    // quorums that chose them intersect the quorums of the next voters.
+    // P6 requires P3 first: the values of all groups must be recommitted and held by a quorum of the current voters.
+    // This ensures that the quorums that chose those values intersect the quorums of the next voters.
     if (p === undefined || p.proposing || !this.#settled) return
     const { add, remove } = p.change
     if (add !== null && !main.configServers.some((s) => s.id === add.id)) return this.#bringUp(p, add)
@@ -172,7 +172,10 @@ export class ConfigServerChanges {
     this.#propose(p, changed(this.#main, null, id))
   }
 
-  /** Proposes a list with one server more or less, if a quorum of the new list is answering this leader. */
+  /**
+   * Proposes a list of config servers with one server added or removed, if a quorum of the new list is answering this
+   * leader.
+   */
   #propose(p: Pending, next: ConfigState): void {
     const { electorate, options } = this.#host
     const answering = next.configServers.filter((s) => this.#answers(s.storeId))
@@ -240,7 +243,8 @@ export class ConfigServerChanges {
   }
 
   /**
-   * The registers of other groups carry a copy of the list for their replicas and clerks. No vote is counted by a copy.
+   * Copies the list of config servers from `main` into the registers of the other groups, for their replicas and
+   * clerks. The copies are never used to count votes.
    */
   #copyToGroups(main: ConfigState): void {
     const { proposers } = this.#host
@@ -277,7 +281,7 @@ function same(a: readonly ConfigServerEntry[], b: readonly ConfigServerEntry[]):
   return a.length === b.length && a.every((x, i) => x.storeId === b[i]!.storeId && x.address === b[i]!.address)
 }
 
-/** The register with one config server more or less. */
+/** Returns the register with one config server added or removed. */
 export function changed(s: ConfigState, add: ConfigServerEntry | null, remove: NodeId | null): ConfigState {
   const configServers = s.configServers.filter((c) => c.id !== remove)
   if (add !== null) configServers.push(add)
@@ -306,7 +310,8 @@ export function changeProblem(
   if (remove !== null && !has(remove) && !s.formerConfigServers.includes(remove))
     return `${remove} is not a config server; the config servers are ${present}`
   if (add !== null) {
-    // A ballot contains its server's id, so another store with a former id could reuse a ballot.
+    // A former id must not be reused. Ballots contain their server's id, so a new store with that id could issue a
+    // ballot that was used before.
     if (add.id === remove || s.formerConfigServers.includes(add.id))
       return `the id ${add.id} was used before; start the new config server with an id that has never been used`
     if (replicas.includes(add.id)) return `the id ${add.id} is already used by a replica`

@@ -36,7 +36,7 @@ export type ConfigInput =
   | { readonly kind: 'slept'; readonly sleptMs: number }
   /**
    * The connection to this server has closed, and its port refuses connections. Either the process is dead, or a proxy
-   * in between refuses on its behalf.
+   * in front of it is refusing the connections.
    */
   | { readonly kind: 'serverGone'; readonly server: ServerStore }
   /** The process is shutting down, and waits briefly for `left`. */
@@ -44,7 +44,7 @@ export type ConfigInput =
 /** An effect that a config server's core asks its driver to carry out. */
 export type ConfigEffect =
   | CommonEffect<FromConfigServer, ConfigToClient, RegisterWrite>
-  /** The answer to `leave`: another config server is the leader, or none can be. */
+  /** The answer to `leave`: another config server has become the leader, or no other server can become the leader. */
   | { readonly kind: 'left'; readonly reason: string }
 
 /** The options of a config server's core. */

@@ -38,11 +38,11 @@ import { refusalOfSecondGroup } from './several-groups.js'
 /** Up to this many groups, every round announces the chosen versions of all groups. */
 const FEW_GROUPS = 16
 /**
- * The number of registers that are recommitted at a time. Hundreds at once would delay the confirmation of the new
- * leader's round.
+ * The number of registers that are recommitted at a time. Recommitting hundreds at once would delay the new leader's
+ * confirm round.
  */
 const BEGUN_AT_ONCE = 32
-/** With more groups, the full list is announced at this interval, in ms. */
+/** With more than FEW_GROUPS groups, the versions of all groups are announced only at this interval, in ms. */
 const TELL_ALL_MS = 1_000
 
 export interface LeadershipHost {
@@ -77,8 +77,8 @@ export class Leadership {
   #tellAllAt: Millis = -Infinity
   #heartbeatAt: Millis
   /**
-   * The time of the next retransmission of proposals. This timer is separate because rounds started by requests can
-   * postpone the heartbeat indefinitely.
+   * The time of the next retransmission of proposals. Retransmissions do not use the heartbeat timer, because rounds
+   * that requests start can postpone the heartbeat indefinitely.
    */
   #repeatAt: Millis
   /** The time at which this leader next announces itself to silent servers. */
@@ -87,7 +87,7 @@ export class Leadership {
   constructor(host: LeadershipHost, ballot: Ballot, won: Won) {
     this.#host = host
     this.ballot = ballot
-    this.electedAt = host.now // L4 counts from here
+    this.electedAt = host.now // The wait of rule L4 counts from this time.
     this.#heartbeatAt = host.now
     this.#repeatAt = host.now
     this.#callAt = host.now + CALL_SILENT_MS
@@ -103,7 +103,7 @@ export class Leadership {
     // The first round starts before the recommits, which take a while with many groups.
     this.#beginRound()
     if (won.kind === 'adopt') {
-      for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: the adopted value unchanged, before anything else
+      for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: before anything else, propose each adopted value unchanged.
       this.#toBegin.sort((a, b) => Number(b.group === DEFAULT_GROUP) - Number(a.group === DEFAULT_GROUP))
       for (let i = 0; i < BEGUN_AT_ONCE; i++) this.#toBegin.shift()?.begin()
     } else {
@@ -157,7 +157,7 @@ export class Leadership {
     const since = now - options.election.stepDownMs
     const voters = this.#electorate.servers
     const up = voters.filter(({ id, storeId }) => id === options.id || this.#rounds.heardAt(storeId) >= since)
-    // A new leader has not given the others time to answer yet.
+    // A newly elected leader lists no voter as down, because the voters have not had time to answer yet.
     const down = this.electedAt > since ? [] : voters.filter((voter) => !up.includes(voter))
     const groups = [...this.#controllerByGroup].flatMap(([name, c]) =>
       c.hasEnded ? [] : [[name, c.liveness] as const],
@@ -308,7 +308,9 @@ export class Leadership {
     return this.chosen(DEFAULT_GROUP) !== undefined && !this.#proposerByGroup.has(group)
   }
 
-  /** P6. Returns false if the register has not been recommitted yet. */
+  /**
+   * Handles a request to change the config servers (P6). Returns false if the register has not been recommitted yet.
+   */
   onChangeConfigServers(connection: ConnectionId, request: ChangeRequest): boolean {
     if (this.chosen(DEFAULT_GROUP) === undefined) return false
     this.#changes.add(connection, request)
@@ -354,8 +356,8 @@ export class Leadership {
   }
 
   /**
-   * A group in which a different server runs under this id. Ids are unique in the whole cluster, although one server
-   * may be in many groups.
+   * Returns a group in which a different server runs under this id, if there is one. Ids must be unique in the whole
+   * cluster, although one server may be in many groups.
    */
   #groupOfOther({ id, storeId }: Report['server'], group: GroupName): GroupName | undefined {
     for (const [name, c] of this.#controllerByGroup) {
@@ -372,8 +374,8 @@ export class Leadership {
   }
 
   /**
-   * A group is created when its first replica reports. The new register copies the cluster id and the config servers
-   * from `main`.
+   * Creates a group when its first replica reports. The new register copies the cluster id and the config servers from
+   * `main`.
    */
   #maybeAddGroup(report: Report): void {
     const { group } = report

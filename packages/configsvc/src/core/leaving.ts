@@ -19,8 +19,8 @@ export class Leaving {
   }
 
   /**
-   * Called after each step. Asks another server to start an election, again with every heartbeat, and returns once with
-   * the reason why this server may exit.
+   * Called after each step. Asks another server to start an election, and repeats the request with every heartbeat.
+   * When this server may exit, the method returns the reason, exactly once.
    */
   settle(now: Millis, leadership: Leadership | undefined, writing: boolean, heartbeatMs: Millis): string | undefined {
     if (this.#since === undefined || this.#ended) return undefined

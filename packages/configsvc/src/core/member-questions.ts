@@ -1,6 +1,7 @@
-// A config server's queries about tokens to the members of a group (PROTOCOL 10). All members are asked, and the first
-// that can decide does so. Requests share queries. A request that arrives while a query is in flight waits for the next
-// one, because an answer is valid only for requests that arrived before its query.
+// The queries by which a config server asks the members of a group about a token (PROTOCOL 10). All members are asked,
+// and the first conclusive answer is used. Several requests can share one query. However, a request that arrives while
+// a query is in flight must wait for the next query, because an answer is valid only for requests that arrived before
+// the query was sent.
 import type { FromConfigServer, GroupName, Millis, NodeId, ReplicaToConfig, Scope, Sender } from '@coppice/protocol'
 import { ASK_ACCESS_MS, MAX_ASKING_ACCESS, REPEAT_MS } from './bounds.js'
 
@@ -45,8 +46,8 @@ export class MemberQuestions {
   #waiting = 0
 
   /**
-   * `seed` differs between the processes of a server, so that none accepts an answer that was meant for its
-   * predecessor.
+   * `seed` changes with every restart of the server, so that the server does not accept an answer to a query from
+   * before the restart.
    */
   constructor(host: QuestionsHost, seed: number) {
     this.#host = host
@@ -75,7 +76,8 @@ export class MemberQuestions {
   }
 
   onAnswer(from: Sender, answer: AccessAnswer): void {
-    // Timeouts are handled first, so that an answer that was queued during a stall of this process decides nothing.
+    // Handle timeouts first, so that an answer that was queued during a stall of this process cannot decide a request
+    // that has timed out.
     this.onTick()
     const subject = this.#subjectByQuestion.get(answer.question)
     if (subject === undefined || answer.verdict === 'undecided' || !this.#host.speaksFor(subject.group, from)) return

@@ -71,8 +71,8 @@ export class Outbox {
   }
 
   /**
-   * Sets the address only if none is known for the id, so that an unknown server with a registered id cannot redirect
-   * its traffic.
+   * Sets the address only if none is known for the id, so that an unknown server that uses a registered id cannot
+   * redirect the registered server's traffic.
    */
   newAddress(id: NodeId, address: string): void {
     if (!this.#addressById.has(id)) this.address(id, address)

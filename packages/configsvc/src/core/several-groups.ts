@@ -1,11 +1,11 @@
-// Servers may join several groups only when every config server supports that. An older config server would, as the
-// leader, reject the reports of every server that is in two registers.
+// A server may join several groups only when every config server supports servers in several groups. If an older config
+// server became the leader, it would reject the reports of every server that is in two registers.
 import { GROUPS_PROTOCOL, type GroupName, type StoreId } from '@coppice/protocol'
 import type { Electorate } from './register/electorate.js'
 import type { Proposer } from './register/proposer.js'
 import type { ConfirmRounds } from './register/rounds.js'
 
-/** Why no server may join a second group now; undefined: it may. */
+/** Returns the reason why no server may join a second group now, or undefined if a server may. */
 export function refusalOfSecondGroup(
   { servers }: Electorate,
   rounds: ConfirmRounds,
@@ -22,7 +22,7 @@ export function refusalOfSecondGroup(
   return undefined
 }
 
-/** Why the config server with this store may not be added; undefined: it may. */
+/** Returns the reason why the config server with this store may not be added, or undefined if it may. */
 export function refusalOfConfigServer(
   store: StoreId,
   rounds: ConfirmRounds,

@@ -38,7 +38,7 @@ import type {
 import { openRegisterStore } from './register-store.js'
 import type { RegisterStore } from './register-store.js'
 
-/** How long a start waits for peers that may say that this server's cluster has been replaced. */
+/** How long a starting server waits for its peers to report that its cluster has been replaced, in ms. */
 const SUCCESSOR_TIMEOUT_MS = 500
 
 /** Starts a config server, and resolves when it is listening. Rejects with a StartupError that gives the reason. */
@@ -177,7 +177,10 @@ class ConfigHost implements LivingServer {
     return this.#address
   }
 
-  /** P8: a server of a replaced cluster must not greet even one client, which would then stay with the old cluster. */
+  /**
+   * Throws if this server's cluster has been replaced (P8). Such a server must not complete a handshake with any
+   * client, because the client would then stay with the old cluster.
+   */
   async #refuseReplaced(): Promise<void> {
     const { id, dataDir } = this.#options
     const main = this.store.recovered.accepted.find(({ value }) => value.group === DEFAULT_GROUP)?.value

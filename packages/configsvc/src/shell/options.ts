@@ -23,7 +23,10 @@ export interface StartConfigServerOptions {
    * cluster.
    */
   readonly peers: readonly { readonly id: NodeId; readonly address: string }[]
-  /** With an empty store, the server neither votes nor forms a cluster, and waits until it is added (P6). */
+  /**
+   * If true and the store is empty, the server neither votes nor forms a cluster, but waits until it is added to the
+   * running cluster (P6).
+   */
   readonly join?: boolean
   /**
    * The wanted number of members, and the timing, of groups that are formed while this server is the leader. Omitted
@@ -31,7 +34,9 @@ export interface StartConfigServerOptions {
    */
   readonly wanted?: number
   readonly params?: Partial<Params>
-  /** The id of the cluster that a restored replica came from. A new cluster then keeps its name (P8). */
+  /**
+   * The id of the cluster that a restored replica came from. The new cluster then keeps the name of that cluster (P8).
+   */
   readonly restoredFrom?: string | undefined
   /** The election timing, which must be the same on every config server. */
   readonly election?: Partial<ElectionParams>

@@ -1,5 +1,5 @@
-// Reads and changes the cluster id in the register of a stopped config server. Every accepted value contains the id.
-// All acceptors make the same change, so a ballot still identifies one value.
+// Reads and changes the cluster id in the register of a stopped config server. Every accepted value contains the id, so
+// all of them are rewritten. All acceptors make the same change, so a ballot still identifies exactly one value.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runtime/server'

@@ -161,7 +161,7 @@ export function entryOf(write: RegisterWrite): [string, Uint8Array] {
   return [ACCEPTED_PREFIX + write.group, sealed(write.accepted)]
 }
 
-/** u32 CRC · JSON: lmdb keeps no checksums of its own. */
+/** Encodes a value as u32 CRC · JSON, because lmdb keeps no checksums of its own. */
 function sealed(value: object): Uint8Array {
   const json = Buffer.from(JSON.stringify(value), 'utf8')
   const bytes = new Uint8Array(4 + json.length)

@@ -1,12 +1,12 @@
-// A replica's call statistics. They are plain numbers that are updated once per frame or record, plus one array element
-// per operation. They outlive the core that updates them.
+// A replica's call statistics. To keep them cheap, they are plain numbers that are updated once per frame or record;
+// only one array element is updated per operation. The statistics are kept when the core is replaced.
 import { Durations } from '@coppice/protocol'
 import type { CallKind, CallOutcome, RefusalReason, RefusedMessage, ReplicaToClient } from '@coppice/protocol'
 
 const KIND_OF = { requests: 'write', skip: 'write', reads: 'read', register: 'register' } as const
 
 /**
- * Calls, operations and how long they took, since the process began.
+ * The numbers of calls and operations, and their latencies, since the process started.
  * @internal
  */
 export class Counts {

@@ -36,37 +36,45 @@ export interface ReplicaMeta {
   readonly checkpointId: string
   /** First index of `epoch`. */
   readonly start: Index
-  /** Highest epoch promised by SEAL; no append of a lower epoch is acked. */
+  /** The highest epoch that was promised in response to SEAL. The replica acknowledges no append of a lower epoch. */
   readonly sealedFor: Epoch
   /**
-   * The epoch in which this store's server has proposed as primary. Only one process lifetime may do so (PROTOCOL 2.7).
+   * The epoch that this store's server has claimed as the primary. After a restart, the server may not propose in that
+   * epoch again (PROTOCOL 2.7).
    */
   readonly claim: Epoch
   readonly lineage: Lineage
   /**
-   * The config servers of the newest known configuration. After a restart the replica contacts them, whatever the
-   * command line says.
+   * The config servers of the newest known configuration. After a restart the replica contacts these servers even if
+   * the command line names others.
    */
   readonly configServers?: readonly ConfigServerEntry[]
   /**
-   * The last truncation that an ENTER ordered. Entries of this log at or above `at` belong to no history that follows
-   * `epoch`, the epoch chosen at that time, so their absence is not a data loss. Every report includes it, because the
-   * leader that ordered it may be gone.
+   * The last truncation that an ENTER ordered. `epoch` is the epoch that was chosen at that time, and `at` is the index
+   * at which the log was truncated. The removed entries are part of no later epoch, so their absence is not a data
+   * loss. Every report includes this field, because the config leader that ordered the truncation may have been
+   * replaced.
    */
   readonly cut?: { readonly epoch: Epoch; readonly at: Index }
   /**
-   * The version that the group has switched to. A program without that version must not open this store. Absent while
-   * any program may.
+   * The version that the group has switched to. A program that lacks this version must not open the store. The field is
+   * absent as long as any program may open the store.
    */
   readonly version?: string
   /**
-   * The store shortened or replaced its log to catch up while `epoch` had this value. Until it enters another epoch it
-   * may lack entries that it once acknowledged (P8).
+   * The value that `epoch` had when the store last shortened or replaced its log in order to catch up. Until the store
+   * enters another epoch, it may lack entries that it once acknowledged (P8).
    */
   readonly rewoundIn?: Epoch
-  /** A majority of the members has had a different state since this entry. Absent again once a snapshot replaces it. */
+  /**
+   * Set if this replica's state has differed from that of a majority of the members since this entry. The field is
+   * removed once a snapshot has replaced the state.
+   */
   readonly diverged?: { readonly index: Index; readonly command: string } | undefined
-  /** The state was restored from a backup file of this cluster, which ended at this index. */
+  /**
+   * Set if the state was restored from a backup file: the id of the cluster that was backed up, and the index at which
+   * the backup ended.
+   */
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
 }
 
@@ -119,8 +127,9 @@ export interface Rebuilt {
 }
 
 /**
- * The writes of one effect are atomic: after a crash, all of them are present or none. If an effect contains only
- * records, those at its end may be missing. Records come first in their effect, and never follow a truncation.
+ * The writes of one effect are atomic: after a crash, either all of them are present or none. The exception is an
+ * effect that contains only records, whose last records may be missing after a crash. Records come first in their
+ * effect, and never follow a truncation.
  */
 export type DiskWrite =
   /** Append a whole record. */
@@ -131,8 +140,8 @@ export type DiskWrite =
   /** Drop records that lie wholly below `below`. */
   | { readonly kind: 'cutPrefix'; readonly below: Index }
   /**
-   * The chunks of the snapshot `origin` will be stored under the name `snapshotId`, and survive a restart. `resumes`
-   * names an earlier partial copy, which continues under the new name.
+   * Starts copying the snapshot `origin` from another replica. Its chunks are stored under the name `snapshotId`, and
+   * survive a restart. `resumes` names an earlier partial copy, which is continued under the new name.
    */
   | {
       readonly kind: 'snapshotBegin'
@@ -142,7 +151,7 @@ export type DiskWrite =
     }
   /** One piece of a snapshot that is not usable yet. */
   | { readonly kind: 'snapshotChunk'; readonly snapshotId: string; readonly chunk: number; readonly bytes: Uint8Array }
-  /** The snapshot is complete: it becomes the one used at recovery; all others are dropped. */
+  /** Commits a complete snapshot. Recovery uses it from now on, and all other snapshots are dropped. */
   | { readonly kind: 'snapshotCommit'; readonly header: SnapshotHeader }
   /** Drop an unfinished snapshot. */
   | { readonly kind: 'snapshotDrop'; readonly snapshotId: string }
@@ -186,9 +195,9 @@ export type ReplicaInput =
    */
   | { readonly kind: 'capture' }
   /**
-   * The health of the process, sent every 100 ms and immediately after a stall or a clock jump. `doubtMs` is how much
-   * more time may have passed than the process's clock shows, for example while the host was suspended. `sleptMs` is
-   * the delay of the event loop, or 0.
+   * The health of the process, sent every 100 ms and immediately after a stall or a clock jump. `doubtMs` is the amount
+   * by which the real elapsed time may exceed what the process's clock shows, for example because the host was
+   * suspended. `sleptMs` is the delay of the event loop, or 0.
    */
   | {
       readonly kind: 'health'
@@ -198,7 +207,10 @@ export type ReplicaInput =
       /** Default: none. */
       readonly doubtMs?: Millis
       readonly sleptMs: Millis
-      /** The free disk space, including whatever the store occupies in addition to the log and its newest snapshot. */
+      /**
+       * The free disk space in bytes. Space that the store occupies beyond the log and its newest snapshot counts as
+       * free.
+       */
       readonly freeDiskBytes: number
       /** Undefined if unknown. */
       readonly memory?: MemoryRoom | undefined
@@ -230,9 +242,10 @@ export type ReplicaEffect =
   /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
   /**
-   * The store no longer matches the state, because the log was truncated or a snapshot was installed, or the state was
-   * discarded. The host must replace this core by a new one built from the disk. `rebuilt` is the state of the snapshot
-   * on the disk, so that only the log after it needs to be read.
+   * Asks the host to replace this core with a new one that is built from the disk. The state in memory no longer
+   * matches the store, because the log was truncated, a snapshot was installed, or the state was discarded. If
+   * `rebuilt` is given, it is the state of the snapshot on the disk, so that the host needs to read only the log after
+   * that snapshot.
    */
   | { readonly kind: 'reload'; readonly rebuilt?: Rebuilt }
 

@@ -1,5 +1,5 @@
-// The holder's side of a lease (PROTOCOL 3, L1, L3). A lease is kept in memory only, and any doubt
-// ends it.
+// The holder's side of a lease (PROTOCOL 3, L1, L3). A lease is kept in memory only, and is dropped whenever the
+// replica cannot trust its clock.
 import { holderLeaseMs, LeaseDeadline } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { Shared } from './shared.js'
@@ -16,12 +16,15 @@ export class Lease {
   /** Grants for lower epochs are refused (RELINQUISH). */
   noLeaseBelow: Epoch = 0
   readonly #s: Shared
-  /** By nonce: the latest possible time just before the request was sent. */
+  /** For the nonce of each outstanding request, an upper bound of the time just before the request was sent. */
   readonly #asked = new Map<string, Millis>()
   readonly #deadline = new LeaseDeadline()
   /** The epoch of the current lease, or undefined if there is none. */
   #epoch: Epoch | undefined
-  /** How much more time than H_p shows may have passed, as last reported by the driver. */
+  /**
+   * The amount by which the real elapsed time may exceed what this process's clock shows, as last reported by the
+   * driver.
+   */
   #doubtMs: Millis = 0
   #nonces = 0
   readonly #incarnation: string
@@ -32,7 +35,10 @@ export class Lease {
     this.#incarnation = `${shared.meta.storeId.slice(0, 16)}.${word()}${word()}`
   }
 
-  /** L1: a nonce, unique across restarts, whose request is sent in this very step. */
+  /**
+   * Returns a nonce for a lease request, which is unique across restarts (L1). The caller must send the request in the
+   * same step.
+   */
   ask(): string {
     const nonce = `${this.#incarnation}.${++this.#nonces}`
     if (this.#asked.size >= MAX_OUTSTANDING) this.#asked.delete(this.#asked.keys().next().value!)
@@ -41,8 +47,8 @@ export class Lease {
   }
 
   /**
-   * L3: a grant is accepted only if its nonce is outstanding and its epoch is this replica's, is running, and has not
-   * been relinquished.
+   * Handles a grant (L3). The grant is accepted only if its nonce is outstanding and it is for this replica's epoch,
+   * and only if that epoch is running and has not been relinquished.
    */
   onGrant(epoch: Epoch, nonce: string): void {
     const s = this.#s
@@ -70,7 +76,7 @@ export class Lease {
     return this.valid(now) ? this.#deadline.until - now - this.#doubtMs : 0
   }
 
-  /** RELINQUISH(r). */
+  /** Handles RELINQUISH: gives up all leases of epochs below `epoch`. */
   relinquish(epoch: Epoch): void {
     this.noLeaseBelow = Math.max(this.noLeaseBelow, epoch)
     if (this.#s.meta.epoch < epoch) this.drop('relinquished')
@@ -85,7 +91,7 @@ export class Lease {
     this.#s.event('leaseLost', { reason })
   }
 
-  /** After a pause or a clock jump, the process holds no lease until the config service has confirmed it again. */
+  /** After a pause or a clock jump, the process holds no lease until the config service has granted a new one. */
   onHealth(doubtMs: Millis, sleptMs: Millis): void {
     const jumpedMs = doubtMs - this.#doubtMs
     this.#doubtMs = doubtMs

@@ -24,12 +24,15 @@ export class ReplicaLoader {
     this.#stored = new StoredState(options, meta.lineage, state, bytes)
   }
 
-  /** The chunks of the committed snapshot, in order, before any record. */
+  /** Adds the next chunk of the committed snapshot. All chunks must be added in order, before any record. */
   addSnapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void {
     this.#stored.addSnapshotChunk(header, chunk, bytes)
   }
 
-  /** The records of the log, in order; those below the snapshot are known but not applied. */
+  /**
+   * Adds the next record of the log. Records below the snapshot's index are counted as part of the log, but are not
+   * applied.
+   */
   addRecord(bytes: Uint8Array): void {
     this.#stored.addRecord(bytes)
   }

@@ -1,6 +1,6 @@
-// An idle group quiesces (PROTOCOL 2): its replicas stop renewing their leases until the next request. The
-// replicas of an additional group send a last report and then nothing at all. Those of a process's first group
-// keep a slow heartbeat, which proves liveness for all groups of the process.
+// An idle group quiesces (PROTOCOL 2): its replicas stop renewing their leases until the next request. The replicas of
+// an additional group send a last report and then nothing at all. The replicas of a process's first group keep sending
+// a slow heartbeat, which proves liveness for all groups of the process.
 import type { Index, Millis } from '@coppice/protocol'
 import type { ReplicaInput } from './io.js'
 import type { Lease } from './lease.js'
@@ -9,7 +9,7 @@ import type { Shared } from './shared.js'
 import type { Watches } from './watches/watches.js'
 import type { Replication } from './writes/replication.js'
 
-/** The messages that servers exchange without any work to do. They do not wake a replica. */
+/** The messages that servers exchange even when there is no work to do. They do not wake a replica. */
 const IDLE_MESSAGES: ReadonlySet<string> = new Set(['grant', 'answer', 'commit', 'appendAck'])
 
 export class Quiescence {
@@ -58,8 +58,8 @@ export class Quiescence {
   }
 
   /**
-   * Runs `run` now or, in a member that has just woken, once it has a lease again or one renewal interval has
-   * passed. Health checks take a member without a lease for unhealthy.
+   * Calls `run` now, unless this member has just woken. In that case the call waits until the member has a lease again
+   * or one renewal interval has passed, because health checks consider a member without a lease unhealthy.
    */
   whenAwake(run: () => void): void {
     if (this.#expectsLease) this.#waitingForLease.push(run)

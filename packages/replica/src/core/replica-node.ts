@@ -1,5 +1,5 @@
-// The replica's core. It hands each input to the part that owns it. After each step it releases the
-// replies that are now committed.
+// The replica's core. It dispatches each input to the responsible component. After each step, it sends the replies
+// whose entries are now committed.
 import { NO_STATUS, MERGES_PROTOCOL, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type {
   BytesPort,
@@ -177,7 +177,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   get wakeAt(): Millis {
     const access = Math.min(this.#questions.wakeAt, this.#tokens.wakeAt, this.#standing.wakeAt)
     const always = Math.min(this.#reads.wakeAt, this.#reporter.wakeAt, this.#watches.wakeAt, access)
-    // While the core is reloading, the other components get no tick and would remain due.
+    // While the core is reloading, the other components get no ticks. Their timers are ignored, because they would stay
+    // due forever.
     if (this.#s.reloading) return always
     return Math.min(
       always,
@@ -245,7 +246,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#quiescence.settle()
     if (s.stateless || s.reloading) this.#hash.drop()
     if (!s.reloading) this.#primary.admitHeld()
-    // The first entry of an epoch invalidates all earlier records of the log's time.
+    // Record the log's time immediately, because the first entry of a new epoch invalidates all earlier records of that
+    // time.
     if (s.clock.epoch > this.#timeKept.epoch && !s.reloading) this.#keepTime()
     return s.effects
   }
@@ -298,8 +300,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   #onMessage(from: Sender, m: ToReplicaServer): void {
-    // A message for another group, or for a state that is about to be replaced, is dropped. The sender repeats anything
-    // important.
+    // Drop a message that is for another group, or that arrives while the state is about to be replaced. The sender
+    // retransmits important messages.
     if (this.#s.reloading || ('group' in m && m.group !== this.#s.meta.group)) return
     switch (m.kind) {
       case 'append':
@@ -348,11 +350,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   #onControl(from: Sender, m: ConfigToReplica): void {
     const s = this.#s
     const servers = this.#reporter.configServers()
-    // An unknown server is rejected, as is one that has lost its store under a known name. It may still report a
-    // configuration that was chosen after this list.
+    // Ignore an unknown config server, and one that has a known id but has lost its store. The exception is a message
+    // with a configuration, which may be newer than this replica's list of config servers.
     const known = servers.some((x) => x.id === from.id && (x.storeId ?? from.storeId) === from.storeId)
     if (!known && !(m.kind === 'answer' && this.#mayTell(from, m.configuration))) return
-    // Config servers other than the leader only answer with the leader's name.
+    // Only the leader's protocol version matters. The other config servers only answer with the leader's name.
     if (m.kind !== 'answer' || m.leader === from.id) this.#switch.configKnows = from.version >= VERSIONS_PROTOCOL
     switch (m.kind) {
       case 'grant':
@@ -367,7 +369,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return this.#membership.adopt(m.configuration)
       case 'seal':
         this.#learning.stop()
-        // The message is repeated until a core that has a state answers it.
+        // If the state must be reloaded first, drop the message. The leader repeats it until the new core answers.
         if (s.recallState()) return
         this.#drain.lengthen(m.epoch)
         this.#sealing.onSeal(from.id, m)
@@ -393,8 +395,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * P6: all servers in the list may be gone. A server that the command line names, or that a newer configuration of
-   * this cluster names, may report their successors.
+   * Whether this sender may report a new list of config servers (P6). All servers in the replica's own list may have
+   * been replaced. The replica therefore also trusts a server that the command line names, or that a newer
+   * configuration of this cluster names.
    */
   #mayTell(from: Sender, configuration: Configuration | null): boolean {
     const s = this.#s
@@ -446,7 +449,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
           s.reply(connection, { kind: 'statusAnswer', requestId: m.requestId, status: statusOf(s, this.#lease) }),
         )
       case 'getConfig': {
-        // A clerk whose config servers are all gone asks a replica. This replica knows nothing about other groups.
+        // A clerk asks a replica for the configuration when all config servers that it knows are gone. This replica
+        // knows only the configuration of its own group.
         const configuration = m.group === s.meta.group ? (s.configuration ?? null) : null
         const { requestId } = m
         return s.reply(connection, { kind: 'config', requestId, leader: this.#reporter.leader, configuration })
@@ -471,8 +475,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * Only one server at a time may report the time, so that it never decreases for a client that asks another server
-   * next. Like a read, the answer therefore needs a lease or a ping round.
+   * Answers a time query. Only one server at a time may report the time, so that the time never decreases for a client
+   * that asks another server next. Like a read, the answer therefore needs a lease or a ping round.
    */
   #tellTime(connection: ConnectionId, requestId: number): void {
     const s = this.#s
@@ -503,7 +507,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#snapshots.maybeCommit()
   }
 
-  /** Reports wake this core often enough. An older record costs only the clock drift since it was taken. */
+  /**
+   * Asks the host to record the log's time periodically. No timer is needed, because the reports to the config service
+   * wake this core often enough. If the record is a little older, the estimate loses only the allowance for clock drift
+   * since then.
+   */
   #keepTime(): void {
     const { clock, now, quiescent } = this.#s
     const { epoch, at } = this.#timeKept

@@ -1,5 +1,5 @@
-// Reports to the config service (PROTOCOL 2, 3 L1): registration, heartbeat and lease request in
-// one, sent to the leader, or to all config servers until the leader is known.
+// Sends reports to the config service (PROTOCOL 2, 3 L1). A report serves as registration, heartbeat and lease request.
+// It goes to the config leader, or to all config servers until the leader is known.
 import { backoffMs, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
 import type { Lease } from './lease.js'
@@ -12,17 +12,21 @@ type Grant = Extract<ConfigToReplica, { kind: 'grant' }>
 
 /** After this many unanswered reports, the replica searches for the leader again. */
 const MAX_UNANSWERED = 2
-/** A replica that is shutting down shortens its report interval by this factor, because it does not wait long. */
+/**
+ * A replica that is shutting down reports at this fraction of the usual interval, because it waits only briefly for an
+ * answer.
+ */
 const LEAVING_PART = 1 / 4
 /** A quiescent replica still reports at this interval, in milliseconds, in case the leader has lost its last report. */
 const RESTING_MS = 300_000
 /**
- * While no config server answers, each of many groups backs off up to this factor, because together they would prevent
- * a leader election. A new leader contacts the replicas first.
+ * While no config server answers, the report interval grows by up to this factor, because the reports of many groups
+ * together could overload the config servers and prevent a leader election. The backoff causes no delay later, because
+ * a new leader contacts the replicas first.
  */
 const SLOWEST_FACTOR = 4
 const SLOWEST_RESTING_FACTOR = 16
-/** A quiescent replica of a process's first group reports this many times within the failure timeout. */
+/** A quiescent replica of a process's first group sends this many reports per failure timeout. */
 const REPORTS_PER_FAIL_MS = 3
 /** The interval between two reports is renewMs, plus or minus this fraction of it. */
 const JITTER = 0.2
@@ -61,7 +65,7 @@ export class Reporter {
     return s.leading && this.#toldLeading !== s.meta.epoch ? Math.min(this.#at, s.now) : this.#at
   }
 
-  /** Reports since the leader answered one. */
+  /** The number of reports that were sent since the leader last answered. */
   get unanswered(): number {
     return this.#unanswered
   }
@@ -84,8 +88,8 @@ export class Reporter {
     const report = this.#report()
     if (this.#leader !== '') s.send(this.#leader, report)
     else {
-      // P6: either list may predate the last change of config servers. A removed server still reports who the leader
-      // is.
+      // P6: report to the servers of both lists, because either list may predate the last change of config servers.
+      // Even a removed server answers with the leader's name.
       const ids = [...this.configServers(), ...s.options.configServers].map((c) => c.id)
       for (const id of new Set(ids)) s.send(id, report)
     }
@@ -104,8 +108,8 @@ export class Reporter {
       this.#s.event('groupEnded', { group: m.group })
     }
     if (m.leader === from) {
-      // A quiescent replica stays silent once the leader knows its state. If the leader makes contact first or has
-      // changed, it does not know that state.
+      // A quiescent replica stays silent once the leader knows its state. The leader knows that state only if this
+      // message answers a report and the leader has not changed.
       const knows = this.#unanswered > 0 && this.#leader === from
       if (this.#s.resting) this.#at = this.#s.now + (knows ? this.#jittered(RESTING_MS) : 0)
       this.#unanswered = 0
@@ -114,9 +118,9 @@ export class Reporter {
     if (m.leader === '' || m.leader === this.#leader) return
     this.#leader = m.leader
     this.#unanswered = 0
-    // If the contacted server is not the leader, the report goes to the leader after a short delay, so that two servers
-    // that name each other are not flooded. A new leader also needs a quiescent replica's report before its next
-    // regular one.
+    // Send the next report soon in two cases. If the contacted server is not the leader, the report must go to the
+    // leader; the short delay keeps two servers that name each other as the leader from being flooded. And if the
+    // replica is quiescent, a new leader needs a report before the next regular one is due.
     if (m.leader !== from || this.#s.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
   }
 
@@ -135,7 +139,10 @@ export class Reporter {
     this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + JITTER))
   }
 
-  /** A quiescent replica renews no lease, and reports only often enough not to be taken for dead. */
+  /**
+   * The report interval. A quiescent replica renews no lease, and reports only as often as necessary to avoid being
+   * considered dead.
+   */
   get #intervalMs(): Millis {
     const { params, quiescent, resting } = this.#s
     return quiescent && !resting ? Math.max(params.renewMs, params.failMs / REPORTS_PER_FAIL_MS) : params.renewMs
@@ -198,14 +205,14 @@ export class Reporter {
       ...(s.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
       ...(s.resting ? { rests: true as const } : {}),
       ...(s.quiescent && !s.resting ? { idle: true as const } : {}),
-      // After the first epoch, the register holds this number.
+      // The wanted number of members is sent only before the first epoch. Afterwards it is stored in the register.
       ...(wanted === undefined || meta.epoch > 0 ? {} : { wanted }),
     }
   }
 
   /**
-   * Reports a local write or an uncommitted operation that is older than T_fail plus the time that its size justifies,
-   * and the members that it waits for.
+   * Returns the trouble to report, if any: a local disk write or an uncommitted operation that is older than T_fail
+   * plus an allowance for its size. The result names the members that the write or operation is waiting for.
    */
   #trouble(): Report['trouble'] {
     const s = this.#s

@@ -15,12 +15,13 @@ import { StateImage } from './transfer/state-image.js'
 const INDEXES_PER_SECOND = 2 ** 13
 /** 2026-01-01, in seconds since 1970. */
 const FIRST_SECOND = 1_767_225_600
-/** The number of entries that the lost hosts may have appended without the survivor. */
+/** The assumed maximum number of entries that the lost hosts may have appended after the end of the survivor's log. */
 const RECOVERY_GAP = 2 ** 32
 
 /**
- * The first index of a restored log, in the next life (a range of 2^44 indexes) above `least`. `random` is in [0, 1)
- * and keeps two restores apart. Returns undefined if no indexes are left.
+ * Returns the first index of a restored log. Indexes are divided into ranges of 2^44, called lives, and the result lies
+ * in the next life above `least`. `random` is in [0, 1) and gives two restores different indexes. Returns undefined if
+ * no indexes are left.
  * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
@@ -29,8 +30,9 @@ export function firstIndexAbove(least: Index, wallMs: number, random: number): I
 }
 
 /**
- * The first index of a log that continues a complete one. It stays in the same life while there is space, because
- * other groups recognise a caller by its life: calls that were in flight are then still executed exactly once.
+ * Returns the first index of a log that continues an earlier log from which no acknowledged write is missing. The
+ * result stays in the same life (range of 2^44 indexes) as long as that range has space. Other groups recognise a
+ * calling group by its life, so calls that were in flight are then still executed exactly once.
  * @internal
  */
 export function firstIndexAfter(end: Index, wallMs: number, random: number): Index | undefined {
@@ -46,7 +48,10 @@ function offsetAt(wallMs: number, random: number): number {
   return Math.floor((seconds + random) * INDEXES_PER_SECOND)
 }
 
-/** A restored store never learns from a group that started without it, because the restored state would be lost. */
+/**
+ * Returns the reason why a restored store refuses to learn, or undefined. Such a store never copies the state of a
+ * group that started without it, because that would overwrite the restored state.
+ */
 export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): string | undefined {
   if (epoch > 0 || restored === undefined) return undefined
   return `this replica holds a restored backup, but group ${group} has already started without it: use this replica to start a new cluster`
@@ -80,8 +85,8 @@ export function restoredSnapshot(
 }
 
 /**
- * The metadata of a store that is the only member of `epoch` in a rebuilt cluster. It looks like a primary that has
- * restarted, so an ordinary failover starts the first epoch that accepts writes.
+ * Returns the metadata of a store that is the only member of `epoch` in a rebuilt cluster. The store looks like that of
+ * a primary that has restarted, so an ordinary failover starts the first epoch that accepts writes.
  * @internal
  */
 export function foundingMeta(fresh: ReplicaMeta, clusterId: ClusterId, epoch: Epoch, start: Index): ReplicaMeta {

@@ -2,7 +2,10 @@
 import { fullIn, type FullIn, type Millis, type Room, type RoomSample } from '@coppice/protocol'
 
 const EVERY_MS = 5 * 60_000
-/** Six hours of samples. The log grows and is compacted in cycles, so a few minutes would show no trend. */
+/**
+ * The number of samples that are kept, which cover six hours. The log grows and is compacted in cycles, so a few
+ * minutes of samples would show no trend.
+ */
 const KEPT = 72
 
 export class RoomForecast {

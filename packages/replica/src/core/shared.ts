@@ -54,7 +54,7 @@ export interface Recovered {
   readonly time: KeptTime | undefined
 }
 
-/** A member that the primary knows to have a different state since the entry at `index`. */
+/** A member whose state, as the primary has found, has diverged since the entry at `index`. */
 export interface DivergedMember {
   readonly id: NodeId
   readonly index: Index
@@ -110,7 +110,10 @@ export class Shared extends EpochState {
     this.#seed = options.seed >>> 0
   }
 
-  /** Whether this replica is quiescent and sends no heartbeats, because the first group of its process does. */
+  /**
+   * Whether this replica is quiescent and sends no heartbeats. The heartbeats of the first group of its process then
+   * prove its liveness.
+   */
   get resting(): boolean {
     return this.quiescent && this.options.restAfterMs !== undefined
   }
@@ -120,7 +123,10 @@ export class Shared extends EpochState {
     return this.#stateless
   }
 
-  /** Until this time, a replica that copies the log or the snapshot from here is expected to ask for more. */
+  /**
+   * The time until which another replica that is copying this replica's log or snapshot is expected to request more
+   * data.
+   */
   get shippingUntil(): Millis {
     return this.#shippingUntil
   }
@@ -145,7 +151,10 @@ export class Shared extends EpochState {
   /** Connections from older clients, which do not know every reply of the state machine. */
   readonly olderClients = new Set<ConnectionId>()
 
-  /** The rejection message that an older client gets instead of such a reply, as of the last applied entry. */
+  /**
+   * Returns the rejection message that an older client gets instead of a reply that it would not understand, as of the
+   * last applied entry.
+   */
   legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
     const machine = this.#machine
     return (machine.refusalInWords ?? machine.legacyRejection)?.call(machine, buffer, start, end)
@@ -166,9 +175,14 @@ export class Shared extends EpochState {
     return this.#machine.deeds ?? this.#machine.entryHashes
   }
 
-  /** The members whose states this replica, as primary, has found to differ. A server that rejoins keeps its store. */
+  /**
+   * The members whose states this replica, as the primary, has found to have diverged. They are keyed by store, because
+   * a server keeps its store when it rejoins.
+   */
   readonly divergedMembers = new Map<StoreId, DivergedMember>()
-  /** The epoch whose primary has a different state than this replica, while no majority agrees with either. */
+  /**
+   * The epoch in which this replica's state differs from the primary's state while neither state has a majority, or 0.
+   */
   differsInEpoch = 0
 
   /** Returns true if the state must not be shown to clients (writes/divergence.ts). */
@@ -176,10 +190,16 @@ export class Shared extends EpochState {
     return this.meta.diverged !== undefined || (this.differsInEpoch > 0 && this.differsInEpoch === this.meta.epoch)
   }
 
-  /** The time before which the primary admits no command, because it is asking whether the log can have aborts. */
+  /**
+   * The time before which the primary admits no command, because it is still asking the members whether they support
+   * the log format with aborts.
+   */
   admitsFrom: Millis = -Infinity
 
-  /** Called by a new primary. A command that ran before the log format changed would run without limits. */
+  /**
+   * Called by a new primary. Delays commands until the group has switched to the log format with aborts, because a
+   * command that ran before that switch would run without limits.
+   */
   awaitSupervision(): void {
     if (this.supervision === undefined || this.versions.logFormat >= ABORTS_LOG_FORMAT) return
     if (this.versions.next !== undefined) this.admitsFrom = this.now + this.params.failMs
@@ -187,7 +207,10 @@ export class Shared extends EpochState {
 
   #requestedSnapshot: Index = 0
 
-  /** The lowest snapshot index that another replica can use. A snapshot is taken promptly while the own one is older. */
+  /**
+   * The lowest snapshot index that another replica can use. If this replica's snapshot is older, a new one is taken
+   * promptly.
+   */
   get requiredSnapshot(): Index {
     return Math.max(this.#requestedSnapshot, this.versions.switchIndex + 1)
   }
@@ -247,8 +270,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Returns the log's time if something should have expired `lateMs` ago and no tick has arrived. Returns undefined if
-   * nothing is overdue as of the last applied entry.
+   * Returns the log's time if something should have expired at least `lateMs` ago and no tick has arrived. Returns
+   * undefined if nothing is overdue as of the last applied entry.
    */
   overdueAt(lateMs: Millis): Millis | undefined {
     const lateAt = this.machineDueAt + lateMs
@@ -325,8 +348,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Returns the state machine so that another state can be loaded into it. The current state is no longer needed here,
-   * and remains on the disk.
+   * Discards the current state, and returns the state machine so that another state can be loaded into it. The
+   * discarded state can still be rebuilt from the disk.
    */
   giveUpState(): StateMachine {
     assert(!this.activated, 'a member keeps its state')
@@ -336,8 +359,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Call this when the state is needed. Returns true if it was discarded, in which case only a new core built from the
-   * disk may continue.
+   * Must be called before the state is used. Returns true if the state was discarded. In that case this core stops, and
+   * only a new core built from the disk may continue.
    */
   recallState(): boolean {
     if (this.stateless && !this.reloading) this.reloadWhenDurable()

@@ -1,22 +1,21 @@
 // Tracks free space (PROTOCOL 5 R4) on this server's disk, in its memory, and at the other members as reported by the
-// config leader. When space is short, only operations that need none are admitted. A part of each disk is reserved for
-// them, and for the snapshot that allows the log to be compacted.
+// config leader. When space is short, the primary admits only operations that need no space. A part of each disk is
+// reserved for those operations, and for the snapshot that allows the log to be compacted.
 import { FREE_DISK_WATERMARK_BYTES, roomOf, shortageOf, type MemoryRoom, type Room } from '@coppice/protocol'
 import type { Log } from './log/log.js'
 import { RoomForecast } from './room-forecast.js'
 import type { MachineSize } from './state/state-machine.js'
 
 /**
- * Memory that the state machine can reuse counts for at most this multiple of the system's free memory, because another
- * process may take that memory.
+ * Memory that the state machine can reuse counts as free, but the total is capped at this multiple of the system's free
+ * memory. The cap is needed because another process may take the system's free memory.
  */
 const MAX_SPARE = 4
 /**
- * A snapshot is written only while this much space remains in addition to it, because a store stops when its disk is
- * full.
+ * A snapshot is written only if this many bytes will remain free after it, because a store stops when its disk is full.
  */
 const MIN_BESIDE_SNAPSHOT = FREE_DISK_WATERMARK_BYTES / 8
-/** The fraction of its usual length that the log may have when no space is left. */
+/** The log is shortened to this fraction of its usual length when no space is left. */
 const SHORTEST_LOG = 1 / 8
 
 export class Space implements Room {
@@ -53,8 +52,8 @@ export class Space implements Room {
   }
 
   /**
-   * The fraction of its usual length that the log may have. With less than twice the watermark free, snapshots are
-   * taken sooner and less log is retained.
+   * The length that the log may have now, as a fraction of its usual length. When the free space is below twice the
+   * watermark, snapshots are taken sooner and less log is retained.
    */
   get logPart(): number {
     const room = roomOf({ freeDiskBytes: this.freeDiskBytes })

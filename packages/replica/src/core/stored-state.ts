@@ -54,7 +54,7 @@ export class StoredState {
     return (this.#rebuilt ?? this.#snapshot)?.header.snapshotId ?? ''
   }
 
-  /** The chunks of the committed snapshot, in order, before any record. */
+  /** Adds the next chunk of the committed snapshot. All chunks must be added in order, before any record. */
   addSnapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void {
     assert(this.#rebuilt === undefined, 'a snapshot is loaded once')
     if (this.#snapshot === undefined) {
@@ -67,7 +67,10 @@ export class StoredState {
     this.#snapshot.next++
   }
 
-  /** The records of the log, in order; those below the snapshot are known but not applied. */
+  /**
+   * Adds the next record of the log. Records below the snapshot's index are counted as part of the log, but are not
+   * applied.
+   */
   addRecord(bytes: Uint8Array): void {
     this.begin()
     const header = openRecord(bytes, this.#bytes.crc32)

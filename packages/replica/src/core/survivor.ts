@@ -1,5 +1,6 @@
-// Decides what the store of a single surviving replica can guarantee (PROTOCOL P8). `coppice recover` prints the
-// result, and the simulator compares it with the committed log after every durable write.
+// Determines which acknowledged writes the store of a single surviving replica is guaranteed to hold (PROTOCOL P8).
+// `coppice recover` prints the result, and the simulator compares the result with the committed log after every durable
+// write.
 import { lastOf, type Epoch } from '@coppice/protocol'
 import type { ReplicaMeta } from './io.js'
 

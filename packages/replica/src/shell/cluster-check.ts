@@ -1,19 +1,23 @@
-// Detects a data directory that belongs to another cluster, whose config servers then reject the link. A single
-// rejection may come from a misdirected address, and a replica that any config server has answered belongs to the
-// cluster. But if most config servers reject it before any has answered, the directory is the wrong one.
+// Detects a data directory that belongs to another cluster, in which case the config servers reject the replica's
+// links. A single rejection is not proof, because it may come from a misdirected address. A replica that any config
+// server has answered certainly belongs to the cluster. The directory is therefore considered wrong only if most config
+// servers reject the replica before any has answered it.
 import type { NodeId } from '@coppice/protocol'
 import type { LogFields } from '@coppice/runtime/server'
 
 export class ClusterCheck {
-  /** The addresses are those from the command line, because another cluster may be using a former address by now. */
+  /**
+   * The config servers' addresses from the command line. Stored addresses are not used, because another cluster may be
+   * using a former address by now.
+   */
   readonly #configServers: ReadonlyMap<NodeId, string>
   readonly #stored: ReadonlySet<NodeId>
   readonly #refusedBy = new Set<NodeId>()
   #belongs = false
 
   /**
-   * `configServers` comes from the command line. `stored` lists those that the store knows, which may have replaced
-   * them.
+   * `configServers` comes from the command line. `stored` lists the config servers that the store knows, which may have
+   * replaced those on the command line.
    */
   constructor(
     configServers: readonly { readonly id: NodeId; readonly address: string }[],

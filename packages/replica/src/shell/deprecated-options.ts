@@ -20,8 +20,8 @@ export function withCurrentNames<Options extends Renamed>(options: Options): Opt
 }
 
 /**
- * Returns the parts of a group with these routes, which can be read as `routes` and as `shows`. Only `shows` is
- * enumerable, so that both `{ ...parts, routes }` and `{ ...parts, shows }` replace them.
+ * Returns the parts of a group with these routes, which can be read both as `routes` and under the former name `shows`.
+ * Only `shows` is enumerable, so that both `{ ...parts, routes }` and `{ ...parts, shows }` replace the routes.
  * @internal
  */
 export function withRoutes<Parts extends object>(

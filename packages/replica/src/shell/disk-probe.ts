@@ -1,6 +1,6 @@
 // Measures how long this host's disk takes for a small durable write, by periodically writing to an unlinked file. A
-// write waits for the disks of all members, so one slow disk slows the whole group. Spares are measured too, because
-// they have no writes of their own to measure.
+// client's write waits for the disks of all members, so one slow disk slows the whole group. A separate probe also
+// works on spares, which have no log writes to measure.
 import { open, unlink, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs } from '@coppice/runtime'
@@ -45,8 +45,8 @@ export class DiskProbe {
       // Only one probe runs at a time, so a hung disk gets no further ones.
       this.#try().then(
         () => this.#schedule(),
-        // The store reports disk failures itself. The latency counts as unknown until the failure has passed, and
-        // meanwhile the other members are not compared with this one.
+        // Ignore the error, because the store reports disk failures. The latency counts as unknown until the disk works
+        // again, and meanwhile the other members are not compared with this one.
         () => {
           this.#tookMs = []
           this.#schedule()

@@ -63,7 +63,7 @@ export class DiskStore implements ReplicaStorage {
   #durable: StoreView
   /** The exclusive end of the records that were passed to the segments, or null if there are none. */
   #end: Index | null = null
-  /** Effects that wait for an effect with metadata, which runs on its own. */
+  /** The effects that are queued because an effect with metadata must run alone. */
   readonly #lane: Queued[] = []
   #alone = false
   #recordsUnderWay = 0
@@ -72,7 +72,9 @@ export class DiskStore implements ReplicaStorage {
   readonly #completed: Lanes = { log: 0, bulk: 0 }
   #waiting: Waiting[] = []
   #sweeping = false
-  /** The number of readers of earlier durable data. No space is reclaimed until they have finished. */
+  /**
+   * The number of readers that have pinned an earlier durable state. No space is reclaimed until they have finished.
+   */
   #holds = 0
   #failure: string | undefined
   #closing = false
@@ -183,8 +185,8 @@ export class DiskStore implements ReplicaStorage {
     known: string | undefined,
     onProgress: (progress: RecoveryProgress) => void,
   ): Promise<void> {
-    // The process that was writing these snapshots is gone. Only a snapshot that was being fetched is kept, because its
-    // progress and its origin are known.
+    // Drop the unfinished snapshots of the previous process. Only a snapshot that was being fetched is kept, because
+    // its progress and its origin are known.
     const kept = this.#image.unfinished?.snapshotId
     const orphans = this.#image.manifest.unfinished.filter(({ snapshotId }) => snapshotId !== kept)
     if (orphans.length > 0)
@@ -264,7 +266,8 @@ export class DiskStore implements ReplicaStorage {
 
   #writeMarked(writes: readonly DiskWrite[], records: readonly RecordWrite[], done: () => void): void {
     if (records.length === 0) return this.commit(writes, {}, done)
-    // The records count only once lmdb stores this number (log/segment-format.ts), which makes the whole effect atomic.
+    // The records become valid only once lmdb has stored this number (log/segment-format.ts). This makes the whole
+    // effect atomic.
     const mixed = this.#image.log.mixed + 1
     this.#append(records, mixed, () => this.commit(writes, { mixed }, done))
   }
@@ -312,7 +315,7 @@ export class DiskStore implements ReplicaStorage {
           lent = this.#image.put(writes, this.#segments, known)
           after = this.#image.view()
         } catch (error) {
-          // No part of this effect was written, and no later effect may be.
+          // No part of this effect was written, and no later effect may be written either.
           this.fail(`${this.path}: ${(error as Error).message}`)
         }
       },
@@ -382,8 +385,8 @@ export class DiskStore implements ReplicaStorage {
     if (this.#closing || this.#failure !== undefined) return
     let more = true
     const remove = (): void => {
-      // Data that is dead in a manifest which readers do not see yet may still be live for them, so this is retried
-      // once the manifest is durable. A reader may also hold data that was live when this was queued.
+      // Wait until the newest manifest is durable, because readers still use the previous manifest, in which the data
+      // may be live. Also wait for readers that have pinned data, which may have been live when this sweep was queued.
       if (this.#image.manifest !== this.#durable.manifest || this.#holds > 0) return
       more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
     }

@@ -6,13 +6,16 @@ import type { MemoryRoom } from '@coppice/protocol'
 import { freeMemory, Housekeeping } from '@coppice/runtime/server'
 
 const EVERY_MS = 1_000
-/** A file system that reports this block size also counts in it. A larger value may be only its preferred I/O size. */
+/**
+ * A file system that reports this block size also counts its blocks in this unit. A larger reported value may be only
+ * the preferred I/O size.
+ */
 const USUAL_BLOCK_BYTES = 4_096
 
 export class FreeRoom {
   /** The latest measurements. */
   diskBytes = Number.MAX_SAFE_INTEGER
-  /** The free space without the space that the store has reserved. */
+  /** The free disk space, excluding the space that the store has reserved. */
   bareDiskBytes = Number.MAX_SAFE_INTEGER
   memory: MemoryRoom | undefined
   readonly #dir: string | undefined
@@ -55,7 +58,7 @@ export class FreeRoom {
       this.bareDiskBytes = bavail * this.#unit
       this.diskBytes = this.bareDiskBytes + (await this.#heldBytes())
     } catch {
-      // The store reports disk failures itself. The last measurement stays in use here.
+      // Ignore the error and keep the last measurement, because the store reports disk failures.
     }
   }
 }

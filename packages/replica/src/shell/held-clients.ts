@@ -1,5 +1,5 @@
-// Buffers client messages while the core is being loaded from disk. Servers repeat their messages, but a client on a
-// healthy connection does not.
+// Buffers client messages while the core is being loaded from disk. Messages from servers can be dropped because
+// servers retransmit them, but a client on a healthy connection does not retransmit.
 import { MAX_UNCOMMITTED_BYTES, ownOps, type ClientToReplica, type ConnectionId } from '@coppice/protocol'
 
 /**

@@ -82,7 +82,10 @@ function sinkInto(loader: ReplicaLoader, cost: Cost, { store, given }: Loading):
   }
 }
 
-/** Data that the core or the state machine rejects is as unusable as corrupt data, and has the same remedy. */
+/**
+ * Runs `load`, and reports data that the core or the state machine rejects like corrupt data, because it is equally
+ * unusable and has the same remedy.
+ */
 function refusing<T>(path: string, load: () => T): T {
   try {
     return load()

@@ -1,9 +1,10 @@
-// Determines which records and snapshot chunks are live. Truncating a log or dropping a snapshot changes only this
-// small value, in the same transaction as the rest of the write effect, however much data is dropped. Dead data is
-// removed later, a little at a time.
+// The manifest determines which records and snapshot chunks are live. Truncating a log or dropping a snapshot changes
+// only the manifest, however much data is dropped. The manifest is small, and is written in the same transaction as the
+// rest of the write effect. Dead data is removed later, a little at a time.
 //
-// A log is a sequence of stretches. Truncating a suffix ends the last stretch and starts another in a new segment, so
-// that records written afterwards never mix with the truncated ones that have the same indexes.
+// A log is a sequence of stretches, which are contiguous ranges of records. Truncating the end of the log ends the last
+// stretch and starts another in a new segment. Records that are written afterwards therefore never mix with the
+// truncated records that have the same indexes.
 import { assert, type Index } from '@coppice/protocol'
 import type { SnapshotHeader, SnapshotOrigin } from '../core/io.js'
 

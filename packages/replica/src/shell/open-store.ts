@@ -88,7 +88,10 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   }
 }
 
-/** A directory with another kind of store belongs to another server, and the path is probably mistyped. */
+/**
+ * Throws if the directory holds another kind of store. Such a directory belongs to another server, so the path is
+ * probably mistyped.
+ */
 function refuseOtherStores(dataDir: string): void {
   if (existsSync(join(dataDir, STORE_FILE))) return
   const other = readdirSync(dataDir).find((name) => /^register$|\.(lmdb|mdb)$/.test(name))
@@ -111,7 +114,7 @@ function isFresh(t: StoreTables): boolean {
 function format(t: StoreTables, identity: StoreIdentity): void {
   putMark(t, 'format', { kind: STORE_KIND, format: STORE_FORMAT })
   const { id, group, within } = identity
-  // Combined with the first store's id, half a random id is enough to distinguish two stores.
+  // Half of a random id is enough to distinguish two stores, because it is combined with the first store's id.
   const storeId = within === undefined ? randomId() : storeIdWithin(within, randomId().slice(0, 16))
   putMark(t, 'meta', formatMeta({ id, group, storeId }))
   putMark(t, 'manifest', FRESH_MANIFEST)

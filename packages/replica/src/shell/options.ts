@@ -18,7 +18,7 @@ import type { ReplicaStorage } from './storage.js'
 import type { TimeNotes } from './time-notes.js'
 
 /**
- * Creates an empty state machine. `report` writes a message to the replica's log, which must not contain keys or
+ * Creates an empty state machine. `report` writes a message to the replica's log; the message must not contain keys or
  * values.
  */
 export interface MakeMachine {
@@ -35,7 +35,7 @@ export interface MakeMachine {
   readonly inDevelopment?: MakeMachine
 }
 
-/** The primary's services for the state machine's background work. */
+/** The services that the primary provides to the state machine's background work. */
 export interface Leading {
   readonly group: GroupName
   /** Returns the addresses of the currently known config servers. */
@@ -47,8 +47,8 @@ export interface Leading {
 }
 
 /**
- * The services for serving another protocol on a replica's port, which give callers with access tokens a connection to
- * its group.
+ * The services that a replica provides for serving another protocol on its port. They connect callers that have access
+ * tokens to the replica's group.
  */
 export interface GroupAccess {
   readonly id: NodeId
@@ -61,7 +61,10 @@ export interface GroupAccess {
   readonly configServers: () => readonly string[]
   /** Connects to servers on behalf of a caller, whose token alone determines its permissions. */
   readonly dial: Dial
-  /** Reaches servers with this replica's certificate. Use it only with the token of a client certificate. */
+  /**
+   * Connects to servers with this replica's certificate. Use it only for a caller that has authenticated with a client
+   * certificate, together with that certificate's token.
+   */
   readonly dialAsServer: Dial
   /** Opens a connection for an HTTP request to another server. */
   readonly connect: Connect

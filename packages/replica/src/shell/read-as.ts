@@ -30,7 +30,7 @@ export async function readAs(
     return { status: reason === 'denied' ? 403 : 503, words: message === '' ? `refused: ${reason}` : message }
   }
   if (answer.kind !== 'readReplies') throw new Error(`the replica answered a query with ${answer.kind}`)
-  // u32 which of the queries · u32 length · bytes
+  // The layout is: u32 position of the query in the request · u32 length · bytes
   const { replies } = answer
   const at = replies.start + 8
   return replies.buffer.slice(at, at + readU32(replies.buffer, replies.start + 4))

@@ -60,7 +60,8 @@ async function recoverLog(log: SegmentLog, view: StoreView, sink: RecoverySink, 
   let bytes = 0
   let sliceEnd = monotonicMs() + SLICE_MS
   for (const { header, record } of log.records(manifest, manifest.below)) {
-    // The log must overlap or touch the snapshot, or genesis. No entry may be missing between them.
+    // The log must start at or before the end of the snapshot (or the genesis entry), so that no entry is missing
+    // between them.
     if (next === undefined && header.firstIndex > reached)
       throw damaged(log.path, `log records from ${reached} to ${header.firstIndex} are missing`)
     sink.record(record)

@@ -89,7 +89,7 @@ export class ReplicaHost implements LivingServer {
   #core: ReplicaNode | undefined
   readonly #onDurable = new Map<number, () => void>()
   #writes = 0
-  /** Grows with every core, so that answers to an old one never reach its successor. */
+  /** Incremented for every new core, so that answers meant for an old core never reach its successor. */
   #generation = 0
   #loading: Promise<void> | undefined
   /** The statistics of this process, across all its cores. */
@@ -259,7 +259,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   leave(): boolean {
-    // While its core is being loaded, the replica has no role for the group to take over.
+    // While its core is being loaded, the replica has no role that it would need to hand over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
     this.#driver.input({ kind: 'leave' })
     return true
@@ -375,7 +375,7 @@ export class ReplicaHost implements LivingServer {
       return found.core
     })
     this.#loading = core.then(() => undefined)
-    // The caller that requested the core handles its failure.
+    // A failure is handled by the caller that requested the core.
     this.#loading.catch(() => undefined)
     return core.finally(() => (this.#loading = undefined))
   }
@@ -447,7 +447,8 @@ export class ReplicaHost implements LivingServer {
         logger.event(name, fields)
         if (name !== 'linkRefused') return
         const wrong = this.#cluster.onRefused(fields)
-        // A cluster that has replaced this one is the more precise reason, and it leaves a fence.
+        // Check first whether a newer cluster has replaced this one. That is the more precise reason to stop, and it
+        // also fences the data directory.
         void successors.onRefused(fields).then(() => {
           if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
         })

@@ -1,5 +1,5 @@
-// Measures how long the event loop stalled while a snapshot was captured (PROTOCOL 7), in both wall time and CPU time,
-// because on a busy host the difference is caused by other processes.
+// Measures how long the event loop stalled while a snapshot was captured (PROTOCOL 7). Both wall time and CPU time are
+// measured, because on a busy host other processes can lengthen the wall time.
 import type { EventName, Millis } from '@coppice/protocol'
 import { clearInterval, monotonicMs, setInterval, type Timer } from '@coppice/runtime'
 import type { LogFields } from '@coppice/runtime/server'
@@ -13,7 +13,7 @@ export class StallMeter {
   #longestStallMs = 0
   #longestStallCpuMs = 0
 
-  /** The fields of an event, with the longest stall when it ends a snapshot. */
+  /** Returns the fields of an event. If the event ends a snapshot, the longest stall is added to them. */
   onEvent(name: EventName, fields: LogFields): LogFields {
     if (name === 'snapshotBegun') this.#begin()
     else if (name === 'snapshotCommitted' || name === 'snapshotDiscarded') return this.#end(fields)

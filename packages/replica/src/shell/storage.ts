@@ -81,13 +81,13 @@ export interface ReplicaStorage {
   hold?(): HeldStore
   /**
    * Resolves when every write queued so far is durable. Rejects if the store has failed, because the writes may then
-   * never be.
+   * never become durable.
    */
   drained(): Promise<void>
   /**
    * Passes the verified contents to `sink`, in slices between which the event loop runs. `known` names a snapshot whose
-   * state is already loaded and is therefore not read; it must be the one on the disk. Throws a StartupError that names
-   * the corrupt part.
+   * state is already loaded, so that its chunks are not read; it must be the snapshot on the disk. Throws a
+   * StartupError that names the corrupt part.
    */
   recover(
     sink: RecoverySink,

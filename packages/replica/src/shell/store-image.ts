@@ -44,9 +44,9 @@ export class StoreImage implements StoreView {
   }
 
   /**
-   * Inside a commit, puts all `writes` except records, and the `known` facts about the log. Everything is validated
-   * before the first put, so a rejected effect leaves no trace. Returns the buffers that lmdb reads until the commit is
-   * durable; pass them to `giveBack` afterwards.
+   * Stores all `writes` except records, and the `known` facts about the log. Must be called inside a commit. Everything
+   * is validated before the first put, so a rejected effect changes nothing. Returns buffers that lmdb reads until the
+   * commit is durable; pass them to `giveBack` afterwards.
    */
   put(writes: readonly DiskWrite[], segments: SegmentLog, known: Partial<LogMark>): readonly Uint8Array[] {
     const before = this.view()
@@ -120,7 +120,8 @@ export class StoreImage implements StoreView {
 
   #cutSuffix(from: Index, segments: SegmentLog): void {
     const end = segments.end(this.manifest)
-    // Even without live records, earlier truncated data may lie where the next record would go.
+    // Skip the truncation only if the log has live records and they all lie below `from`. A log without live records
+    // may still hold previously truncated data where the next record would go.
     if (end !== null && from >= end) return
     const first = segments.first(this.manifest)
     const whole = first === undefined || from <= first

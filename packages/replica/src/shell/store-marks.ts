@@ -1,7 +1,7 @@
 // The small values that are stored next to the log: the kind of store, the replica's durable metadata, the manifest and
-// facts about the log. Each has its own checksum. The end of the log is written with every other value and at a clean
-// shutdown, so that a log which has silently lost records is detected. A store that has lost acknowledged data must
-// never serve as a source.
+// facts about the log. Each value has its own checksum. The index at which the log ends is recorded whenever any other
+// value is written, and at a clean shutdown. This detects a log that has silently lost records, which matters because a
+// store that has lost acknowledged data must never serve as a source.
 import type { Index } from '@coppice/protocol'
 import { StartupError } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../core/io.js'

@@ -1,6 +1,6 @@
 // Preserves the log's time across restarts (PROTOCOL 6). A small file next to the store records the log's time and the
-// host's clock readings at that moment. It is written in place and not flushed. A stale, corrupt or missing file only
-// makes the log's time stall after an outage, and never makes it run ahead.
+// host's clock readings at that moment. The file is overwritten in place and is not flushed. If it is stale, corrupt or
+// missing, the log's time merely stalls during an outage; it never runs ahead.
 import { closeSync, constants, openSync, readFileSync, write } from 'node:fs'
 import { join } from 'node:path'
 import type { Epoch, Millis, StoreId } from '@coppice/protocol'
@@ -113,8 +113,8 @@ export class TimeFile implements TimeNotes {
 }
 
 /**
- * The time records of one process. A record that the process made itself is aged by its own clock, and needs no
- * confirmation by other members.
+ * The time records of one process. The age of a record that the process made itself is measured with the process's own
+ * clock, so such a record needs no confirmation by other members.
  */
 export class TimeKeeper {
   readonly #notes: TimeNotes | undefined

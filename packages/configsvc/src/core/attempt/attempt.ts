@@ -1,6 +1,6 @@
 // The building blocks of an attempt at a new epoch (PROTOCOL 2): its plan, its waits, its inputs, and the loop that
-// resends a message until it is answered. An attempt is a generator, which the controller resumes with messages, chosen
-// values and time.
+// resends a message until it is answered. An attempt is a generator function. The controller resumes it when a message
+// arrives, a value is chosen or a timeout expires.
 import type {
   Ballot,
   Cause,
@@ -26,7 +26,10 @@ export interface AttemptPlan {
   readonly next: readonly NodeId[]
   /** The minimum number of members to continue with. Only a failover allows fewer than `next.length`. */
   readonly least: number
-  /** The group is running: new members catch up before writes pause, and the epoch is drained before it is sealed. */
+  /**
+   * True for a planned change of a running group. New members then catch up before writes pause, and the epoch is
+   * drained before it is sealed.
+   */
   readonly planned: boolean
   /**
    * Too few members are left, so spares copy the state while the group is stalled. The attempt is abandoned if enough
@@ -46,7 +49,7 @@ export type AttemptResult =
       readonly reason: string
       /** Servers to leave out of the next attempt. */
       readonly failed: readonly NodeId[]
-      /** A failover took priority. The plan itself may still be valid. */
+      /** True if the attempt was abandoned because a failover took priority. The plan itself may still be valid. */
       readonly overtaken: boolean
     }
 
@@ -61,9 +64,12 @@ export function abandoned(
 
 /** The condition for which an attempt is waiting. */
 export type AttemptWait =
-  /** A new register value, derived from the newest one. The attempt is resumed with `chosen`. */
+  /**
+   * Waits until a new register value, which `mutate` derives from the newest one, is chosen. The attempt is then
+   * resumed with `chosen`.
+   */
   | { readonly kind: 'update'; readonly mutate: Mutate }
-  /** Any message, or the time `until`. */
+  /** Waits for any message, or until the time `until`. */
   | { readonly kind: 'input'; readonly until: Millis }
 
 export type AttemptInput =
@@ -103,7 +109,7 @@ export function* choose(mutate: Mutate): Step<ConfigState | undefined> {
 
 export interface Repeated {
   readonly everyMs: number
-  /** The unanswered messages, which are sent now and then every `everyMs`. */
+  /** Returns the unanswered messages. They are sent immediately, and again every `everyMs`. */
   readonly pending: () => Iterable<readonly [NodeId, ConfigToReplica]>
   readonly onMessage: (from: NodeId, message: ReplicaToConfig) => void
   /** Checked after every input, and when `wakeAt` is reached. */

@@ -1,6 +1,6 @@
 // DRAIN (PROTOCOL 2.2, planned changes). The next primary starts to buffer requests. Then the old primary stops
-// admitting, commits the entries in flight and seals itself, so that ENTER has nothing to transfer. The drain has a
-// timeout, and safety does not depend on it: SEAL ends an epoch that was not drained.
+// admitting writes, commits the entries in flight and seals itself, so that ENTER has nothing to transfer. The drain
+// has a timeout. Safety does not depend on the drain, because SEAL also ends an epoch that was not drained.
 import type { ConfigState, ConfigToReplica, Epoch, Millis, NodeId } from '@coppice/protocol'
 import { REPEAT_MS } from '../bounds.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
@@ -15,7 +15,10 @@ const DRAIN_PART = 1 / 2
 export interface Drained {
   readonly kind: 'drained'
   readonly since: Millis
-  /** The primary's answer, sealed with all entries committed. Undefined if it did not drain in time or cannot lead. */
+  /**
+   * The answer of the primary, which has sealed itself with all entries committed. Undefined if the primary did not
+   * drain in time or cannot lead.
+   */
   readonly sealed: SealReply | undefined
 }
 
@@ -49,7 +52,7 @@ export function* drain(
     return repeatUntil(env, {
       everyMs: REPEAT_MS,
       pending: () => {
-        // Servers that have answered get the message again too, because a drain expires without it.
+        // Resend the message even to servers that have answered, because a drain expires unless it is renewed.
         const unsaid = whom.filter((id) => env.now > begunAt || !drained.has(id))
         return [...unsaid.map((id) => [id, message] as const), ...learners.map((id) => [id, learn] as const)]
       },

@@ -1,6 +1,6 @@
-// ENTER (PROTOCOL 2.4): every target brings its log to exactly `start`, makes the new epoch durable and acknowledges.
-// All targets must succeed. A target that fails, or that would delay a failover, is named so that the next attempt
-// leaves it out.
+// ENTER (PROTOCOL 2.4): every target makes its log end exactly at `start`, makes the new epoch durable and
+// acknowledges. All targets must succeed. If a target fails, or would delay a failover, the result names it so that the
+// next attempt leaves it out.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Params, ReplicaToConfig } from '@coppice/protocol'
 import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, REPEAT_MS } from '../bounds.js'
@@ -51,8 +51,8 @@ export function* enter(
   const begunAt = env.now
   const targets = new Map<NodeId, Target>()
   for (const { id } of message.members) {
-    // A target may truncate uncommitted entries that the source does not have. That must not count as data loss if this
-    // attempt fails.
+    // A target may truncate uncommitted entries that the source does not have. If this attempt then fails, the
+    // truncation must not count as data loss.
     env.detector.mayCut(message.prev, id, message.start)
     targets.set(id, { reply: undefined, answeredAt: env.now, bytes: -1, progressAt: env.now })
   }
@@ -110,7 +110,7 @@ export function* enter(
   }
 }
 
-/** The message for a retransmission after `ms`, with the log's time advanced accordingly. */
+/** Returns the ENTER message for a retransmission `ms` after the original, with the log's time advanced accordingly. */
 function later(message: EnterMessage, ms: Millis): EnterMessage {
   const { time, params } = message
   if (time === undefined || ms === 0) return message

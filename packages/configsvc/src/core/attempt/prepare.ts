@@ -1,9 +1,9 @@
 // PREPARE (PROTOCOL 2.2): while the old epoch runs, the targets are checked and new members fetch the snapshot and the
 // log, so that ENTER has little to transfer. Any failure abandons the attempt and leaves the old epoch untouched.
 //
-// A learner reports when it has caught up, but under steady writes that happens only by chance. Learning is therefore
-// also measured in rounds, each up to the commit index at its start (Raft, section 4.2.1). A learner with a short round
-// is close enough.
+// A learner reports when it has caught up completely, but under steady writes that happens only by chance. Learning is
+// therefore also measured in rounds. In each round, the learner fetches the entries up to the commit index at the start
+// of the round (Raft, section 4.2.1). A learner that completes a round quickly is close enough to join.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { CatchUp, ConfigState, ConfigToReplica, Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import {
@@ -63,8 +63,8 @@ export function* prepare(
     const full = prev.members.includes(id) ? undefined : lackOfRoom(env.detector, id)
     if (full !== undefined) return abandoned(`server ${id} ${full}`, [id])
   }
-  // D1: another state machine would give other results for the same operations. Detecting that only at ENTER would
-  // pause the group for nothing.
+  // D1: a different state machine would give different results for the same operations. Check this now, because a
+  // failure at ENTER would pause the group needlessly.
   const digest = prev.members.map((id) => env.detector.report(id)?.digest).find((d) => d !== undefined)
   for (const id of plan.next) {
     const report = env.detector.report(id)
@@ -107,7 +107,7 @@ export function* prepare(
       if (learner === undefined || message.kind !== 'learnReply' || message.attempt !== tag) return
       if (message.state === 'failed')
         failure ??= abandoned(`server ${from} could not copy the state: ${message.reason}`, [from])
-      // The learner continues while others learn, but only the time until it was ready is recorded.
+      // A ready learner keeps fetching while others learn, but the recorded duration ends when it first became ready.
       if (!learner.ready) learner.readyMs = env.now - begunAt
       learner.ready ||= message.state === 'ready'
       if (message.bytes !== learner.bytes || message.nextIndex !== learner.nextIndex) learner.progressAt = env.now
@@ -160,7 +160,8 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   }
   // The round restarts on the first reply, after a truncation, and while no commit index has been reported.
   if (nextIndex < round.from || round.to === 0) begin()
-  // The learner's old entries may belong to another history, so they count only once it has appended to them.
+  // The learner's old entries may differ from the group's log, so they count as progress only once the learner has
+  // appended new entries after them.
   if (nextIndex <= l.round.from || nextIndex < l.round.to) return undefined
   const tookMs = env.now - round.begunAt
   begin()
@@ -169,8 +170,8 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   l.noShorter = tookMs < l.shortestMs ? 0 : l.noShorter + 1
   l.shortestMs = Math.min(l.shortestMs, tookMs)
   if (l.noShorter < LONGER_ROUNDS) return undefined
-  // The learner gets no closer. ENTER will transfer one round's worth with writes paused, which is acceptable if clerks
-  // can wait that long.
+  // The learner is no longer gaining on the primary. If it joins, ENTER must transfer about one round's entries while
+  // writes are paused. That is acceptable if the round is short enough for clerks to wait.
   l.ready ||= tookMs <= MAX_ROUND_FACTOR * prev.params.failMs
   return l.ready
     ? undefined

@@ -88,10 +88,10 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const entered = yield* enter(env, message, patience, goingDown, plan.bySpares === true)
   if (entered.kind === 'abandoned') return giveUp(entered)
 
-  // 5 RELINQUISH: from here on the old epoch gets no lease.
+  // 5 RELINQUISH: from now on, no lease is granted for the old epoch.
   yield* relinquish(env, prev, r, [...next, ...outlasted, ...entered.released])
 
-  // 6 ACTIVATE: the proposer repeats the proposal until it is chosen, and it cannot be withdrawn.
+  // 6 ACTIVATE: the proposal cannot be withdrawn. The proposer repeats it until it is chosen.
   env.stage('activate', { epoch: r })
   const summary = summaryOf(plan, r, next, start, learned, entered)
   const chosen = yield* choose((s) => activation(s, prev, r, start, checkpointId, summary, plan))
@@ -103,8 +103,8 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const configuration = configurationOf(chosen)
   for (const id of next) {
     env.out.send(id, { kind: 'activate', group: prev.group, configuration })
-    // The round that chose the activation began after the ENTER acks arrived: it confirms their
-    // lease requests too.
+    // The Paxos round that chose the activation began after the ENTER acknowledgements arrived, so it also serves as
+    // the confirm round for the lease requests in them.
     const nonce = entered.replies.get(id)?.nonce ?? ''
     if (nonce === '') continue
     env.leases.granted(env.now, id)
@@ -118,8 +118,8 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
 }
 
 /**
- * False if the group was removed meanwhile. The epoch does not show that, because it is 0 both before the start and
- * after the removal.
+ * Whether these servers are still registered, which is false if the group was removed meanwhile. The epoch cannot show
+ * a removal, because it is 0 both before the group starts and after it is removed.
  */
 function areRegistered({ servers }: ConfigState, ids: readonly NodeId[]): boolean {
   return ids.every((id) => servers.some((s) => s.id === id))
@@ -150,7 +150,8 @@ function* sealPrevious(
   if (sealed.kind === 'abandoned') return sealed
   const unfit = plan.next.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))
-  // A member that did not answer but is not known to be dead joins later, if the failover can succeed without it.
+  // If the failover can succeed without a member that did not answer, that member is left out even though it is not
+  // known to be dead. It joins later.
   const answered = able.filter((id) => sealed.fit.includes(id))
   const targets = plan.cause === 'failover' && answered.length >= plan.least ? answered : able
   // A server that has lost its store or its data can return only as a new member.
@@ -161,8 +162,8 @@ function* sealPrevious(
 }
 
 /**
- * The primary is the old one if it answered, otherwise the member with the longest log. Members that answered come
- * next, and the others last.
+ * Orders the members of a failover, primary first. The old primary stays the primary if it answered; otherwise the
+ * member with the longest log takes over. The other members that answered come next, and the rest come last.
  */
 function failoverOrder(prev: ConfigState, targets: readonly NodeId[], fit: readonly NodeId[]): NodeId[] {
   const old = prev.members[0]!
@@ -232,7 +233,7 @@ function summaryOf(
     cause: plan.cause,
     detail: plan.detail.slice(0, 500),
     catchUp,
-    // Added once the primary leads.
+    // The pause is filled in once the new primary admits writes.
     writePauseMs: null,
     readPauseMs: null,
   }

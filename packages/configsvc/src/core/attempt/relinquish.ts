@@ -20,12 +20,14 @@ export function* relinquish(env: AttemptEnv, prev: ConfigState, r: Epoch, done: 
 }
 
 /**
- * Delays ENTER until the leases of dead members have nearly expired. That wait is needed in any case, and the other
- * members serve reads until they enter. Returns the members that came back and relinquished.
+ * Delays ENTER until the leases of dead members have nearly expired. The leader must wait for that expiry in any case,
+ * and the other members can keep serving reads until they enter the new epoch. Returns the members that came back
+ * meanwhile and relinquished their leases.
  */
 export function* outlast(env: AttemptEnv, prev: ConfigState, r: Epoch, next: readonly NodeId[]): Step<NodeId[]> {
   const dead = prev.members.filter((id) => !next.includes(id) && env.detector.silent(env.now, id))
-  // The expiry is recomputed each time, because a member that is alive behind a proxy renews its lease.
+  // Recompute the expiry each time. A member that seems dead, because a proxy refuses connections to it, may still be
+  // renewing its lease.
   const until = Math.max(-Infinity, ...dead.map((id) => env.leases.overAt(id, prev.params))) - ENTER_MS
   const back = new Set<NodeId>()
   yield* askToRelinquish(env, prev, r, dead, back, {

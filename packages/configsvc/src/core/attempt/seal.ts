@@ -29,9 +29,10 @@ export interface Sealed {
 }
 
 /**
- * Derives the seal from the drained primary's answer alone (PROTOCOL 2.3). Only that primary proposes in the previous
- * epoch and all its proposals are committed, so no member has more, and members with less fetch the rest. Returns
- * undefined if the primary cannot be the source; the other members are then asked.
+ * Derives the result of SEAL from the drained primary's answer alone (PROTOCOL 2.3). Only that primary proposes in the
+ * previous epoch, and all its proposals are committed. No member can therefore have a longer log, and a member with a
+ * shorter log fetches the rest. Returns undefined if the primary cannot be the source; the other members are then
+ * asked.
  */
 export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealReply): Sealed | undefined {
   const source = prev.members[0]!
@@ -44,8 +45,8 @@ export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealRe
 }
 
 /**
- * `next` lists the intended members. The leader waits longer for those that are in the previous epoch, because they
- * must enter anyway. `least` is the minimum number of members.
+ * `next` lists the intended members of the new epoch. The leader waits longer for those of them that are members of the
+ * previous epoch, because the attempt needs them for ENTER anyway. `least` is the minimum number of members.
  */
 export function* seal(
   env: AttemptEnv,
@@ -109,8 +110,9 @@ export function* seal(
 }
 
 /**
- * After an outage of all members, the first one to return cannot determine its length alone (vouched-time.ts). Waiting
- * for as many members as must enter anyway costs nothing.
+ * Whether the answers suffice to estimate the log's time. After an outage of all members, the first member to return
+ * cannot determine the length of the outage alone (vouched-time.ts). The leader therefore waits for `least` answers,
+ * which costs nothing because that many members must enter anyway.
  */
 function canTellTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): boolean {
   const wasAway = ({ time }: SealReply): boolean => time !== undefined && time.keptMs > time.sureMs
@@ -118,8 +120,8 @@ function canTellTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): bo
 }
 
 /**
- * Whether an answer shows a permanent loss and not a temporary rejection: the member accepted the seal but is unfit, or
- * its durable epoch is below the previous one.
+ * Whether an answer shows a permanent loss of data, as opposed to a temporary rejection. This is the case if the member
+ * accepted the seal but is unfit to be a source, or if its durable epoch is below the previous epoch.
  */
 function hasLost(prev: ConfigState, answer: SealReply): boolean {
   return answer.ok || answer.ownEpoch < prev.epoch
@@ -133,10 +135,10 @@ function ranked(env: AttemptEnv, prev: ConfigState, answers: ReadonlyMap<NodeId,
   const committed = Math.max(0, ...[...answers.values()].filter((a) => a.ok).map((a) => a.commitIndex))
   const fit = prev.members.filter((id) => {
     const a = answers.get(id)
-    if (a === undefined || !a.ok) return false // a refusal is never a source
-    if (a.ownEpoch < prev.epoch) return false // amnesia is never a source
-    if (a.nextIndex < committed) return false // it has lost what another member knows to be committed
-    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // it has lost what was reported in this epoch
+    if (a === undefined || !a.ok) return false // A member that refused the seal is never a source.
+    if (a.ownEpoch < prev.epoch) return false // A member that has forgotten its epoch is never a source.
+    if (a.nextIndex < committed) return false // The member has lost entries that another member knows to be committed.
+    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // The member has lost entries that were reported as committed or durable in this epoch.
     return true
   })
   return fit.sort((x, y) => order(answers.get(y)!, answers.get(x)!)) // the greatest (last epoch, next) first

@@ -1,6 +1,7 @@
-// Combines the members' estimates of the log's time at the end of an epoch (PROTOCOL 6; time continues while there is
-// no primary). The clock of one process that ran throughout is trusted alone. Host clocks, which cover periods without
-// a process, count only if a majority agrees.
+// Combines the members' estimates of the log's time at the end of an epoch (PROTOCOL 6), so that time continues to
+// advance while there is no primary. The estimate of a single process is trusted if that process was running the whole
+// time. An estimate from a host's clocks, which also covers periods in which the process was down, counts only if a
+// majority agrees.
 import { epochAt } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import type { EnterMessage } from './enter.js'
@@ -37,8 +38,8 @@ export function vouchedTime(
   for (const id of prev.members) {
     const heard = answers.get(id)
     const time = heard?.answer.time
-    // Time may have stalled before the newest epoch with entries. A member that never received a message from that
-    // epoch's primary cannot know this.
+    // Ignore a member that never received a message from the primary of the newest epoch with entries. The log's time
+    // may have stalled before that epoch, and such a member would not know it.
     if (heard?.answer.ok !== true || time === undefined || time.epoch < newest) continue
     const since = (now - heard.at) / (1 + prev.params.drift)
     sure.push({ elapsedMs: time.sureMs + since, wordMs: time.sureWordMs })

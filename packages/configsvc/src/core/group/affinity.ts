@@ -1,6 +1,6 @@
-// Decides whether the primary should move to the zone with the most writes. A zone must be far ahead in each part of a
-// window. The primary then stays for a while, and longer if an operator chose it. None of this is stored: a new leader
-// waits as if the last change had just happened.
+// Decides whether the primary should move to the zone with the most writes. That zone must have far more writes than
+// the primary's zone in each part of a time window. After a move, the primary stays for a while, and for longer if an
+// operator chose it. None of this state is stored, so a new leader waits as if the last change had just happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
 import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'
@@ -24,7 +24,7 @@ export class PrimaryAffinity {
   /** Operations by zone, in the newest complete parts. */
   #parts: Counts[] = []
 
-  /** Created when this server is elected. */
+  /** Called when this server is elected as the leader. */
   constructor(now: Millis, chosen: ConfigState) {
     const { pauseMs, operatorMs } = chosen.params.affinity
     this.#restUntil = now + (chosenByOperator(chosen) ? Math.max(pauseMs, operatorMs) : pauseMs)
@@ -33,7 +33,7 @@ export class PrimaryAffinity {
   onReport(now: Millis, { server, epoch, leading, writes }: Report, chosen: ConfigState): void {
     if (chosen.params.affinity.mode === 'off') return this.#forget()
     if (writes === undefined || !leading || epoch !== chosen.epoch || server.id !== chosen.members[0]) return
-    // Reports can arrive out of order, and the totals only grow.
+    // Keep the highest total for each zone, because totals only grow and reports can arrive out of order.
     const counts = new Map(this.#newest)
     for (const { zone, operations } of writes) counts.set(zone, Math.max(operations, counts.get(zone) ?? 0))
     this.#newest = counts

@@ -1,5 +1,5 @@
-// Schedules the leader's work on its groups. Most groups of a large cluster are quiescent, and are skipped until a
-// message concerns them or one of their processes falls silent.
+// Schedules the leader's work on its groups. Most groups of a large cluster are quiescent. The leader skips such a
+// group until a message concerns it or one of the processes that host it stops reporting.
 import type { GroupName, Millis, StoreId } from '@coppice/protocol'
 import type { GroupController } from './controller.js'
 import type { Processes, Voucher } from '../liveness/processes.js'
@@ -66,7 +66,7 @@ export class AlarmClock {
     return this.#processes.vouchedAt(process, reportedAt) + failMs
   }
 
-  /** Lets a group sleep if its processes are alive, and returns whether it does. */
+  /** Stops scheduling a quiescent group if the processes that host it are alive. Returns whether it did so. */
   #lay(vouchers: readonly Voucher[] | undefined, now: Millis): boolean {
     if (vouchers === undefined || vouchers.some((v) => this.#silentAt(v) <= now)) return false
     for (const { process, reportedAt, failMs } of vouchers) {

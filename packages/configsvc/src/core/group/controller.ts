@@ -102,7 +102,7 @@ export class GroupController {
   readonly #operators: Operators
   readonly #affinity: PrimaryAffinity
   readonly #slowDisks = new SlowDisks()
-  /** The member that slows all writes down. */
+  /** The member whose slow disk delays all writes, if any. */
   #slow: SlowDisk | undefined
   #running: Running | undefined
   /** Members left out of failovers since the last activation. */
@@ -134,8 +134,8 @@ export class GroupController {
   }
 
   /**
-   * The processes that prove the liveness of this group's servers while it is quiescent, or undefined if the group has
-   * work to do.
+   * If the group is quiescent, the processes whose heartbeats prove that its servers are alive. Undefined if the group
+   * has work to do.
    */
   get vouchers(): readonly Voucher[] | undefined {
     const { now, chosen } = this.#host
@@ -211,8 +211,8 @@ export class GroupController {
   }
 
   /**
-   * The server's process appears to be dead, so the failover starts without waiting for T_fail. This proves nothing, so
-   * its lease must still expire (L4).
+   * Called when the server's process appears to be dead. The failover then starts without waiting for T_fail. The
+   * process may still be alive, however, so its lease must still expire (L4).
    */
   onServerGone(server: ServerStore): void {
     if (!this.#isIn(server) || !this.detector.onGone(this.#host.now, server.id)) return
@@ -232,7 +232,7 @@ export class GroupController {
     this.#maybeBegin()
   }
 
-  /** Whether the process of this server, by any of its stores, is a server of the group. */
+  /** Whether this server's process is registered in the group, with any of its stores. */
   #isIn({ id, storeId }: ServerStore): boolean {
     const first = firstStoreOf(storeId)
     return this.#host.chosen.servers.some((s) => s.id === id && firstStoreOf(s.storeId) === first)
@@ -310,8 +310,8 @@ export class GroupController {
   }
 
   /**
-   * L2: a lease is granted only after a round that started after the request arrived, and only if the conditions still
-   * hold then.
+   * L2: a lease is granted only after a confirm round that started after the request arrived, and only if the
+   * conditions for a grant still hold after that round.
    */
   #leaseRequest(from: Sender, report: Report): void {
     const { nonce, epoch, group } = report
@@ -329,7 +329,10 @@ export class GroupController {
     this.#host.afterRound(grant) // L2: a confirm round begun after the request arrived
   }
 
-  /** A server that is shutting down may exit once the group runs without it, or if the group cannot do so. */
+  /**
+   * Allows a server that is shutting down to exit, once the group runs without that server or if the group cannot run
+   * without it.
+   */
   #maybeLetGo(id: NodeId): void {
     const { chosen, now } = this.#host
     const gone = leavers(chosen, this.detector, now)
@@ -373,7 +376,10 @@ export class GroupController {
     this.#host.out.send(to, { kind: 'answer', group: chosen.group, ...told })
   }
 
-  /** Included in every answer to a member, so that the primary learns it. */
+  /**
+   * The reason why the group rejects writes that need space. It is included in every answer to a member, so that the
+   * primary learns it.
+   */
   get #noSpace(): { readonly noSpace?: string } {
     const noSpace = groupIsFull(this.#host.chosen, this.detector)
     return noSpace === undefined ? {} : { noSpace }
@@ -532,7 +538,8 @@ export class GroupController {
     const host = this.#host
     const pauses = this.#pauses
     const before = leavers(host.chosen, detector, host.now)
-    // A failover takes priority, and so does a member that is shutting down, because it will not wait for long.
+    // A failover interrupts the attempt. So does a member that is shutting down, because that member will not wait long
+    // before it exits.
     const interrupted = (): string | undefined => {
       const trigger = failoverTrigger(host.chosen, detector, host.now)
       if (plan.bySpares === true) return enoughAgain(trigger)

@@ -1,18 +1,19 @@
 // Plans for a running group in which a member is nearly out of disk space or memory. A full primary rejects writes that
-// need space, and a full backup will exit. First the primary role moves to a member with free space, which is quick.
-// Then a spare with free space replaces the full member. Without a spare, the group drops the member before it exits.
-// If too few members have free space, writes that need space are rejected. These functions are pure.
+// need space, and a full backup will eventually exit. The remedies are tried in this order. First the primary role
+// moves to a member with free space, which is quick. Then a spare with free space replaces the full member. If there is
+// no spare, the group removes the full member before that member exits. If too few members have free space, writes that
+// need space are rejected. These functions are pure.
 import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { lackOfRoom, type Detector } from '../liveness/detector.js'
 import { membersWithout, minReplicas } from './triggers.js'
 
 /**
- * A successor needs this multiple of the watermark, so that two nearly full members do not hand over to each other
- * repeatedly.
+ * The next primary needs this multiple of the watermark in free space, so that two nearly full members do not hand over
+ * to each other repeatedly.
  */
 const ROOMY_FACTOR = 5 / 4
-/** A member with less than this fraction of the watermark is about to exit. */
+/** A member whose free space is below this fraction of the watermark is about to exit. */
 const ENDING_PART = 1 / 2
 
 export interface Cure {
@@ -70,7 +71,10 @@ export function leaveOutFull(s: ConfigState, detector: Detector, now: Millis): C
   return { next, detail: `${words}: the group goes on without` }
 }
 
-/** The reason why the group rejects writes that need space. Undefined if it accepts them, or will after a handover. */
+/**
+ * The reason why the group rejects writes that need space. Undefined if the group accepts such writes, or will accept
+ * them after a handover.
+ */
 export function groupIsFull(s: ConfigState, detector: Detector): string | undefined {
   const full = fullMembers(s, detector)
   if (full.length === 0) return undefined

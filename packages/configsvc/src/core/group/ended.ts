@@ -11,7 +11,8 @@ export function ended(s: ConfigState): ConfigState {
 }
 
 /**
- * An epoch is reserved for servers that have registered, so no other register looks like this.
+ * Whether this is the register of a removed group. Such a register has a reserved epoch but no servers, which never
+ * happens otherwise, because an epoch is reserved only after servers have registered.
  * @internal
  */
 export function hasEnded({ epoch, reservedEpoch, servers }: ConfigState): boolean {

@@ -1,5 +1,5 @@
-// Adds an epoch's measured pauses to its line in the register. The write waits briefly for another update to join,
-// because servers and disks are busy right after a change.
+// Adds an epoch's measured pauses to its summary in the register. The write waits briefly so that it can be combined
+// with another update, because servers and disks are busy right after a change.
 import type { ConfigState, Millis } from '@coppice/protocol'
 import { MEASURED_AFTER_MS } from '../bounds.js'
 import type { MeasuredPauses } from '../liveness/pauses.js'
@@ -7,8 +7,8 @@ import type { MeasuredPauses } from '../liveness/pauses.js'
 export class MeasuredLines {
   #waiting: MeasuredPauses[] = []
   /**
-   * When the pending measurements get a proposal of their own. Infinity if there are none, or if an update that
-   * includes them is queued.
+   * The time at which the pending measurements are proposed separately. Infinity if there are none, or if an update
+   * that includes them is queued.
    */
   dueAt: Millis = Infinity
 

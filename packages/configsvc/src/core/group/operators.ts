@@ -162,7 +162,7 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
   return { ...s, adminResults: [...s.adminResults, result].slice(-MAX_ADMIN_RESULTS) }
 }
 
-/** The register after a request that needed no epoch. */
+/** Returns the register after a request that was carried out without a new epoch. */
 function asAsked(s: ConfigState, { to, handover, affinity, remove, unregister }: PendingAdmin): ConfigState {
   if (remove) return ended(s)
   if (unregister !== undefined) {

@@ -94,8 +94,8 @@ export function nextPlan(at: Situation): Planned {
 }
 
 /**
- * Replaces a member that will soon fail by a spare. If no automatic repair exists, the result has a notice for the
- * operator.
+ * Plans to replace a member that will soon fail with a spare. If no automatic repair is possible, the result has a
+ * notice for the operator.
  */
 function replaceIll(at: Situation): Planned {
   const { chosen, detector, now } = at
@@ -112,7 +112,7 @@ function replaceIll(at: Situation): Planned {
   return { ...NOTHING, note, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
 }
 
-/** Replaces the member whose disk delays all writes by a clearly faster spare. */
+/** Plans to replace a member whose disk delays all writes, if a clearly faster spare is available. */
 function replaceSlow(at: Situation): Planned {
   const { chosen, detector, now, slow } = at
   if (slow === undefined || !chosen.members.includes(slow.id)) return NOTHING
@@ -161,8 +161,8 @@ function bootstrap(at: Situation): Planned {
     const known = servers.length === 0 ? 'none yet' : `${servers.length} so far (${servers.join(', ')})`
     return { ...NOTHING, note: `group ${group} waits for ${wanted} servers to register: ${known}` }
   }
-  // Servers that start together register within moments. Waiting one report interval keeps their start order from
-  // determining the members.
+  // Servers that start together register at almost the same time. Wait for one report interval, so that the order in
+  // which they start does not determine the members.
   const firsts = servers.map((id) => at.detector.firstReportAt(id)).sort((a, b) => a - b)
   const waitUntil = firsts[wanted - 1]! + at.chosen.params.renewMs
   if (at.now < waitUntil) return { ...NOTHING, waitUntil }
@@ -192,7 +192,7 @@ function failover(at: Situation, trigger: Trigger): Planned {
     const note = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, next, least, trigger)
     return { ...bySpares(at, trigger, next, least), tooFew: true, note }
   }
-  // After a shortage of members, the leader waits briefly so that several returning members join in one epoch.
+  // After a shortage of members, the leader waits briefly so that several returning members can join in the same epoch.
   const waitUntil = at.enoughSince === undefined ? undefined : at.enoughSince + chosen.params.failMs / 2
   if (waitUntil !== undefined && now < waitUntil && next.length < chosen.members.length)
     return { ...NOTHING, waitUntil }
@@ -207,8 +207,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
 }
 
 /**
- * One member has every acknowledged write, so spares can copy its state and replace the others. The group is stalled
- * meanwhile, so the missing members first get some time to return.
+ * Plans to replace the missing members with spares. One surviving member has every acknowledged write, so the spares
+ * can copy its state. The group is stalled during the copy, so the missing members first get some time to return.
  */
 function bySpares(at: Situation, { detail }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
@@ -225,7 +225,7 @@ function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
   const healthy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
-  // Members that are expected back keep their places.
+  // Members that are expected back are not replaced by spares.
   const away = [...at.expected].filter(([id]) => !members.includes(id) && !healthy.includes(id))
   const joining = trusted(at, healthy).slice(0, Math.max(wanted - members.length - away.length, 0))
   if (joining.length === 0 && away.length > 0) {
@@ -242,7 +242,10 @@ function restore(at: Situation): Planned {
   return planOf({ cause: 'restore', detail, next, least: next.length, planned: true, wanted })
 }
 
-/** Removes members that are shutting down before they fall silent. `restore` adds them again when they return. */
+/**
+ * Plans to remove the members that are shutting down, before they stop responding. `restore` adds them again when they
+ * return.
+ */
 function leaving(at: Situation): Planned | undefined {
   const { chosen, detector, now } = at
   const gone = leavers(chosen, detector, now)
@@ -263,7 +266,7 @@ function followWriters({ now, chosen, affinity, detector }: Situation): AttemptP
 
 /**
  * A new leader does not have reports from all servers yet. Returns the next time at which one of `ids` will count as
- * silent, or undefined if the state of all is known.
+ * silent, or undefined if the leader knows the state of all of them.
  */
 function heardBy({ detector, now }: Situation, ids: readonly NodeId[]): Millis | undefined {
   const unheard = ids.filter((id) => !detector.heard(id) && !detector.silent(now, id))
@@ -310,7 +313,8 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     const why = stays ? unable(at.detector, at.now, id) : unwell(at.detector, at.now, id)
     if (why !== undefined) return answer(false, `server ${id} ${why}, so it cannot become a member`)
   }
-  // A full primary may stay the primary, because the change may be meant to help it.
+  // Only a new primary needs free space. The current primary may stay even if it is full, because the change may be
+  // meant to relieve it.
   const full = running && to[0] !== chosen.members[0] ? lackOfRoom(at.detector, to[0]!) : undefined
   if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot become the primary`)
   return planOf({
@@ -324,7 +328,10 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
   })
 }
 
-/** P7: lost replicas leave the register. Lost members first leave the epoch, and `wanted` stays as it is. */
+/**
+ * Plans to remove lost replicas from the register (P7). If any of them is a member, an epoch without it must start
+ * first. `wanted` does not change.
+ */
 function unregistration(
   at: Situation,
   lost: readonly NodeId[],

@@ -1,5 +1,6 @@
-// Registers replicas in a group's register (PROTOCOL P7). A server is identified by (id, storeId). An id that returns
-// with another store is another server, and cannot replace the lost one while that is a member.
+// Registers replicas in a group's register (PROTOCOL P7). A server is identified by (id, storeId). If an id returns
+// with another store, it counts as a different server, and it cannot take over the id while the lost server is still a
+// member.
 import type { ConfigState, Epoch, GroupName, Report, ServerEntry } from '@coppice/protocol'
 import { MAX_SERVERS } from '../bounds.js'
 import { hasEnded } from './ended.js'
@@ -10,7 +11,10 @@ export type Registration =
   | { readonly kind: 'register'; readonly entry: ServerEntry }
   | { readonly kind: 'refused'; readonly reason: string }
 
-/** `busy` means that a running attempt has resolved its targets, so no id may change its store now. */
+/**
+ * `busy` means that a running attempt has already looked up the stores of its targets, so no id may change its store
+ * now.
+ */
 export function registrationOf(s: ConfigState, report: Report, busy: boolean): Registration {
   const { server } = report
   const held = s.servers.find((e) => e.id === server.id)

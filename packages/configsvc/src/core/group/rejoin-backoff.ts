@@ -1,5 +1,5 @@
-// Excludes servers from automatic changes after they were replaced for trouble or failed to join. The period doubles
-// each time. Otherwise a partly broken server would be added and removed for ever.
+// Excludes servers from automatic changes for a while after they were replaced because of a fault or failed to join.
+// The period doubles each time. Without this backoff, a partly broken server would be added and removed indefinitely.
 import { backoffMs } from '@coppice/protocol'
 import type { Millis, NodeId } from '@coppice/protocol'
 import { DISTRUST_MAX_MS, DISTRUST_MIN_MS } from '../bounds.js'

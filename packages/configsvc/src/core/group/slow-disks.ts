@@ -1,6 +1,6 @@
 // Finds the member whose disk slows down all writes, since every write waits for all members. That member must be
-// clearly slower than every other one for a continuous period. If all are slow, load is the cause and no member is
-// blamed. Like all of the leader's observations, this state is not stored.
+// clearly slower than every other member for a continuous period. If all members are slow, the cause is load and no
+// member is blamed. Like all of the leader's observations, this state is not stored.
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { SLOW_DISK_AFTER_MS, SLOW_DISK_FACTOR, SLOW_DISK_MS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'

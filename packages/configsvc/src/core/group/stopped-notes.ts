@@ -4,8 +4,8 @@ import type { Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
 /**
- * Every member has lost epochs that were active, which happens when old copies of the directories are put back. No
- * member may be a source, so no reconfiguration can help.
+ * The notice for a group in which every member has lost epochs that were active. This happens when old copies of the
+ * data directories are put back. No member may then be a source, so no reconfiguration can help.
  */
 export function tooOldNote({ group, epoch, members }: ConfigState, detector: Detector): string | undefined {
   const remembered = members.map((id) => detector.report(id)?.epoch ?? Infinity)
@@ -20,8 +20,9 @@ export function tooOldNote({ group, epoch, members }: ConfigState, detector: Det
 }
 
 /**
- * Some members have lost epochs that were active, and others have the newest one. Only the current reports count, even
- * if a member was outdated a moment ago; SEAL checks again.
+ * The notice for a group in which some members have lost epochs that were active, while others have the newest epoch.
+ * Only the members' current reports are considered, even if a member was outdated a moment ago, because SEAL checks the
+ * members again.
  */
 export function partlyOldNote(
   { group, epoch, members }: ConfigState,

@@ -10,13 +10,13 @@ export interface Trigger {
   /** Members that may not be part of the next epoch. */
   readonly condemned: ReadonlySet<NodeId>
   /**
-   * Members that still respond, but have a stuck fsync or withhold acknowledgements. These members are not trusted
-   * again at once.
+   * Members that still respond, but have a stuck fsync or withhold acknowledgements. These members must wait before
+   * they can rejoin.
    */
   readonly troubled: readonly NodeId[]
   /**
-   * The time since which nothing can have committed, as far as this leader knows: the last message of a silent member,
-   * or the start of a waiting operation.
+   * The time since which no entry can have been committed, as far as this leader knows. This is the time of a silent
+   * member's last message, or the time at which a waiting operation started.
    */
   readonly stoppedAt: Millis
 }
@@ -89,8 +89,8 @@ function blame(
   if (report === undefined || trouble === undefined || condemned.has(reporter)) return []
   // Trouble in an older epoch, or trouble shorter than T_fail, may resolve without a change.
   if (report.epoch !== s.epoch || trouble.sinceMs < s.params.failMs) return []
-  // A member that has promised a later epoch cannot acknowledge in this one. That calls for a new epoch, but is not the
-  // member's fault.
+  // A member that has promised a later epoch cannot acknowledge entries of this epoch. The group then needs a new
+  // epoch, but the member is not blamed.
   const promised = (id: NodeId): boolean => {
     const own = detector.report(id)
     return own !== undefined && (own.epoch > s.epoch || own.sealedFor > s.epoch)
@@ -113,8 +113,8 @@ export function leavers(s: ConfigState, detector: Detector, now: Millis): NodeId
 }
 
 /**
- * The members that remain without `gone`, with the primary first if it remains. Undefined if the group may not or
- * cannot continue with them.
+ * Returns the members that remain without `gone`, with the primary first if it remains. Undefined if the group is not
+ * allowed or not able to continue with only those members.
  */
 export function membersWithout(
   s: ConfigState,
@@ -169,8 +169,8 @@ export function unable(detector: Detector, now: Millis, id: NodeId): string | un
 }
 
 /**
- * P7: the candidates for the first epoch. Servers with a restored state come first, then empty stores by id. All must
- * have the state machine of the first.
+ * P7: the candidates for the first epoch. Servers with a restored state come first, followed by empty stores in order
+ * of id. All candidates must run the same state machine as the first one.
  */
 export function bootstrapServers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
   const healthy = healthyServers(s, detector, now)
@@ -185,8 +185,9 @@ export function bootstrapServers(s: ConfigState, detector: Detector, now: Millis
 }
 
 /**
- * The servers that hold a state although their group has not started, sorted by id: one that was restored from a
- * backup, and any that copied from it for a first epoch that may have been abandoned.
+ * The servers that hold a state although their group has not started, sorted by id. These are the server that was
+ * restored from a backup file, and any servers that copied its state during an attempt at the first epoch, which may
+ * have been abandoned.
  */
 export function restoredServers({ servers }: ConfigState, detector: Detector): NodeId[] {
   return servers

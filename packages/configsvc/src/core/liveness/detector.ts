@@ -18,8 +18,9 @@ interface Known {
   report: Report | undefined
   reportedAt: Millis
   /**
-   * The time since which this quiescent server must prove its own liveness, because another member is active. Its next
-   * message clears the field. While the field is undefined, its process proves liveness for it.
+   * The time since which this quiescent server must prove its own liveness, because another member is active. The
+   * server's next message clears the field. While the field is undefined, the heartbeats of the server's process count
+   * as proof.
    */
   doubtedAt: Millis | undefined
   /** The time at which the server was last probed. */
@@ -85,8 +86,8 @@ export class Detector {
     k.reportedAt = now
     const isMember = chosen.members.includes(report.server.id)
     if (report.rests === undefined && isMember) this.#doubtThoseAtRest(now)
-    // A member that reports an older epoch has lost data, unless the report predates the activation. The loss therefore
-    // counts only if such reports continue.
+    // A member that reports an older epoch has lost data, unless the report was sent before the activation and was
+    // delayed. The member therefore counts as having lost data only if such reports continue.
     const behind = report.epoch < chosen.epoch && isMember
     k.behindSince = behind ? (k.behindSince ?? now) : undefined
     if (report.cut !== undefined) this.mayCut(report.cut.epoch, report.server.id, report.cut.at)
@@ -96,8 +97,9 @@ export class Detector {
       k.durableIndex = 0
       k.shrunkSince = undefined
     }
-    // R4: acknowledged entries are missing, unless this is a delayed older report. The loss therefore counts only if
-    // such reports continue. ENTER may truncate a sealed log.
+    // R4: a lower durable index means that acknowledged entries are missing, unless this is an older report that was
+    // delayed. The member therefore counts as having lost data only if such reports continue. A sealed member is
+    // exempt, because ENTER may truncate its log.
     const shrunk = report.durableIndex < k.durableIndex && report.sealedFor <= report.epoch
     k.shrunkSince = shrunk ? (k.shrunkSince ?? now) : undefined
     k.durableIndex = Math.max(k.durableIndex, report.durableIndex)
@@ -206,8 +208,9 @@ export class Detector {
   }
 
   /**
-   * Records that a member of `epoch` was sent an ENTER at `start`, or reports that one truncated its log there. That is
-   * not data loss, because a sealed member of `epoch` has no entries above `start` and never will.
+   * Records that a member of `epoch` may truncate its log at `start`, because it was sent an ENTER with that index or
+   * has reported such a truncation. The truncation is not a data loss: a sealed member of `epoch` has no entries above
+   * `start` and never will, so no such entry can have been committed.
    */
   mayCut(epoch: Epoch, id: NodeId, start: Index): void {
     const before = this.#cuts.get(id)
@@ -217,8 +220,8 @@ export class Detector {
   }
 
   /**
-   * A source whose log in `epoch` ends below this index has lost data. The index was reported as committed by any
-   * member, or as durable by `id` itself.
+   * The lowest index at which the log of `id` may end in `epoch`; a shorter log has lost data. The index was either
+   * reported as committed by any member, or reported as durable by `id` itself.
    */
   leastNext(epoch: Epoch, id: NodeId): Index {
     const k = this.#knownById.get(id)
@@ -234,8 +237,8 @@ export class Detector {
   }
 
   /**
-   * An active member may need the quiescent ones. These must now prove their own liveness, because a replica can fail
-   * while its process continues.
+   * Called when a member is active and may therefore need the quiescent members. Those must now prove their own
+   * liveness, because a replica can fail while its process continues to run.
    */
   #doubtThoseAtRest(now: Millis): void {
     for (const k of this.#knownById.values())

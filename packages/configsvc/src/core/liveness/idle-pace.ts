@@ -1,5 +1,5 @@
-// Decides when the config leader may slow its heartbeat (PROTOCOL P5): while every replica that it hears from
-// reports that it is quiescent.
+// Decides when the config leader may slow its heartbeat (PROTOCOL P5). It may do so while every replica that reports to
+// it is quiescent.
 import type { ElectionParams, Millis, ReplicaToConfig } from '@coppice/protocol'
 
 /** An idle leader sends this many heartbeats within the shortest timeout that depends on them. */

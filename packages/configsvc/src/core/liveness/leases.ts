@@ -3,10 +3,10 @@
 import type { ConfigState, Epoch, Millis, NodeId, Params, ServerStore } from '@coppice/protocol'
 
 export class Leases {
-  /** g[p]: when p was last granted a lease by this leader. */
+  /** The time at which this leader last granted a lease to each member. */
   readonly #grantedAtByMember = new Map<NodeId, Millis>()
   readonly #electedAt: Millis
-  /** An attempt is at or past RELINQUISH: the chosen epoch gets no lease any more. */
+  /** True once an attempt has reached RELINQUISH. No more leases are then granted for the chosen epoch. */
   closed = false
 
   constructor(electedAt: Millis) {
@@ -18,10 +18,10 @@ export class Leases {
    * confirm round.
    */
   refusal(chosen: ConfigState, from: ServerStore, epoch: Epoch): string | undefined {
-    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2: the chosen epoch only
-    if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2: members only
+    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2: leases are granted only for the chosen epoch.
+    if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2: leases are granted only to members.
     const entry = chosen.servers.find((s) => s.id === from.id)
-    if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2: with their own store
+    if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2: the member must have its registered store.
     if (this.closed) return `epoch ${epoch} is being replaced` // L2: no attempt at or past RELINQUISH
     return undefined
   }
@@ -33,9 +33,9 @@ export class Leases {
 
   /** L4: the time at which every lease of `member` has expired, whether this leader or an earlier one granted it. */
   overAt(member: NodeId, params: Params): Millis {
-    const byOthers = this.#electedAt + params.leaseMs // L4: H_L ≥ electedAt + D
+    const byOthers = this.#electedAt + params.leaseMs // L4: a full lease duration must have passed since this leader's election.
     const granted = this.#grantedAtByMember.get(member)
-    const byThis = granted === undefined ? -Infinity : granted + params.leaseMs // L4: H_L ≥ g[p] + D
+    const byThis = granted === undefined ? -Infinity : granted + params.leaseMs // L4: a full lease duration must have passed since the last grant to this member.
     return Math.max(byOthers, byThis)
   }
 }

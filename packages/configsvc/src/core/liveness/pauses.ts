@@ -19,13 +19,16 @@ interface Open {
 export class Pauses {
   /** The time at which the first member of the chosen epoch was sealed. Abandoned attempts do not reset it. */
   #sealedAt: Millis | undefined
-  /** The time since which the chosen epoch has been unable to commit for another reason, while that lasts. */
+  /**
+   * The time since which a fault, rather than a seal, has kept the chosen epoch from committing. Undefined if there is
+   * no such fault.
+   */
   #troubleAt: Millis | undefined
   /** The value of `#troubleAt` for an epoch that was replaced because of that trouble. */
   #stoppedByTrouble: Millis | undefined
   /**
-   * When each member of the chosen epoch gave up its lease for good: relinquished, or entered a
-   * later epoch.
+   * The time at which each member of the chosen epoch permanently gave up its lease, by relinquishing it or by entering
+   * a later epoch.
    */
   readonly #releasedAt = new Map<NodeId, Millis>()
   /** The most recently activated epoch, until its primary reports that it leads. */
@@ -37,14 +40,14 @@ export class Pauses {
   }
 
   /**
-   * Records that the chosen epoch needs a failover and has committed nothing since `at`. Undefined means that it needs
-   * none.
+   * Records that the chosen epoch needs a failover and has committed nothing since `at`. If `at` is undefined, the
+   * epoch needs no failover.
    */
   trouble(at: Millis | undefined): void {
     this.#troubleAt = at === undefined ? undefined : Math.min(this.#troubleAt ?? Infinity, at)
   }
 
-  /** A member has no lease of the chosen epoch any more and gets none. */
+  /** Records that a member no longer has a lease for the chosen epoch and will not get another. */
   released(at: Millis, id: NodeId): void {
     if (!this.#releasedAt.has(id)) this.#releasedAt.set(id, at)
   }
@@ -56,7 +59,7 @@ export class Pauses {
     this.#troubleAt = undefined
     const released = this.#releasedAt.size === 0 ? undefined : Math.max(...this.#releasedAt.values())
     const before = this.#open
-    // An epoch that granted no lease did not end the read pause.
+    // If the previous epoch never granted a lease, the read pause that began before it is still running.
     const readsStoppedAt = before?.readsResumedAt === undefined ? (before?.readsStoppedAt ?? released) : released
     this.#releasedAt.clear()
     this.#open = { epoch, leaseReads: params.leaseReads, readsStoppedAt, readsResumedAt: undefined }

@@ -4,15 +4,18 @@ import { firstStoreOf, type Millis, type StoreId } from '@coppice/protocol'
 /** The maximum number of processes that are tracked. A cluster has fewer, but unregistered servers can report too. */
 const MAX_PROCESSES = 4_096
 /**
- * Two report intervals of a quiescent group, in ms. After this long without a report, the group may have failed
- * although its process is alive.
+ * The length of two report intervals of a quiescent group, in ms. After this long without a report, the group's replica
+ * may have failed even though its process is alive.
  */
 const MAX_REST_MS = 600_000
 
-/** The liveness of a process, which stands in for that of its quiescent member. */
+/** The liveness of a process, which counts as the liveness of a quiescent member that the process hosts. */
 export interface Voucher {
   readonly process: StoreId
-  /** The time of the member's own last message. The process stands in for it for a limited time after that. */
+  /**
+   * The time of the member's own last message. The process's liveness counts for the member only for a limited time
+   * after this.
+   */
   readonly reportedAt: Millis
   /** The longest time for which the process may be silent. */
   readonly failMs: Millis

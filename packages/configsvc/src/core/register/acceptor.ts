@@ -47,7 +47,7 @@ export class Acceptor {
     const reply: ConfigToConfig = { kind: 'accepted', ballot, group, version }
     const held = this.acceptedByGroup.get(group)
     if (held !== undefined && sameBallot(held.ballot, ballot)) {
-      // Within one ballot versions only grow: an older one was chosen before the newer one was
+      // Ignore an older version. Within one ballot, an older version was already chosen before the newer one was
       // proposed.
       if (held.version > version) return undefined
       // P1: one value per (ballot, version), so this is the same value again.

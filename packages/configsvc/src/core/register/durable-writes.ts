@@ -36,8 +36,9 @@ export class DurableWrites {
   }
 
   /**
-   * Runs `then` when `writes`, and all earlier promises, are durable. P4: a confirmation does not depend on accepted
-   * values, so a disk that is busy with the values of many groups does not make the leader step down.
+   * Runs `then` when `writes` and all earlier promises are durable, without waiting for earlier accepted values. A
+   * confirmation does not depend on accepted values (P4), so a disk that is busy writing the values of many groups does
+   * not make the leader step down.
    */
   afterPromises(now: Millis, writes: readonly RegisterWrite[], then: () => void): void {
     if (writes.length > 0) this.#write(now, writes, then)

@@ -30,7 +30,7 @@ export interface ElectionHost {
   readonly voters: Voters
   /** The newest value of `main` that this server has accepted, for servers that missed it. */
   readonly standing: LatestVoters
-  /** The voters in this server's value or the candidate's, whichever is newer. */
+  /** Returns the voters in this server's value of `main` or in the candidate's value, whichever is newer. */
   votersBy(standing: LatestVoters): Voters
   /** The process is shutting down, and must not become the leader. */
   readonly leaving: boolean
@@ -69,7 +69,7 @@ export class Election {
 
   constructor(host: ElectionHost, now: Millis) {
     this.#host = host
-    // The first election can start early, because servers that have a leader reject the pre-vote.
+    // The first election can start early without risk, because servers that already have a leader reject the pre-vote.
     this.#deadline = now + host.random.between(host.params.heartbeatMs, host.params.timeoutMs)
   }
 
@@ -121,15 +121,15 @@ export class Election {
     this.#follow(now)
   }
 
-  /** A ballot above ours exists somewhere. */
+  /** Called when an acceptor has rejected this server's ballot because it has promised a higher one. */
   onRefused(now: Millis, ballot: Ballot, promised: Ballot): void {
     this.#highestRound = Math.max(this.#highestRound, promised.round)
     if (this.#role.kind === 'candidate' && sameBallot(this.#role.ballot, ballot)) this.#follow(now)
   }
 
   /**
-   * This server has stepped down. With `soon`, no other leader is known, and it may run again at once with a higher
-   * ballot.
+   * Called when this server has stepped down. `soon` means that no other leader is known, so this server may become a
+   * candidate again immediately, with a higher ballot.
    */
   stepDown(now: Millis, soon: boolean): void {
     this.#role = { kind: 'follower' }
@@ -172,7 +172,8 @@ export class Election {
     if (this.#role.kind === 'leader') return false
     // A wiped store, or a server that was removed, must not disturb the others.
     if (!isVoter(this.#host.votersBy(standing), from)) return false
-    // P5: no election is needed while the leader is responsive. The leader itself may ask after it has stepped down.
+    // P5: reject the pre-vote while the leader is responsive. The exception is a pre-vote from the leader itself, which
+    // may ask after it has stepped down.
     const heard = this.#heardLeader
     return heard === undefined || heard.id === from.id || now - heard.at >= this.#host.params.timeoutMs
   }

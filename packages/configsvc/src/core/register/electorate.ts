@@ -54,8 +54,8 @@ export class Electorate {
   }
 
   /**
-   * Whether a sender's answers are recorded. That is true for voters, and for the learner, whose answers count once it
-   * is a voter.
+   * Whether a sender's answers are recorded. They are recorded for voters, and also for the learner, because its
+   * answers count once it becomes a voter.
    */
   notes(from: Sender): boolean {
     return this.counts(from) || (this.learner?.id === from.id && this.learner.storeId === from.storeId)
@@ -66,7 +66,7 @@ export class Electorate {
     return this.servers.filter((s) => stores.has(s.storeId)).length >= majorityOf(this.#voters)
   }
 
-  /** The highest number that a majority reached. */
+  /** Returns the highest number that a majority of the voters has reached. */
   majorityReached(reachedByStore: ReadonlyMap<StoreId, number>): number {
     const reached = this.servers.map((s) => reachedByStore.get(s.storeId) ?? 0).sort((a, b) => b - a)
     return reached[majorityOf(this.#voters) - 1] ?? 0

@@ -1,5 +1,5 @@
-// Limits the history in a register. A new leader receives all registers in one message, so each is limited when there
-// are many groups.
+// Limits the history in a register. A new leader receives all registers in one message, so the size of each register is
+// limited when there are many groups.
 import type { ConfigState } from '@coppice/protocol'
 
 /** Up to this many groups, a register keeps as much as the schema allows. */

@@ -16,7 +16,8 @@ import type {
 import { compareBallots } from './ballot.js'
 
 /**
- * The servers whose answers count. Before formation the stores are not known and '' stands for any.
+ * The servers whose answers count. Before the cluster is formed, their stores are not known, and the store id ''
+ * matches any store.
  */
 export interface Voters {
   readonly formed: boolean
@@ -39,8 +40,8 @@ export function majorityOf(voters: Voters): number {
 }
 
 /**
- * P6: voters by the newer of two values of `main`, so that a server that missed a change does not
- * refuse one that did not.
+ * Returns the voters of the newer of two values of `main` (P6). This keeps a server that has missed a change of the
+ * voters from rejecting a candidate that knows about the change.
  */
 export function newerVoters(own: Voters, accepted: Accepted | undefined, standing: LatestVoters): Voters {
   if (standing === null) return own
@@ -68,7 +69,10 @@ export type Tally =
   | { readonly kind: 'waiting'; readonly voters: Voters }
   /** The newest value does not list the candidate as a config server. */
   | { readonly kind: 'noVote' }
-  /** Elected over an existing register: P2's value of each group, to be recommitted. */
+  /**
+   * The candidate was elected, and a register already exists. `values` holds the value that rule P2 selects for each
+   * group, which must be recommitted.
+   */
   | { readonly kind: 'adopt'; readonly values: ReadonlyMap<GroupName, ConfigState> }
   /** All servers have promised and none has ever accepted a value, so the cluster is formed from these stores. */
   | { readonly kind: 'form'; readonly configServers: readonly ConfigServerEntry[] }
@@ -91,13 +95,14 @@ export function tally(
     })
     return { kind: 'form', configServers }
   }
-  // P6: the voters are those of the newest value seen, chosen or not; a leader is one of them.
+  // P6: the voters are those of the newest value that was seen, whether or not it is chosen. The candidate must be one
+  // of them.
   if (!isVoter(voters, self)) return { kind: 'noVote' }
   const counted = new Map([...promises].filter(([id, p]) => isVoter(voters, { id, storeId: p.storeId })))
   if (counted.size < majorityOf(voters)) return { kind: 'waiting', voters }
-  // P2 is applied to all promises. A value that a server without a vote has accepted was proposed on top of all values
-  // chosen before it. The newest value of `main` must be adopted wherever it is held, because its voters were just
-  // counted.
+  // Apply P2 to all promises, including those of non-voting servers. This is safe because any value that such a server
+  // has accepted was derived from all values chosen before it. It is also necessary: the voters were just counted by
+  // the newest value of `main`, so that value must be adopted whichever server holds it.
   const groups = new Set([...promises.values()].flatMap((p) => p.accepted.map((a) => a.value.group)))
   const values = new Map<GroupName, ConfigState>()
   for (const group of groups) values.set(group, highest(promises.values(), group)!.value)

@@ -39,7 +39,10 @@ export class Learned {
     return values.length === 0 && leader === '' ? undefined : { kind: 'chosen', leader, values }
   }
 
-  /** The answer to a candidate without a vote. The value of `main` is enough to show that. */
+  /**
+   * The answer to a candidate that is not a voter. It contains only the value of `main`, which is enough to show the
+   * candidate that it has no vote.
+   */
   refusal(leader: NodeId): Answer | undefined {
     return this.main === undefined ? undefined : { kind: 'chosen', leader, values: [this.main] }
   }

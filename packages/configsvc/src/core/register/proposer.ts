@@ -1,5 +1,5 @@
-// The proposer of one group's register while its server leads (PROTOCOL 1): first the recommit,
-// then one proposal at a time, repeated unchanged until it is chosen.
+// The proposer of one group's register while this server is the leader (PROTOCOL 1). It first recommits the adopted
+// value. After that it makes one proposal at a time, and repeats each proposal unchanged until it is chosen.
 import { assert, backoffMs } from '@coppice/protocol'
 import type { Ballot, ConfigState, ConfigToConfig, GroupName, Millis, NodeId, Sender, StoreId } from '@coppice/protocol'
 import type { Outbox } from '../outbox.js'
@@ -15,8 +15,9 @@ export type Mutate = (chosen: ConfigState) => ConfigState | undefined
 export type Done = (chosen: ConfigState | undefined) => void
 
 /**
- * The first and the longest backoff before a proposal is resent to a server, in ms. A lagging server that received the
- * values of many groups ten times a second would never get to confirm its leader.
+ * The initial and the maximum backoff before a proposal is resent to a server, in ms. Without a backoff, a lagging
+ * server would receive the values of many groups ten times a second, and would have no time left to answer confirm
+ * rounds.
  */
 const AGAIN_AFTER_MS = 50
 const MAX_RESEND_DELAY_MS = 1_600
@@ -28,7 +29,7 @@ export interface ProposerHost {
   readonly out: Outbox
   /** The number of groups in the cluster. */
   readonly groups: number
-  /** A value is about to be proposed: the electorate follows it if it is one of `main`. */
+  /** Called before a value is proposed. If the value belongs to `main`, its config servers become the voters. */
   onProposing(value: ConfigState): void
   /** Called when a value is chosen, before the proposal's own callback. */
   onChosen(value: ConfigState): void

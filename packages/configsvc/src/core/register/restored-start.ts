@@ -1,5 +1,6 @@
-// The register's record that a group starts from a backup (PROTOCOL P7). In epoch 0 the field `start` is otherwise
-// unused, so config servers of older releases store and replicate the record unchanged.
+// Records in the register that a group must start from a restored state (PROTOCOL P7). The record is kept in the field
+// `start`, which is otherwise unused in epoch 0. Config servers of older releases therefore store and replicate the
+// record unchanged.
 import { GENESIS_NEXT, type ConfigState, type Index, type Report } from '@coppice/protocol'
 
 /**

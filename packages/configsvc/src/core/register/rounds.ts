@@ -34,7 +34,7 @@ export class ConfirmRounds {
    * the caller must start one.
    */
   afterRound(run: () => void): boolean {
-    this.#waiting.push({ round: this.begun + 1, run }) // P4: a round begun before the request proves nothing about it
+    this.#waiting.push({ round: this.begun + 1, run }) // P4: wait for the next round, because a round that began before the request proves nothing for that request.
     return this.begun === this.confirmed
   }
 
@@ -57,9 +57,8 @@ export class ConfirmRounds {
     this.#ackedByStore.set(from.storeId, round)
     this.#heardAtByStore.set(from.storeId, now)
     this.#versionByStore.set(from.storeId, from.version)
-    // An acknowledgement of round k came after every round below k began, so it counts for those
-    // too.
-    const confirmed = this.#electorate.majorityReached(this.#ackedByStore) // P4: a majority of those that count now
+    // An acknowledgement of round k was sent after all rounds below k had begun, so it also counts for those rounds.
+    const confirmed = this.#electorate.majorityReached(this.#ackedByStore) // P4: a majority of the current voters
     if (confirmed <= this.confirmed) return false
     this.confirmed = confirmed
     this.confirmedSince = this.#begunAtByRound.get(confirmed)!

@@ -51,7 +51,7 @@ export class Access {
     return (caller?.kind === 'token' && this.#s.tokens.withHash(caller.hash)?.endsAtMs) || Infinity
   }
 
-  /** The earliest expiry among the tokens of the connected callers. */
+  /** The earliest time at which the token of any connected caller expires. */
   get nextEndMs(): Millis {
     const { tokens, sureElapsedMs } = this.#s
     let next = Infinity

@@ -4,7 +4,7 @@ import type { Caller, ConnectionId } from '@coppice/protocol'
 
 export class Callers {
   readonly #byConnection = new Map<ConnectionId, Caller>()
-  /** The number of callers that have presented a token or were required to. */
+  /** The number of callers that have presented a token or are required to present one. */
   #asked = 0
 
   /** Whether any caller must present a token. */

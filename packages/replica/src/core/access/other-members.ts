@@ -31,7 +31,8 @@ export class OtherMembers {
     const s = this.#s
     const members = (s.configuration?.members ?? []).filter((id) => id !== s.options.id)
     if (members.length === 0) return told(undefined)
-    // A verdict on a question of an earlier incarnation must not count.
+    // Start at a random number, so that a verdict on a question from before a restart is not mistaken for the answer to
+    // a new question.
     if (this.#question === 0) this.#question = Math.floor(s.random() * 2 ** 32) * 2 ** 16
     const question = ++this.#question
     this.#open.set(question, { told, until: s.now + TIMEOUT_MS, missing: new Set(members) })

@@ -1,4 +1,4 @@
-// A caller's permissions (PROTOCOL 10), and their effect on one operation or query of the state machine.
+// A caller's permissions (PROTOCOL 10), and the check of one operation or query of the state machine against them.
 import type { Denial, Index } from '@coppice/protocol'
 import type { Allowed, MachineRules } from '../state/state-machine.js'
 
@@ -13,7 +13,7 @@ export interface Permit {
   readonly refusal: Refusal | undefined
   /** The permissions that each operation is checked against, or undefined if everything is allowed. */
   readonly allowed: Allowed | undefined
-  /** The serial of the token that owns the caller's clerks, or 0 if there is none. */
+  /** The serial number of the token that owns the caller's client sessions, or 0 if there is no such token. */
   readonly token: Index
   /** The permit depends on the entries below this index, which may not be committed yet. */
   readonly dep: Index

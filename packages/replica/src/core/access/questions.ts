@@ -1,6 +1,6 @@
-// Authorizes requests other than reads and operations (PROTOCOL 10): questions from config servers and other replicas,
-// which store no tokens, and control requests to this replica. Like a read, a verdict needs either a lease that is
-// valid after the question arrived, or a ping round.
+// Authorizes requests other than reads and operations (PROTOCOL 10). These are control requests to this replica, and
+// questions about tokens from servers that cannot check tokens themselves (config servers and other replicas). Like a
+// read, a verdict needs either a lease that is valid after the question arrived, or a ping round.
 import type { ConfigToReplica, ConnectionId, Index, Millis, NodeId, Scope } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
@@ -36,8 +36,8 @@ export class Questions {
   }
 
   /**
-   * Runs `served` once the caller is known to be authorized, and `unsure` if no replica can decide. An unauthorized
-   * caller receives the reason.
+   * Authorizes a control request. Calls `served` once the caller is known to be authorized, or `unsure` if no replica
+   * can decide. An unauthorized caller is sent the reason for the denial.
    */
   onControl(connection: ConnectionId, requestId: number, served: () => void, unsure: () => void): void {
     const s = this.#s
@@ -69,7 +69,10 @@ export class Questions {
     return this.members.wakeAt
   }
 
-  /** Called after each step. Reevaluates the questions that waited for a commit, or whose epoch has ended. */
+  /**
+   * Called after each step. Evaluates a waiting question again once the entry that it waited for is committed, or once
+   * the epoch has ended.
+   */
   settle(): void {
     if (this.#waiting.length === 0) return
     const { commitIndex, running } = this.#s

@@ -1,5 +1,5 @@
 // Encodes the tokens for snapshots and for the state hash (PROTOCOL 10). Each piece is a JSON list of items. There are
-// no pieces until the first token is created, so older releases can still read the snapshot.
+// no pieces until the first token is created, so older releases can still read the snapshots of a group without tokens.
 import { DecodeError } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../state/exactly-once.js'

@@ -1,5 +1,6 @@
-// Handles requests about tokens at the primary (PROTOCOL 10): who may change tokens, and when the reply is sent. A
-// change is answered once it is committed. Every member enforces it by then, and only members serve clients.
+// Handles requests about tokens at the primary (PROTOCOL 10). It decides who may change tokens, and when the reply is
+// sent. A change is answered once it is committed. By then every member enforces the change, and this is sufficient
+// because only members serve clients.
 import type { ClientToReplica, ConnectionId, Index, Millis, ReplicaToClient, TokenChange } from '@coppice/protocol'
 import type { Primary } from '../writes/primary.js'
 import type { Shared } from '../shared.js'
@@ -13,7 +14,7 @@ import type { TokenResult } from './token-table.js'
 type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
-/** How long a change waits for a log format that can hold it, in milliseconds. */
+/** How long a token change waits for the group to switch to a log format that supports tokens, in milliseconds. */
 const TIMEOUT_MS = 3_000
 
 const OPEN: Refusal = {
@@ -39,7 +40,7 @@ export class TokenRequests {
   readonly #s: Shared
   readonly #primary: Primary
   readonly #switch: VersionSwitch
-  /** Changes that wait for the format of the log. */
+  /** Token changes that wait for the switch to a log format that supports tokens. */
   #held: Held[] = []
   /** Answers that wait for their commit. */
   #waiting: Waiting[] = []
@@ -64,7 +65,8 @@ export class TokenRequests {
     if (change.kind === 'use' && s.tokens.withHash(change.hash) === undefined)
       return this.#primary.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
     this.#held.push({ connection, requestId, change, until: s.now + TIMEOUT_MS })
-    // Requests the newest format that tokens will need, so that one switch suffices if all members support it.
+    // Request the newest log format that tokens will need, so that a single switch is enough if all members support
+    // that format.
     if (s.versions.logFormat < TOKENS_LOG_FORMAT) this.#switch.need(ASKERS_LOG_FORMAT)
     this.settle()
   }
@@ -73,7 +75,10 @@ export class TokenRequests {
     return this.#held[0]?.until ?? Infinity
   }
 
-  /** Called after each step. Waiting requests continue, or are told that they cannot. */
+  /**
+   * Called after each step. Continues the waiting requests, or answers them with a failure if they can no longer
+   * succeed.
+   */
   settle(): void {
     const s = this.#s
     if (this.#held.length > 0) {
@@ -107,7 +112,8 @@ export class TokenRequests {
     const caller = access.callers.of(connection)
     if (caller?.kind === 'server') return undefined
     if (change?.kind === 'use') return SERVERS_ONLY
-    // Tokens that anyone created while the cluster was unsecured would remain valid once it is secured.
+    // An unsecured cluster lets no client manage tokens. Otherwise anyone could create a token that would remain valid
+    // once the cluster is secured.
     return caller?.kind === 'token' ? access.permitOf(connection, 'admin').refusal : OPEN
   }
 

@@ -1,5 +1,5 @@
-// Ends a caller's waiting reads and watches when its token becomes invalid (PROTOCOL 10). This happens in the step in
-// which the replica receives the change, and therefore before it acknowledges the change.
+// Ends a caller's waiting reads and watches when the caller's token becomes invalid (PROTOCOL 10). The replica does
+// this in the same step in which it receives the token change, and therefore before it acknowledges the change.
 import type { ConnectionId, Millis } from '@coppice/protocol'
 import type { Reads } from '../reads/reads.js'
 import type { Shared } from '../shared.js'

@@ -14,7 +14,7 @@ const REMEMBERED_SECRETS = 10
 /** This many uses are remembered, so that a retried use counts once. */
 const REMEMBERED_USES = 256
 
-/** One use of a secret, identified by the name that its server gave it. */
+/** One use of a secret. The server that requested the use gave it a name, which identifies it. */
 export interface TokenUse {
   readonly name: string
   readonly serial: Index
@@ -165,7 +165,8 @@ function problemOf({ scopes, prefixes, uses }: Create): string | undefined {
   const joins = scopes.includes('join')
   if (joins && scopes.length > 1) return 'a join token cannot have other scopes'
   if (!joins && uses !== null) return 'only a join token can have a limit of uses'
-  // A caller that can change tokens could create itself a token without prefixes.
+  // A token with the scope admin cannot be limited to prefixes, because its holder could create another token without
+  // prefixes.
   if (scopes.includes('admin') && prefixes.length > 0) return 'the scope admin cannot be bound to prefixes'
   return undefined
 }

@@ -8,14 +8,17 @@ export interface Token {
   readonly id: string
   /** The index of the entry that created the token. It distinguishes two tokens with the same name. */
   readonly serial: Index
-  /** Index of the newest entry that changed it. */
+  /** The index of the newest entry that changed the token. */
   readonly version: Index
   readonly scopes: readonly Scope[]
   readonly prefixes: readonly string[]
   /** The log time at which the token expires, or null if it never does. */
   readonly endsAtMs: Millis | null
   readonly usesLeft: number | null
-  /** The hashes of the token's secrets, newest first. Those after the live ones never become valid again. */
+  /**
+   * The hashes of the token's secrets, newest first. Only the first LIVE_SECRETS are valid; the older ones never become
+   * valid again.
+   */
   readonly hashes: readonly string[]
   readonly revoked: boolean
 }

@@ -1,5 +1,5 @@
-// Limits the operations that the callers of one token can have in flight to a share of the primary's window, so that a
-// runaway program leaves capacity for others.
+// Limits the operations that the callers of one token can have in flight. Each token gets only a share of the primary's
+// window, so that a runaway program leaves capacity for others.
 import { MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_OPERATIONS, type Index } from '@coppice/protocol'
 
 const PART = 3 / 4
@@ -13,17 +13,20 @@ interface Taken {
 
 interface Run extends Readonly<Taken> {
   readonly token: Index
-  /** The run is committed once the entry before this index is. */
+  /** The exclusive end of the run's entries. The run is committed once the commit index reaches this index. */
   readonly end: Index
 }
 
 export class WindowShares {
-  /** In the order of the log; those below `#done` are committed. */
+  /** The runs in log order. The first `#done` runs are committed. */
   #runs: Run[] = []
   #done = 0
   readonly #byToken = new Map<Index, Taken>()
 
-  /** Token 0 means no token. A request larger than a token's share is admitted only on its own. */
+  /**
+   * Whether the token's share has space for a request. Token 0 means no token. A request that is larger than the share
+   * is admitted only if the token has nothing else in flight.
+   */
   hasRoom(token: Index, operations: number, bytes: number, commitIndex: Index): boolean {
     if (token === 0) return true
     this.#release(commitIndex)

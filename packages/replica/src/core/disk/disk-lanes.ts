@@ -1,6 +1,6 @@
-// There are two lanes to the disk (PROTOCOL 7). Snapshot chunks have their own, so that the log never waits for them.
-// The writes of one lane become durable in order. A write that changes the durable metadata or truncates the log waits
-// for all earlier writes.
+// Writes reach the disk through two queues, called lanes (PROTOCOL 7). Snapshot chunks use the bulk lane, so that log
+// writes never wait for them. The writes of one lane become durable in order. A write that changes the durable metadata
+// or truncates the log waits for all earlier writes.
 import type { DiskWrite } from '../io.js'
 
 /** Whether an effect with these writes uses the bulk lane. */

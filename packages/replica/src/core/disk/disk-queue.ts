@@ -8,7 +8,7 @@ import type { DiskWrite, ReplicaEffect, ReplicaMeta } from '../io.js'
 interface PendingWrite {
   readonly token: number
   begunAt: Millis
-  /** Once the write is durable, the log is durable below this index. It is -1 if the write does not affect the log. */
+  /** The index below which the log is durable once this write completes, or -1 if the write does not affect the log. */
   readonly durableTo: Index
   readonly meta: ReplicaMeta | undefined
   /** The size of this write, and the bytes that were outstanding when it started, including its own. */
@@ -84,12 +84,12 @@ export class DiskQueue {
     return this.#log[0]?.begunAt ?? Infinity
   }
 
-  /** The bytes that were outstanding when that write started, including its own. */
+  /** The bytes that were outstanding when the oldest outstanding write started, including that write's own bytes. */
   get oldestBytes(): number {
     return this.#log[0]?.bytes ?? 0
   }
 
-  /** The process was paused for this long, and that time must not count against the disk. */
+  /** Records that the process was paused for `sleptMs`. That time must not count as disk latency. */
   forgive(sleptMs: Millis): void {
     for (const p of this.#log) p.begunAt += sleptMs
   }

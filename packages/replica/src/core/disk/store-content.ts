@@ -41,7 +41,7 @@ export class StoreContent {
     return last === undefined ? this.emptyEnd : last.firstIndex + last.entries
   }
 
-  /** Where the log continues when it holds no record: after the snapshot, or after genesis. */
+  /** The index at which the log continues if it holds no record: after the snapshot, or after the genesis entry. */
   get emptyEnd(): Index {
     return this.snapshot?.index ?? GENESIS_NEXT
   }

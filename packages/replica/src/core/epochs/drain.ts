@@ -1,7 +1,7 @@
-// DRAIN (PROTOCOL 2.2, planned changes). The running primary stops admitting writes, commits those in flight, seals
-// itself and answers as it would to SEAL. The next primary holds the requests that clerks send it, and admits them in
-// order once it is the primary. Safety does not depend on the drain, and a drain that is not renewed ends
-// automatically.
+// DRAIN (PROTOCOL 2.2, planned changes). The current primary stops admitting writes, commits the writes in flight,
+// seals itself, and sends the same answer as for a SEAL. The next primary holds the requests that clerks send to it,
+// and admits them in order once it has become the primary. Safety does not depend on the drain. A drain ends
+// automatically unless the config leader renews it.
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
 import type {
   ConfigToReplica,
@@ -24,7 +24,10 @@ type Held = { readonly connection: ConnectionId; readonly message: RequestsMessa
 
 /** The maximum number of held frames. Each can carry a run of requests. */
 const MAX_HELD = 16_384
-/** A primary that receives nothing from the attempt for this fraction of T_fail admits writes again. */
+/**
+ * A draining primary admits writes again if it receives no message from the reconfiguration attempt for this fraction
+ * of T_fail.
+ */
 const KEPT_UP_PART = 1 / 4
 
 export class Drain {
@@ -49,14 +52,14 @@ export class Drain {
     const target = m.members[0]?.id
     // The message is late: this store has entered that epoch, or has promised a later one.
     if (target === undefined || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
-    // The replica is already sealed for this epoch, so the answer was lost or is in flight.
+    // The replica is already sealed for this epoch, so its earlier answer was lost or is still in flight.
     if (s.sealed && m.epoch === s.meta.sealedFor && s.primary === s.options.id)
       return this.#sealing.again(from, m.epoch)
     const leads = s.leading && s.running && m.prev === s.meta.epoch
-    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // This replica admits nothing anyway.
+    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // This replica admits no writes anyway, so it can answer immediately.
     const { failMs } = s.params
-    // The target holds requests until it is the primary, which takes several messages and writes. Each of them extends
-    // the deadline.
+    // The next primary (the target) gets a longer timeout. It holds requests until it becomes the primary, which takes
+    // several messages and disk writes. Each of those messages extends the deadline.
     const until = s.now + (target === s.options.id ? failMs : failMs * KEPT_UP_PART)
     if (s.drain?.epoch === m.epoch) s.setDrain({ ...s.drain, until })
     else {
@@ -74,7 +77,10 @@ export class Drain {
     if (this.#s.drain?.epoch === epoch) this.#end()
   }
 
-  /** A SEAL or ENTER of the same attempt shows that it continues, so the next primary keeps waiting. */
+  /**
+   * Extends the next primary's deadline, because a SEAL or ENTER of the same attempt shows that the attempt is still
+   * running.
+   */
   lengthen(epoch: Epoch): void {
     const { drain, now, params, options } = this.#s
     if (drain?.epoch === epoch && drain.target === options.id)
@@ -137,8 +143,8 @@ export class Drain {
   }
 
   /**
-   * True if this replica is sealed and another is the next primary. It cannot admit writes again, and only redirects
-   * clients.
+   * True if this replica is sealed and another replica is the next primary. This replica can then never admit writes
+   * again in this epoch, and only redirects clients.
    */
   get #namesOnly(): boolean {
     const s = this.#s

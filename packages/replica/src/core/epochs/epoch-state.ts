@@ -8,7 +8,7 @@ import type { Log } from '../log/log.js'
 type Role =
   /** The replica has not learned that its epoch is active (PROTOCOL 2.7), or a newer epoch has replaced it. */
   | { readonly kind: 'spare'; readonly members: readonly NodeId[] }
-  /** A backup, or the configured primary before its claim is durable or after it has been sealed. */
+  /** A backup. The configured primary also has this role before its claim is durable and after it has been sealed. */
   | { readonly kind: 'member'; readonly members: readonly NodeId[] }
   /** The primary, whose claim is durable. Only this role proposes entries. */
   | { readonly kind: 'primary'; readonly members: readonly NodeId[] }
@@ -126,7 +126,7 @@ export class EpochState {
     this.#configuration = configuration
   }
 
-  /** Spare to member. */
+  /** Changes the role from spare to member. */
   activate(members: readonly NodeId[], acceptedByPrimary: boolean): void {
     assert(this.#role.kind === 'spare', 'an epoch is activated once')
     assert(members.length > 0, 'an active epoch has members')
@@ -134,19 +134,19 @@ export class EpochState {
     this.#acceptedByPrimary = acceptedByPrimary
   }
 
-  /** Member to primary. */
+  /** Changes the role from member to primary. */
   becomePrimary(): void {
     assert(this.#role.kind !== 'spare', 'only a member of an active epoch becomes its primary')
     assert(this.#meta.claim === this.#meta.epoch, 'a primary claims its epoch before it proposes')
     this.#role = { kind: 'primary', members: this.#role.members }
   }
 
-  /** Primary to member. Other roles do not change. */
+  /** Changes the role from primary to member. Has no effect in any other role. */
   stepDown(): void {
     if (this.#role.kind === 'primary') this.#role = { kind: 'member', members: this.#role.members }
   }
 
-  /** Member to spare. */
+  /** Changes the role from member to spare. */
   deactivate(): void {
     assert(this.#role.kind !== 'primary', 'a primary steps down before it leaves its epoch')
     this.#role = SPARE
@@ -163,7 +163,10 @@ export class EpochState {
     this.#commitIndex = to
   }
 
-  /** Changes the metadata in memory. The caller writes it to disk together with the change that it describes. */
+  /**
+   * Changes the metadata in memory only. The caller must write the metadata to disk, together with the change that the
+   * metadata describes.
+   */
   updateMeta(change: Partial<ReplicaMeta>): void {
     const next = { ...this.#meta, ...change }
     assert(next.epoch >= this.#meta.epoch, 'the epoch never decreases')

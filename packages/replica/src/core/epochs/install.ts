@@ -1,6 +1,7 @@
-// ENTER (PROTOCOL 2.4, 5): brings the log to the end of the source's log, checks the promise again, makes the epoch
-// durable and acknowledges. If the log must be truncated or a snapshot installed, that change is made durable and the
-// core is reloaded; the controller's repeated ENTER then continues the process.
+// ENTER (PROTOCOL 2.4, 5): makes this replica's log end where the source's log ends, checks that no later epoch has
+// been promised meanwhile, makes the new epoch durable, and acknowledges. If the log must be truncated or a snapshot
+// installed, the replica makes that change durable and reloads its core. The process then continues when the config
+// leader repeats the ENTER.
 import { GENESIS_LINEAGE, GENESIS_NEXT, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Index, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
@@ -19,7 +20,7 @@ type EnterReply = Extract<ReplicaToConfig, { kind: 'enterReply' }>
 
 interface Attempt {
   readonly message: EnterMessage
-  /** The sender, which is notified as soon as the attempt ends, because writes are stopped until then. */
+  /** The sender of the ENTER. It is notified as soon as the attempt ends, because writes are paused until then. */
   readonly from: NodeId
   /** The reason why this checkpoint cannot be entered, or '' if there is none so far. */
   failure: string
@@ -33,7 +34,10 @@ export class Install {
   readonly #backup: Backup
   readonly #lease: Lease
   #attempt: Attempt | undefined
-  /** How the epoch was entered, for repeated acks. */
+  /**
+   * How the replica caught up when it entered the epoch. It is kept so that a repeated acknowledgement can report the
+   * same.
+   */
   #how: EnterReply['how'] = 'none'
   #bytes = 0
 
@@ -71,8 +75,8 @@ export class Install {
     if (s.meta.epoch === m.epoch) return
     const failure = this.#attempt!.failure
     if (failure !== '') return this.#answer(from, m, failure)
-    // The replica reports that it is busy, because it may be about to rebuild its state and cannot send anything
-    // meanwhile.
+    // Report now that the replica is busy, because it may be about to rebuild its state, and it cannot send messages
+    // while it does so.
     s.send(from, { ...this.#reply(m), busy: true, how: this.#how, bytes: this.#fetch.bytes })
   }
 
@@ -98,8 +102,8 @@ export class Install {
       s.clock.vouched(m.time.elapsedMs, m.time.wordMs, s.now, end, m.params.drift)
       s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
-    // D2: T must promise E durably before anything changes. If only the metadata changes, the promise is part of that
-    // write.
+    // D2: the replica must durably promise the new epoch before it changes its log. If only the metadata changes, the
+    // promise is part of that same write.
     if (this.#plan(m).action !== 'none') this.#sealing.promise(m.epoch)
     const installed = s.recovered.snapshotId.startsWith(`x${m.epoch}.`)
     this.#how = installed ? 'full' : 'none'
@@ -189,7 +193,8 @@ export class Install {
       rebuild: false,
       done: () => {},
       failed: (reason, detail) => {
-        // The source is between two snapshots and will have one shortly. The repeated ENTER starts again.
+        // The source has no usable snapshot at the moment, but will have one shortly. The next ENTER restarts the
+        // transfer.
         if (reason === 'noSnapshot') this.#attempt = undefined
         else this.#fail(detail)
       },
@@ -222,7 +227,7 @@ export class Install {
     })
   }
 
-  /** The ack, with the lease request for the epoch entered. */
+  /** Sends the acknowledgement, which also requests a lease for the epoch that was entered. */
   #ack(to: NodeId, m: EnterMessage): void {
     const s = this.#s
     if (s.meta.epoch !== m.epoch || s.meta.checkpointId !== m.checkpointId) return
@@ -242,14 +247,14 @@ export class Install {
 }
 
 /**
- * Truncations ordered by attempts that follow the same epoch are combined. The lowest one determines which entries may
- * be missing.
+ * Combines the truncations that were ordered by attempts to replace the same epoch. The lowest truncation index
+ * determines which entries may be missing.
  */
 function lowerCut({ cut }: ReplicaMeta, epoch: Epoch, at: Index): { epoch: Epoch; at: Index } {
   return { epoch, at: cut?.epoch === epoch ? Math.min(cut.at, at) : at }
 }
 
-/** The source's lineage. In the first epoch every store is at genesis, and no source is named. */
+/** Returns the source's lineage. For the first epoch the message names no source, because every store is at genesis. */
 function sourceLineage(m: EnterMessage): Lineage {
   return m.lineage.length === 0 && m.start === GENESIS_NEXT ? GENESIS_LINEAGE : m.lineage
 }

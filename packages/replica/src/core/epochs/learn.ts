@@ -1,5 +1,5 @@
-// LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are stopped, so
-// that ENTER has little to transfer. LEARN is sent repeatedly, and the replica catches up further each time.
+// LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are paused, so that
+// ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
 import type { ConfigToReplica, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
@@ -44,7 +44,7 @@ export class Learning {
       this.#how = installed ? 'full' : 'none'
       this.#bytes = installed ? s.log.snapshotBytes : 0
     }
-    // A member of that epoch, or of a later one, gets its log from its primary.
+    // A member of the named epoch, or of a later one, does not learn, because it gets its log from its primary.
     if (s.meta.epoch >= m.epoch)
       return this.#answer(from, m, 'failed', `this replica is already in epoch ${s.meta.epoch}`)
     // The replica is processing an ENTER for a later epoch.
@@ -55,13 +55,14 @@ export class Learning {
     if (m.source.id === s.options.id)
       return this.#answer(from, m, 'failed', 'this replica cannot copy the state from itself')
     this.#membership.address(m.source)
-    // That epoch runs without this server, so any role that it had or was about to take has ended.
+    // The named epoch is running without this server, so any role that the server had or was about to take has ended.
     this.#membership.retire()
     this.#install.abort()
-    // The current source may have died or returned with an empty disk. A source that is delivering is kept, because
-    // part of its snapshot may be here already.
+    // Switch to the new source only if the current one delivers nothing, because it may have died or returned with an
+    // empty disk. A source that is delivering is kept, because part of its snapshot may already be here.
     if (this.#running && m.source.id !== this.#source && this.#fetch.isFruitless) this.stop()
-    // The state that was discarded for a snapshot is needed again. The next LEARN finds it reloaded.
+    // If the state was discarded for a snapshot that never arrived, it must be reloaded first. The next LEARN then
+    // continues with the reloaded state.
     if (!this.#running && this.#state !== 'failed' && s.recallState()) return
     if (this.#running) this.#fetch.alsoFrom(m.source.id)
     else if (this.#state !== 'failed' && s.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
@@ -120,16 +121,16 @@ export class Learning {
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false
-        // The source is between two snapshots and will have one shortly. The next LEARN asks again.
+        // The source has no usable snapshot at the moment, but will have one shortly. The next LEARN asks again.
         if (reason !== 'noSnapshot') this.#fail(detail)
       },
     })
   }
 
   /**
-   * The end of this log belongs to a different history: an epoch of which only a part survived. Truncates one epoch,
-   * and the next LEARN shows whether that was enough. The log is never truncated below the known commit index, because
-   * that would hide a data loss (D4).
+   * Called when the end of this log differs from the source's log, because only a part of an epoch survived a
+   * reconfiguration. Removes the entries of one epoch from the end of the log; the next LEARN shows whether that was
+   * enough. The log is never truncated below the known commit index, because that would hide a data loss (D4).
    */
   #cutBack(): void {
     const s = this.#s

@@ -1,5 +1,5 @@
-// A server that is shutting down says so in its reports, and waits until the group continues without it (PROTOCOL 2).
-// The group then does not have to wait for the failure detector.
+// A server that is shutting down announces this in its reports, and waits until the group continues without it
+// (PROTOCOL 2). The group then does not have to wait for the failure detector.
 import type { Reporter } from '../report.js'
 import type { Shared } from '../shared.js'
 

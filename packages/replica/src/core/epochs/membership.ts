@@ -1,5 +1,5 @@
-// Tracks the configuration and its consequences for this replica (PROTOCOL 2.6, 2.7): its epoch is active, or a newer
-// one has replaced it.
+// Tracks the configuration and derives this replica's role from it (PROTOCOL 2.6, 2.7). The configuration shows either
+// that the replica's epoch is active, or that a newer epoch has replaced it.
 import { assert } from '@coppice/protocol'
 import type { ConfigServerEntry, Configuration, NodeId } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
@@ -56,7 +56,10 @@ export class Membership {
     this.#s.effects.push({ kind: 'address', id, address, dial: true })
   }
 
-  /** P6: stores the list of config servers, which may differ from the command line when this process restarts. */
+  /**
+   * Stores the list of config servers (P6). By the time this process restarts, the list on its command line may be
+   * outdated.
+   */
   #keep({ clusterId, configServers }: Configuration): void {
     const s = this.#s
     if (s.meta.clusterId === '' || !isSame(s.meta.configServers ?? [], configServers))
@@ -70,8 +73,8 @@ export class Membership {
     this.#sealing.freeze()
     s.deactivate()
     this.#lease.drop('a newer epoch is active')
-    // These clerks wait for entries whose outcome is decided in the new epoch. No request is rejected, but the clerks
-    // must ask the new primary.
+    // These clerks wait for entries whose outcome is decided in the new epoch. Redirect them to the new primary without
+    // rejecting any of their requests.
     for (const connection of this.#pending.connections()) s.reply(connection, movedMessage(s, 'requests', 0, 0, 0))
     this.#pending.clear()
   }
@@ -80,15 +83,16 @@ export class Membership {
     const s = this.#s
     const { epoch, checkpointId } = s.meta
     if (s.activated || epoch === 0 || s.disk.durableMeta.epoch !== epoch) return
-    // A different checkpoint with the same epoch number was never this replica's epoch.
+    // If the checkpoint differs, the configuration describes another epoch than the one that this replica entered, even
+    // though the epoch number is the same.
     if (configuration.checkpointId !== checkpointId || !configuration.members.includes(s.options.id)) return
     const own = configuration.servers.find((x) => x.id === s.options.id)
     if (own !== undefined && own.storeId !== s.meta.storeId) return
     assert(configuration.start === s.meta.start, 'an epoch has one start')
-    // If this process entered the epoch, it holds exactly what its ENTER acknowledged. After a restart, the primary
-    // must first accept its log.
+    // If the current process entered the epoch, its log is exactly what it acknowledged to the ENTER. If the process
+    // has restarted since, the primary must first accept its log.
     s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
-    s.commitUpTo(configuration.start) // C2: activation of e implies commit ≥ start(e)
+    s.commitUpTo(configuration.start) // C2: the activation of an epoch implies that all entries before its start are committed.
     s.event('activated', { epoch, members: configuration.members, start: configuration.start })
     this.#backup.activated()
     if (s.primary === s.options.id && !s.sealed) this.#primary.begin()

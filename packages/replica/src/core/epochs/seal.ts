@@ -1,5 +1,6 @@
-// SEAL and RELINQUISH (PROTOCOL 2.3, 2.5): this replica promises itself to a later epoch. The promise is durable before
-// it is answered, except at a drained primary. The log stays unchanged until ENTER.
+// SEAL and RELINQUISH (PROTOCOL 2.3, 2.5): this replica promises a later epoch, after which it takes no further part in
+// older ones. The promise is made durable before the replica answers, except at a drained primary. The log stays
+// unchanged until ENTER.
 import type { ConfigToReplica, Epoch, MemberTime, NodeId } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
 import type { Lease } from '../lease.js'
@@ -31,7 +32,7 @@ export class Sealing {
   onSeal(from: NodeId, m: SealMessage): void {
     const s = this.#s
     const { epoch, sealedFor } = s.meta
-    // If a different store is registered under this name, this one must never be a source.
+    // If a different store is registered under this server's id, the local store must never be a source.
     const registered = s.configuration?.servers.find((x) => x.id === s.options.id)
     if (registered !== undefined && registered.storeId !== s.meta.storeId) {
       return this.#answer(from, m.epoch, 'the data directory of this replica is not the one that was registered')
@@ -51,7 +52,7 @@ export class Sealing {
     this.again(from, m.epoch)
   }
 
-  /** Answers that this store is sealed for `epoch`, once that is durable. */
+  /** Answers that this store is sealed for `epoch`, as soon as the promise is durable. */
   again(to: NodeId, epoch: Epoch): void {
     const s = this.#s
     const frozen = s.log.nextIndex
@@ -62,9 +63,10 @@ export class Sealing {
   }
 
   /**
-   * Ends a drained primary's epoch. All its proposals are committed, and no server proposes in the epoch again, not
-   * even this one after a restart (PROTOCOL 2.7, its claim). The answer therefore need not wait for the durable
-   * promise, which matters only for reports and for ENTERs of older attempts.
+   * Ends a drained primary's epoch, and answers without waiting for the promise to be durable. This is safe because all
+   * of the primary's proposals are committed and no server will propose in the epoch again. Even this server will not
+   * do so after a restart, because it has already claimed the epoch (PROTOCOL 2.7). The durable promise matters only
+   * for reports and for ENTERs of older attempts.
    */
   drained(to: NodeId, epoch: Epoch): void {
     this.promise(epoch)
@@ -97,7 +99,9 @@ export class Sealing {
     this.#reads.endEpoch()
   }
 
-  /** RELINQUISH(r): no lease of an epoch below r is held or taken from here on. */
+  /**
+   * Handles RELINQUISH: from now on, the replica holds and accepts no lease for an epoch below the one in the message.
+   */
   onRelinquish(from: NodeId, m: RelinquishMessage): void {
     this.#lease.relinquish(m.epoch)
     this.#s.send(from, { kind: 'relinquished', group: this.#s.meta.group, epoch: m.epoch })
@@ -106,10 +110,10 @@ export class Sealing {
   #answer(to: NodeId, epoch: Epoch, reason: string): void {
     const s = this.#s
     const { group, lineage, sealedFor, cut } = s.meta
-    // A newer promise has superseded this answer, or the epoch has been entered.
+    // Drop a positive answer if the replica has since promised a newer epoch or has already entered this one.
     if (reason === '' && (s.meta.epoch >= epoch || sealedFor !== epoch)) return
     const { nextIndex, base } = s.log
-    // The unapplied entries may include a version switch.
+    // Apply the pending entries first, because they may include a version switch.
     s.due.settle()
     const { commitIndex, versions } = s
     const own = {
@@ -125,7 +129,7 @@ export class Sealing {
     s.send(to, { kind: 'sealReply', group, epoch, ok: reason === '', reason, ...own, digest: versions.current, time })
   }
 
-  /** Estimates the log's time, which continues to advance although there is no primary from here on. */
+  /** Estimates the log's time. That time continues to advance even though the group has no primary from now on. */
   #time(): MemberTime {
     const s = this.#s
     const { sure, sureWord, kept, keptWord } = s.logTimes

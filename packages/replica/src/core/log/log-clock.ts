@@ -1,6 +1,7 @@
-// The log's time at one replica (PROTOCOL 6). It keeps advancing while there is no primary: the next primary starts
-// from the time that its own clock has measured since it last heard from the previous one. Every estimate here is a
-// lower bound in real time, so a failover never makes anything expire early. See docs/design/time.md for the argument.
+// The log's time at one replica (PROTOCOL 6). The log's time keeps advancing while there is no primary: the next
+// primary adds the time that its own clock has measured since the previous primary's last message. Every estimate here
+// is a lower bound in real time, so a failover never makes anything expire early. See docs/design/time.md for the
+// reasoning.
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { KeptTime } from '../io.js'
 
@@ -23,7 +24,8 @@ export interface LogTimes {
   /** The last reported time, from which `sure` is measured. */
   readonly sureWord: Millis
   /**
-   * The bound that also uses the host's clocks, which kept running between processes. Several members must confirm it.
+   * The bound that also uses the host's clocks, which kept running while the process was down. It is used only if
+   * several members confirm it.
    */
   readonly kept: Millis
   readonly keptWord: Millis
@@ -34,12 +36,14 @@ export interface LogTimes {
  * either direction.
  */
 export function timeSince(mark: TimeMark, end: LogEnd, now: Millis, drift: number): Millis {
-  // The log's time may have stalled before the newest record's epoch began, so the mark says nothing about later times.
+  // The mark is from an older epoch than the newest record. The log's time may have stalled between those epochs, so
+  // the mark gives no bound on the current time.
   if (mark.epoch < end.epoch) return end.elapsedMs
   const passed = Math.max(0, now - mark.at) / (1 + drift)
   const younger = end.elapsedMs - mark.elapsedMs
   if (younger <= 0) return mark.elapsedMs + passed
-  // The newest record was written after the mark, by at most this much.
+  // The newest record was written at most `younger / (1 - drift)` ms after the mark. Count only the time that has
+  // certainly passed since then.
   return end.elapsedMs + Math.max(0, passed - younger / (1 - drift))
 }
 
@@ -52,7 +56,7 @@ function wordOf(mark: TimeMark, end: LogEnd): Millis {
 export class LogClock {
   /** Whether a time has been received since this process started. */
   hasNews: boolean
-  /** The mark that this process received. Its own clock has run ever since. */
+  /** The newest mark that this process has received. The process's clock has run without interruption since then. */
   #heard: TimeMark
   /** The mark from an earlier process of this store, unless this process has received a better one. */
   #kept: TimeMark
@@ -67,15 +71,18 @@ export class LogClock {
     if (kept.sure) this.#heard = this.#kept
   }
 
-  /** The epoch of the newest mark. If a later epoch has entries, this clock knows nothing about the time after them. */
+  /**
+   * The epoch of the newest mark. If the log has entries of a later epoch, this clock cannot tell how much time has
+   * passed since those entries.
+   */
   get epoch(): Epoch {
     return this.#heard.epoch
   }
 
   /**
-   * The primary of `epoch` reports that the log's time was `elapsedMs` when it sent the message. The newest report is
-   * used even if it is lower than this clock's measurement, unless it was delayed so long that the previous report
-   * still gives a higher bound.
+   * Records that, according to the primary of `epoch`, the log's time was `elapsedMs` when the primary sent its
+   * message. The newest report is used even if it is lower than this clock's own measurement. The exception is a report
+   * that was delayed for so long that the previous report still gives a higher bound.
    */
   heard(epoch: Epoch, elapsedMs: Millis, now: Millis, drift: number): void {
     const { epoch: known, elapsedMs: before } = this.#heard
@@ -85,9 +92,10 @@ export class LogClock {
   }
 
   /**
-   * The members of the last epoch jointly confirm this time, measured from `wordMs`, for the end of the log with which
-   * a new epoch is entered. That log may contain entries that the measuring member lacked, so the reported time is kept
-   * together with the time that has passed since.
+   * Records the time that the members of the last epoch have jointly confirmed for the log with which a new epoch is
+   * entered. They measured `elapsedMs` by counting from `wordMs`, the last time that the primary had reported. The log
+   * may contain entries that the measuring member lacked, so `wordMs` and the time that has passed since then are kept
+   * separately.
    */
   vouched(elapsedMs: Millis, wordMs: Millis, at: Millis, end: LogEnd, drift: number): void {
     const mark = { epoch: end.epoch, elapsedMs: wordMs, at: at - (elapsedMs - wordMs) * (1 + drift) }
@@ -95,7 +103,7 @@ export class LogClock {
   }
 
   estimate(end: LogEnd, now: Millis, drift: number): LogTimes {
-    // Another replica has transferred entries of a later epoch, so time continues from their arrival.
+    // Another replica has transferred entries of a later epoch, so count the time from the arrival of those entries.
     if (this.#heard.epoch < end.epoch) this.#heard = { ...end, at: now }
     if (this.#kept.epoch < end.epoch) this.#kept = this.#heard
     const sure = timeSince(this.#heard, end, now, drift)

@@ -1,5 +1,6 @@
 // The core's view of the write-ahead log: where it begins and ends, and how its bytes are distributed (PROTOCOL 5, 7).
-// The bytes are on disk. In `Tail`, the primary keeps those that a member may still need.
+// The records themselves are on disk. The primary also keeps the records that a member may still need in memory, in
+// `Tail`.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 
@@ -17,7 +18,10 @@ export class Log {
   snapshotBytes = 0
   /** The log's time: elapsedMs of the newest record. */
   elapsedMs: Millis = 0
-  /** The bytes of all records from `base` on, and the value of that count at the snapshot. */
+  /**
+   * The total size of all records from `base` on, in bytes, and the value that this total had when the snapshot was
+   * taken.
+   */
   #bytes = 0
   #bytesAtSnapshot = 0
   /**
@@ -65,8 +69,8 @@ export class Log {
   }
 
   /**
-   * A snapshot of `bytes` bytes, begun when `bytesWritten` were written, is the one to recover
-   * from.
+   * Records that a new snapshot of `bytes` bytes is now used for recovery. `bytesWritten` is the value of that counter
+   * when the snapshot was started.
    */
   snapshotCommitted(index: Index, bytes: number, bytesWritten: number): void {
     this.snapshotIndex = index
@@ -93,7 +97,7 @@ export class Log {
   }
 }
 
-/** One closed record, shared by the disk, the append messages and a resend. */
+/** One closed record. Its bytes are shared by the disk write, the append messages and any retransmission. */
 export interface TailRecord {
   readonly firstIndex: Index
   readonly end: Index
@@ -102,13 +106,13 @@ export interface TailRecord {
   readonly openedAt: Millis
   /** The time at which the record was closed, for reporting an operation that does not commit. */
   closedAt: Millis
-  /** The uncommitted bytes before the record at that time. */
+  /** The size of the uncommitted records that preceded this record when it was closed, in bytes. */
   readonly bytesBefore: number
 }
 
 /**
- * The primary's records that are not committed yet: all that any member can lack (R3), bounded by
- * R4.
+ * The primary's records that are not committed yet. These are the only records that a member can lack (R3), and their
+ * size is bounded by R4.
  */
 export class Tail {
   bytes = 0

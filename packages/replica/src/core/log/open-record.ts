@@ -1,6 +1,5 @@
-// The record that is being filled (PROTOCOL 5, 7). The primary copies every admitted run into it
-// once. After it is closed, the same bytes go to the disk, to the backups and into every later
-// transfer.
+// The record that is being filled (PROTOCOL 5, 7). The primary copies every admitted run into this record once. After
+// the record is closed, the same bytes go to the disk, to the backups and into every later transfer.
 import {
   MAX_RECORD_BYTES,
   RECORD_HEADER_BYTES,

@@ -1,5 +1,5 @@
-// Rules D1–D7 (PROTOCOL 5): how a sealed source S brings a target T to the end of its log. D2 is up
-// to the caller, which plans only for an ENTER that it has promised.
+// Rules D1–D7 (PROTOCOL 5): how a target T catches up to the end of the log of a sealed source S. The caller must
+// ensure D2, by planning only for an ENTER whose epoch it has promised.
 import { epochAt } from '@coppice/protocol'
 import type { Index, Lineage } from '@coppice/protocol'
 
@@ -32,10 +32,12 @@ export type DeltaPlan =
   | { readonly action: 'none'; readonly d: Index }
   | { readonly action: 'delta' | 'truncate+delta'; readonly d: Index; readonly ship: readonly [Index, Index] }
   | { readonly action: 'full'; readonly d: Index; readonly why: string }
-  /** `alarm`: T holds committed entries that S lacks; never repaired by software (D4). */
+  /**
+   * `alarm` is true if T holds committed entries that S lacks. Such a data loss is never repaired automatically (D4).
+   */
   | { readonly action: 'refuse'; readonly why: string; readonly alarm: boolean; readonly d?: Index }
 
-/** How a sealed source brings a target to exactly its own end (D1–D7). */
+/** Plans how the target's log is made to end exactly where the sealed source's log ends (D1–D7). */
 export function planDelta(source: DeltaSource, target: DeltaTarget): DeltaPlan {
   // D1: the log of another cluster or state machine uses the same indexes for different operations.
   if (source.cluster !== target.cluster) return refuse('cluster id differs')
@@ -68,7 +70,10 @@ function epochWithTwoStarts(a: Lineage, b: Lineage): number | undefined {
   return undefined
 }
 
-/** D3: the largest d ≤ both ends with d = 0 or the same epoch at d − 1. */
+/**
+ * D3: returns the length d of the common prefix. This is the largest d, up to the end of the shorter log, for which d =
+ * 0 or both logs have the same epoch at d − 1.
+ */
 function agreement(source: DeltaSource, target: DeltaTarget): Index {
   let d = Math.min(source.next, target.next)
   while (d > 0) {

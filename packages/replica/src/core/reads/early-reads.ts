@@ -1,13 +1,20 @@
-// A read that arrives between two epochs, when the member's old lease has ended and its new one has not arrived
-// (PROTOCOL 2.3 to 2.6), waits for the next epoch, which is only a few messages away. A rejected read would be retried
-// at another member in the same state, and then after a backoff.
+// Holds the reads that arrive between two epochs, when the member's old lease has ended and its new lease has not
+// arrived (PROTOCOL 2.3 to 2.6). Such a read waits for the next epoch, which is only a few messages away. If the read
+// were rejected instead, the clerk would retry it at another member, which is in the same situation, and would then
+// back off.
 import type { ConnectionId, Millis, ReadsMessage } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Shared } from '../shared.js'
 
-/** The maximum wait in milliseconds. The next epoch may start without this server, which is then not notified. */
+/**
+ * The maximum wait in milliseconds. A limit is needed because the next epoch may start without this server, which is
+ * then not notified.
+ */
 const TIMEOUT_MS = 250
-/** The wait for a lease grant in milliseconds. It follows the activation immediately unless it is lost. */
+/**
+ * How long a read waits for the lease grant after the activation, in milliseconds. The grant follows the activation
+ * immediately unless the message is lost.
+ */
 const GRANT_MS = 10
 
 export interface EarlyRead {
@@ -61,11 +68,15 @@ export class EarlyReads {
     return gone
   }
 
-  /** True if an epoch was promised or entered, and neither it nor a later one is known to be active yet. */
+  /**
+   * True if the replica has promised or entered an epoch, and does not yet know that this epoch or a later one is
+   * active.
+   */
   get #isBetween(): boolean {
     const { running, reloading, meta, recovered, configuration } = this.#s
     if (running || reloading) return false
-    // A process that has restarted since then does not know how long ago that was.
+    // Count only a promise or an epoch from the current process. After a restart, the replica does not know how old an
+    // earlier one is.
     const isNews = meta.epoch !== recovered.meta.epoch || meta.sealedFor !== recovered.meta.sealedFor
     return isNews && meta.sealedFor > (configuration?.epoch ?? 0)
   }

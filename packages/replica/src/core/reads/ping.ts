@@ -1,6 +1,6 @@
-// Ping rounds (PROTOCOL 4): every member confirms that it is activated and unsealed in epoch e, in a round that started
-// after the request arrived. This needs no clock. Rounds are shared: a request that arrives during one round waits for
-// the next.
+// Ping rounds (PROTOCOL 4): every member confirms that it is unsealed and that the current epoch is active. A round
+// counts for a request only if it started after the request arrived. This method needs no clock. Requests share rounds:
+// a request that arrives during one round waits for the next.
 import type { Millis, NodeId, PingMessage, PongMessage, Sender } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
@@ -17,7 +17,10 @@ type Waiting = (outcome: PingOutcome) => void
 
 export class Ping {
   readonly #s: Shared
-  /** Unique across restarts too: a pong to an earlier incarnation must not count. */
+  /**
+   * The number of the round. It is unique across restarts, because a pong to a ping from before a restart must not
+   * count.
+   */
   #round: number
   #running: Waiting[] | undefined
   #missing = new Set<NodeId>()

@@ -1,6 +1,7 @@
 // Serves reads at any replica (PROTOCOL 4). In a single step, the lease is checked against a clock reading taken after
-// the request arrived, and the answer is read from the local state. The reply is sent once everything that it depends
-// on is committed in the same epoch. Without a lease, a ping round or a log entry establishes the right to answer.
+// the request arrived, and the answer is read from the local state. The reply is sent once all entries that it depends
+// on are committed in the same epoch. A replica without a lease first proves that its epoch is current, with a ping
+// round or a log entry.
 import {
   MAX_MESSAGE_BYTES,
   MAX_PAGE_BYTES,
@@ -26,8 +27,8 @@ import type { Shared } from '../shared.js'
 import type { LogPosition } from '../state/state-machine.js'
 
 /**
- * A tick arrives slightly after the expiry that it records, and later still at backups. After this many milliseconds it
- * counts as missing.
+ * A tick entry that is this many milliseconds late counts as missing. Some delay is normal: a tick is written slightly
+ * after the expiry that it records, and reaches the backups later still.
  */
 const OVERDUE_MS = 100
 
@@ -89,12 +90,13 @@ export class Reads {
 
   #ask(connection: ConnectionId, m: ReadsMessage, askedAt: Millis, mayWait: boolean): void {
     const s = this.#s
-    // Read-your-writes, even where A1 fails: the clerk has seen more than this replica holds.
+    // The clerk has seen entries that this replica does not have. Refusing the read preserves read-your-writes even if
+    // the clock assumption A1 is violated.
     if (m.minEpoch > s.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
     if (s.reloading) return this.#refuse(connection, m, 'retry')
     // The replica has no state that it may show, so the client must ask another member.
     if (s.stateless || s.isDiverged) return this.#refuse(connection, m, 'moved')
-    const leased = this.#lease.valid(s.now) // (a) a clock read after the request arrived
+    const leased = this.#lease.valid(s.now) // (a) the clock is read after the request arrived
     if (leased) this.#currentAt = s.now
     // PROTOCOL 10: a stale read with a token is treated like any other read, because the token may have been revoked
     // elsewhere.
@@ -199,8 +201,8 @@ export class Reads {
   }
 
   /**
-   * A ping round ended. Its reads are answered from the state of this moment, which is after their
-   * arrival.
+   * Called when a ping round has ended. The round's reads are answered from the current state, which is at least as new
+   * as the state when they arrived.
    */
   #onRound(outcome: PingOutcome, connection: ConnectionId, message: ReadsMessage, askedAt: Millis): void {
     const s = this.#s
@@ -213,7 +215,8 @@ export class Reads {
     if (outcome === 'refused' || !s.running) return this.#refuse(connection, message, 'retry')
     // An empty request only checks whether reads are served, which does not justify a log entry.
     if (message.count === 0) return this.#refuse(connection, message, 'retry')
-    // The read goes through the log: a committed barrier proves that this epoch was still running when it was appended.
+    // The read goes through the log: once a barrier entry is committed, it proves that this epoch was still running
+    // when the entry was appended.
     const barrier = this.#primary.barrier()
     if (barrier !== undefined) return this.#answer(connection, message, 0, barrier + 1, askedAt)
     // Only the primary can append a barrier.
@@ -221,8 +224,8 @@ export class Reads {
   }
 
   /**
-   * (b) Answers from the local state, each with dep = 1 + version. Committed answers are sent now, and the others once
-   * they are committed.
+   * (b) Answers the reads from the local state. Each answer depends on the entries below dep = 1 + version. An answer
+   * is sent now if those entries are committed, and otherwise as soon as they are.
    */
   #answer(connection: ConnectionId, m: ReadsMessage, ageMs: Millis, proof: Index = 0, askedAt = this.#s.now): void {
     const s = this.#s
@@ -244,7 +247,7 @@ export class Reads {
     let bytes = 0
     const sendReady = (): void => {
       const answers = taken(ready)
-      // The answers also hold at the commit index, so a watch can continue from there without a gap.
+      // The answers are also valid at the commit index, so a watch can continue from that index without a gap.
       const minIndex = Math.max(readyDep, s.commitIndex)
       this.#send({ connection, firstReadId, count: readyCount, epoch, minIndex, ageMs, askedAt, answers })
       ready.reset()
@@ -262,7 +265,8 @@ export class Reads {
     let at = m.ops.start
     s.supervision?.expectQueries(m.ops)
     for (let i = 0; i < m.count; i++) {
-      // One frame of small queries can request more data than fits in memory. The client retries the rejected ones.
+      // One frame of small queries can request more data than fits in memory, so the remaining queries are rejected.
+      // The client retries them.
       if (bytes > MAX_MESSAGE_BYTES) {
         s.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'overloaded'))
         break
@@ -279,8 +283,8 @@ export class Reads {
         this.#refuseOne(connection, m, i, 'denied', denied.message)
         continue
       }
-      // There is no primary to expire the data. Expired data must not be shown, and only the log can declare it
-      // removed.
+      // The data has expired, but there is no primary to log its removal. The client must retry: expired data must not
+      // be shown, and only a log entry can make it count as removed.
       if (overdueAt !== undefined && readsExpired(machine, m.ops.buffer, start, at, overdueAt)) {
         this.#refuseSome(connection, firstReadId, [i], 'retry')
         continue
@@ -295,7 +299,7 @@ export class Reads {
       if (s.commitIndex >= dep) {
         readyCount++
         if (dep > readyDep) readyDep = dep
-        // A message stays far below the connection's size limit.
+        // Send the answers so far, which keeps each message far below the connection's size limit.
         if (ready.length > MAX_PAGE_BYTES) sendReady()
       } else {
         later.rawRange(ready.buffer, head, ready.length)
@@ -311,7 +315,10 @@ export class Reads {
     if (offsets.length > 0) keepLater()
   }
 
-  /** An answer may wait only if its entry can still be committed here, and a sealed log is frozen. */
+  /**
+   * Holds answers until their entries are committed. Answers may wait only if those entries can still be committed
+   * here, which is not the case once the log is sealed.
+   */
   #wait(w: Waiting): void {
     if (this.#s.sealed) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
     if (this.#full(w.count)) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'overloaded')
@@ -381,7 +388,8 @@ export class Reads {
 }
 
 /**
- * Returns the written bytes. A large answer takes the buffer with it, because copying it would delay everything else.
+ * Returns the bytes in the writer. For a large answer, the writer's buffer is handed over instead of copied, because
+ * copying would block the event loop.
  */
 function taken(w: Writer): Uint8Array {
   return w.length > MAX_RECORD_BYTES ? w.giveAway(4 * 1024) : w.take()

@@ -71,7 +71,7 @@ export class Applier {
         switch (run.kind) {
           case 'requests': {
             const session = this.#table.get(run.clerkId)
-            // Unknown clerk: never create one; its entries do nothing.
+            // The entries of an unknown clerk have no effect. A request never creates a clerk.
             if (session !== undefined) {
               const { firstRequestId, count, firstIncomplete, opsStart } = run
               this.requests(session, index, header.elapsedMs, firstRequestId, count, firstIncomplete, bytes, opsStart)
@@ -114,7 +114,8 @@ export class Applier {
         index += entriesOf(run)
       }
     } catch (error) {
-      // The checksum was correct, so the record was written malformed, and a part of it has been applied.
+      // The checksum was correct, so the record was already malformed when it was written. The process must stop,
+      // because a part of the record has been applied.
       if (error instanceof DecodeError) assert(false, `record at ${header.firstIndex}: ${error.message}`)
       throw error
     }
@@ -164,8 +165,8 @@ export class Applier {
         this.#machine.apply(index + (id - first), elapsedMs, buffer, at + 4, at + 4 + n, out, this.#changes, asker)
         const length = out.length - head - 5
         if (length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES) {
-          // The reply would not be stored anyway. A run of small operations must not produce more replies than fit in
-          // memory, because that would stop every replica that applies it.
+          // Drop this large reply, which would not be stored anyway. Otherwise a run of small operations could produce
+          // more replies than fit in memory, and that would stop every replica that applies the run.
           out.length = head + 5
           out.buffer[head] = REPLY_FORGOTTEN
           writeU32(out.buffer, head + 1, 0)
@@ -182,7 +183,10 @@ export class Applier {
     return stored(session, knownTo, newTo, index + (knownTo - first), 1, bytes)
   }
 
-  /** Announces `count` new requests to a supervised machine, unless they will be skipped because their token is dead. */
+  /**
+   * Announces `count` new requests to a supervised state machine. Requests whose token has expired or been revoked are
+   * not announced, because they will be skipped.
+   */
   expect(
     session: ClerkSession,
     index: Index,
@@ -199,7 +203,10 @@ export class Applier {
     }
   }
 
-  /** A state machine is told the caller's token only once every member's program does the same. */
+  /**
+   * Returns the token to pass to the state machine. The token is passed only once the log format guarantees that every
+   * member passes it too.
+   */
   #askerWith(token: Token): Asker | undefined {
     if (this.versions.logFormat >= ASKERS_LOG_FORMAT) return token
     this.versions.need(ASKERS_LOG_FORMAT)
@@ -252,7 +259,10 @@ function stored(
   return segment
 }
 
-/** Returns the replies as they are stored. For a large reply, only the fact that it was sent is kept. */
+/**
+ * Returns the replies in the form in which they are stored. A large reply is replaced by a marker that records only
+ * that the request was executed.
+ */
 function withoutLargeReplies(full: Uint8Array): Uint8Array {
   const w = new Writer(1024)
   for (let at = 0; at < full.length;) {

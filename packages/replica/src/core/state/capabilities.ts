@@ -1,5 +1,5 @@
-// The optional capabilities of a state machine. They only group its members: a replica calls each member directly, and
-// falls back to the documented default where one is absent.
+// The optional capabilities of a state machine. The interfaces only group related methods and fields. A replica uses
+// each method or field on its own, and falls back to the documented default if it is absent.
 import type { Index, Millis } from '@coppice/protocol'
 import type {
   Allowed,
@@ -14,32 +14,34 @@ import type {
 } from './machine-types.js'
 import type { Supervision } from './supervision.js'
 
-/** Several versions of the semantics, between which a group switches without downtime. */
+/** Support for several versions of the state machine's semantics, between which a group can switch without downtime. */
 export interface VersioningCapability {
   /**
-   * The digests of all versions that this program has, oldest first. A new state machine starts with the first.
-   * Default: only `digest`. Once every member's program has a newer version, the group switches to it with a log entry,
-   * at which `use` is called. Until then any member can be downgraded. Afterwards, a program that lacks the version is
-   * rejected with an error that names it.
+   * The digests of all versions that this program supports, oldest first. A new state machine starts with the first.
+   * Default: only `digest`. Once every member's program supports a newer version, the group switches to that version
+   * with a log entry, and `use` is called when the entry is applied. Before the switch, any member can be downgraded.
+   * After the switch, a program that lacks the version is rejected with an error that names the version.
    */
   readonly versions: readonly string[]
   /**
-   * Switches to one of `versions`, which `digest` must return from now on. When called for a log entry, whose index is
-   * `index`, it keeps the state and converts it if necessary, as deterministically as `apply`. When called right before
-   * `setState`, it names the version of the state to be loaded. A newer version must apply every operation that an
-   * older one has admitted.
+   * Switches to one of `versions`, which `digest` must return from now on. The method is called in two situations:
+   * - For the log entry at `index`. It must then keep the state and convert it if necessary, as deterministically as
+   * `apply`.
+   * - Right before `setState`. `version` is then the version of the state that is about to be loaded.
+   *
+   * A newer version must be able to apply every operation that an older one has admitted.
    */
   use(version: string, index?: Index): void
   /**
-   * Whether this operation is rejected only because the group uses an older version. A switch prevents downgrades, so
-   * with this method a group switches only when the first such operation arrives. Without it, the group switches as
-   * soon as all members can.
+   * Whether this operation is rejected only because the group uses an older version. A switch prevents downgrades, so a
+   * group whose state machine has this method switches only when the first such operation arrives. Without this method,
+   * the group switches as soon as all members support the newer version.
    */
   needsNewer?(buffer: Uint8Array, start: number, end: number): boolean
   /**
    * Returns the reason why the current state rejects this valid operation, if older clients would not understand the
-   * regular reply. They then get this message before the operation enters the log. If the result is undefined, they get
-   * the regular reply.
+   * regular reply. An older client then gets this message, and the operation does not enter the log. If the result is
+   * undefined, older clients get the regular reply.
    */
   legacyRejection?(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
@@ -63,15 +65,15 @@ export interface TimeCapability {
    */
   tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void
   /**
-   * Whether this valid operation depends on the log's time. If so, its entry gets a time no earlier than its arrival.
-   * All entries of a record share the time at which the record was opened, so an older record is closed first. Without
-   * this method, no operation depends on the time.
+   * Whether this valid operation depends on the log's time. If it does, its entry gets a time no earlier than the
+   * operation's arrival. All entries of a record share the time at which the record was opened, so the primary first
+   * closes any record that was opened earlier. Without this method, no operation depends on the time.
    */
   readsTime?(buffer: Uint8Array, start: number, end: number): boolean
   /**
    * Whether the answer to this valid query would show data that expired before the log time `elapsedMs`, although no
-   * tick has recorded that yet. It is called while a tick is overdue because there is no primary, and the read is then
-   * retried later. Without this method, the answer is always false.
+   * tick has recorded the expiry yet. The method is called while a tick is overdue because the group has no primary. If
+   * it returns true, the read is retried later. Without this method, the result is always false.
    */
   readsExpired?(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean
   /**
@@ -120,17 +122,20 @@ export interface CapacityCapability {
 export interface HistoryCapability {
   /**
    * Starts a capture of auxiliary data that only queries use, such as a history of earlier values. Members need not
-   * have the same data. It is called right before `getState`, one capture at a time, and the data travels with
-   * snapshots.
+   * have the same auxiliary data. The method is called right before `getState`, and only one capture is open at a time.
+   * The data is included in snapshots.
    */
   getHistory(): StateCapture
-  /** Receives a piece of such a capture, between `setState` and the loader's `finish`. */
+  /** Receives a piece of a capture from `getHistory`. It is called between `setState` and the loader's `finish`. */
   addHistory(piece: Uint8Array): void
 }
 
 /** Cheaper ways to detect that the members' states have diverged. */
 export interface IntegrityCapability {
-  /** Computes the same hash in slices. Without this method, `hash` is called and blocks the replica meanwhile. */
+  /**
+   * Computes the same hash as `hash`, but in slices. Without this method, `hash` is called, which blocks the replica
+   * until it returns.
+   */
   hashing?(): StateHashing
   /** Hashes that the members compare continuously. Without this field, their states are compared only on request. */
   readonly entryHashes?: EntryHashes | undefined

@@ -91,7 +91,8 @@ export class ChangeLog implements ChangeSink {
   ): void {
     const topicBytes = topicEnd - topicStart
     const at = this.open(stream, kind, topicBytes, payloadEnd - payloadStart)
-    // In an operation, a value usually follows its key directly, and one copy is cheaper than two.
+    // In an operation, the value usually follows the key directly. Both are then copied at once, which is cheaper than
+    // two copies.
     if (topic === payload && topicEnd === payloadStart) return copyRange(topic, topicStart, payloadEnd, this.opened, at)
     copyRange(topic, topicStart, topicEnd, this.opened, at)
     copyRange(payload, payloadStart, payloadEnd, this.opened, at + topicBytes)
@@ -160,7 +161,8 @@ export class ChangeLog implements ChangeSink {
   }
 
   /**
-   * Starts a capture of the change log, one at a time. Chunks only grow, so their current lengths define the capture.
+   * Starts a capture of the change log. Only one capture can be open at a time. Chunks are append-only, so the capture
+   * only needs to record their current lengths.
    */
   capture(): ChangeCapture {
     const images = this.#chunks.map(({ bytes, length }) => ({ bytes, length }))
@@ -215,9 +217,11 @@ export class ChangeLog implements ChangeSink {
   #drop(): void {
     const { bytes, lastIndex } = this.#chunks.shift()!
     this.#bytes -= bytes.length
-    // If some changes of an entry were dropped, its remaining changes are useless.
+    // The last entry of the dropped chunk may have more changes in the next chunk. Those are useless without the
+    // dropped ones, so the floor moves past that entry.
     this.floor = lastIndex + 1
-    // Memory is not reused while a capture has yet to read it, or while it may be sent without a copy.
+    // Do not reuse the chunk's memory if a capture still has to read it, or if it holds a large change, which may still
+    // be queued for sending without a copy.
     const isUsual = bytes.length === this.#chunkBytes && !this.#isLarge(changeEnd(bytes, 0))
     if (isUsual && this.#capture?.needs(bytes) !== true) this.#spare = bytes
   }
@@ -252,7 +256,10 @@ export interface ChunkImage {
 export class ChangeCapture {
   readonly #ended: () => void
   readonly #out = new Writer(64)
-  /** The length of each chunk that has not been read completely, oldest first. The others can be freed or reused. */
+  /**
+   * The length of each chunk that has not been read completely, oldest first. Chunks that are not in this map can be
+   * freed or reused.
+   */
   readonly #unread: Map<Uint8Array, number>
   /** The bytes of the current chunk that have been returned. */
   #given = 0
@@ -326,7 +333,7 @@ export class ChangeLoader {
     image.length += rest.length
   }
 
-  /** `floor` is that of the captured change log. */
+  /** `floor` is the compaction floor of the captured change log. */
   finish(floor: Index): void {
     this.#done(floor, this.#images)
   }

@@ -17,7 +17,10 @@ export interface Segment {
   readonly bytes: Uint8Array
 }
 
-/** Divides a clerk's run [first, first + count) into ranges. The division is the same at admission and at apply. */
+/**
+ * The division of a clerk's run [first, first + count) into ranges that are handled differently. The division is the
+ * same when the run is admitted and when it is applied.
+ */
 export interface Split {
   /** The reason why no request of the run can be accepted, or '' if there is none. */
   problem: '' | 'behind' | 'outOfOrder'
@@ -51,7 +54,10 @@ export class ClerkSession {
   token: Index = 0
   /** The clerk's most recent connection to this server. Not part of the state. */
   connection: ConnectionId = NO_CONNECTION
-  /** Ordered requests are admitted only if the clerk has the answer to this one (rule O3). Not part of the state. */
+  /**
+   * The id of a request whose answer the clerk must have received before more ordered requests are admitted (rule O3).
+   * Not part of the replicated state.
+   */
   barrier: RequestId = 0
   /** The newest request that was refused as unsupported, and why. Not part of the state. */
   unsupported: { readonly id: RequestId; readonly problem: string } | undefined = undefined
@@ -129,7 +135,7 @@ function clamp(value: number, low: number, high: number): number {
   return value < low ? low : value > high ? high : value
 }
 
-/** The stored replies of requests that a Skip reached first. */
+/** Returns the stored replies for requests that were skipped before they could be executed. */
 export function skippedReplies(count: number): Uint8Array {
   const bytes = new Uint8Array(count * 5)
   for (let i = 0; i < count; i++) bytes[i * 5] = REPLY_SKIPPED

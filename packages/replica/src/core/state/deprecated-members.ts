@@ -1,6 +1,6 @@
-// The names that some members of a state machine had in 0.2.0. Replicas look for such a name before the current one,
-// so that a subclass that overrides only the former name still takes effect. None of them is used by a regular put or
-// get.
+// The names that some members of a state machine had in 0.2.0. Replicas look for the former name before the current
+// one, so that a subclass that overrides only the former name still takes effect. A regular put or get uses none of
+// these members.
 import type { Millis } from '@coppice/protocol'
 import type { EntryHashes, StateCapture } from './machine-types.js'
 

@@ -1,6 +1,6 @@
 // Entries that are in the log but have not been applied yet. The disk and the other members need only an entry's bytes,
-// so an entry is applied after its batch has been sent, or as soon as anything reads the state. The delay is not
-// observable.
+// so the replica can defer applying an entry until its batch has been sent. Pending entries are applied immediately if
+// anything reads the state, so the delay is not observable.
 import { RECORD_HEADER_BYTES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
 import type { Applier } from './apply.js'
@@ -47,7 +47,7 @@ export class DueEntries {
     for (const apply of list) apply(this.#applier)
   }
 
-  /** Applies all pending entries if they include runs, which produce replies. */
+  /** Applies all pending entries if any of them is a run of requests, because applying such a run produces replies. */
   settleRuns(): void {
     if (this.#clerks.size > 0) this.settle()
   }

@@ -37,7 +37,7 @@ export class ClerkTable {
     return this.#byId.values()
   }
 
-  /** Register: a repeated nonce keeps its id. */
+  /** Applies a Register entry. A repeated nonce gets the same clerkId as before. */
   register(index: Index, elapsedMs: Millis, buffer: Uint8Array, nonceStart: number): void {
     const known = this.registeredAs(buffer, nonceStart)
     if (known !== undefined) {
@@ -56,7 +56,10 @@ export class ClerkTable {
     session.lastSeenMs = elapsedMs
   }
 
-  /** Expires a clerk. Its requests are rejected forever, because no Register can get this index again. */
+  /**
+   * Removes an expired clerk. Its requests are rejected from then on: the clerkId is a log index, so no later Register
+   * entry can get the same id.
+   */
   remove(clerkId: ClerkId): void {
     const session = this.#byId.get(clerkId)
     if (session === undefined) return
@@ -70,7 +73,7 @@ export class ClerkTable {
     if (this.#capture !== undefined) this.#capture.save(session)
   }
 
-  /** Begins a capture of the table as it is after all entries below `end`. One at a time. */
+  /** Starts a capture of the table as it is after all entries below `end`. Only one capture can be open at a time. */
   capture(end: Index): TableCapture {
     this.#captures++
     const ended = (): void => {

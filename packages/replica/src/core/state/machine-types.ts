@@ -91,8 +91,8 @@ export interface EntryHashes {
   /** The first entry whose hash is known, or undefined if none is. */
   readonly first: Index | undefined
   /**
-   * Returns a hash for each entry in [from, to), which is 0 if the state machine did nothing there. Returns undefined
-   * if any of them is unknown.
+   * Returns a hash for each entry in [from, to). The hash is 0 for an entry at which the state machine did nothing.
+   * Returns undefined if any of the hashes is unknown.
    */
   hashesOf(from: Index, to: Index): Uint32Array | undefined
   /** Returns the name of the entry's command, without any keys or values. */
@@ -115,14 +115,15 @@ export interface MachineSize {
 }
 
 /**
- * Identifies operations that their reply does not finish (PROTOCOL 6, rule O3). Only the primary calls these methods,
- * and the results are not part of the replicated state.
+ * Identifies operations that the client must repeat or continue after it has received the reply (PROTOCOL 6, rule O3).
+ * Only the primary calls these methods, and the results are not part of the replicated state.
  * @internal
  */
 export interface RepeatRules {
   /**
-   * Called for each valid operation, in log order, when it is given `index`. Earlier entries may not be
-   * applied yet. Must be true if `isNeeded` can be; a false alarm costs a little throughput.
+   * Whether the operation might have to be repeated. Called for each valid operation, in log order, when the operation
+   * is assigned `index`. Earlier entries may not have been applied yet. The result must be true whenever `isNeeded`
+   * could return true; a false positive costs a little throughput.
    */
   isPossible(index: Index, buffer: Uint8Array, start: number, end: number): boolean
   /** Whether this reply makes the client repeat or continue the operation that begins at `start`. */

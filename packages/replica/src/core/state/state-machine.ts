@@ -35,11 +35,11 @@ export interface StateMachineCore {
   /** Returns the reason why the query in [start, end) cannot be answered, or undefined. */
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
-   * Applies the operation of entry `index` and writes its reply to `out`. It must never throw because of user data: the
-   * entry is durable on all members by then, and would stop them again at every recovery. The bytes are a view that is
-   * overwritten later, so copy anything that you keep. `elapsedMs` is the log's time in milliseconds since genesis,
-   * which is the same on every replica and never decreases. `asker` is undefined in an unsecured cluster, and for an
-   * operator on one of the cluster's hosts.
+   * Applies the operation of entry `index` and writes its reply to `out`. This method must never throw because of user
+   * data: the entry is already durable on all members, so the exception would stop them again at every recovery. The
+   * bytes are a view that is overwritten later, so copy anything that you keep. `elapsedMs` is the log's time in
+   * milliseconds since genesis, which is the same on every replica and never decreases. `asker` is undefined in an
+   * unsecured cluster, and for an operator on one of the cluster's hosts.
    */
   apply(
     index: Index,
@@ -52,12 +52,12 @@ export interface StateMachineCore {
     asker?: Asker,
   ): void
   /**
-   * Answers a query from the current state. Returns the version of the data that was read: the index of the newest
-   * entry that the answer depends on, even if the answer is that nothing exists, or 0 if the data was never written. An
-   * upper bound is allowed, but makes the read wait longer.
+   * Answers a query from the current state, and returns the version of the data that was read. The version is the index
+   * of the newest entry that the answer depends on, even if the answer is that nothing exists. It is 0 if the data was
+   * never written. Returning a higher index is safe, but makes the read wait longer.
    */
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index
-  /** Begins a capture. One at a time. */
+  /** Starts a capture of the state. Only one capture is open at a time. */
   getState(): StateCapture
   /** Discards the state and begins to load another. */
   setState(): StateLoader

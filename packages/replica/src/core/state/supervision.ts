@@ -1,7 +1,8 @@
 // An optional capability of a state machine that runs untrusted code, which may loop forever or exhaust the heap.
 //
-// Exceeding a limit is not deterministic, so the primary decides. It applies the entries of a record before it
-// replicates the record, and appends the machine's aborts to it. All other replicas follow these aborts (PROTOCOL 5 R7).
+// Whether a command exceeds a limit is not deterministic, so the primary decides for all replicas. The primary applies
+// the entries of a record before it replicates the record, and appends the state machine's aborts to that record. All
+// other replicas follow these aborts (PROTOCOL 5 R7).
 import { entriesOf, Reader, readRun, RECORD_HEADER_BYTES, type Index, type Millis } from '@coppice/protocol'
 
 /** The primary's decision that a command fails without changing the state. */
@@ -14,8 +15,8 @@ export interface Abort {
 /** The methods by which a replica lets the primary abort commands of its state machine. */
 export interface Supervision {
   /**
-   * Reports whether the group's log format has aborts. `index` is the entry that changes the format. It is undefined
-   * when the machine is first hosted, and before a snapshot is loaded.
+   * Notifies the state machine of whether the group's log format supports aborts. `index` is the entry that changes the
+   * format. `index` is undefined when the state machine is first hosted, and before a snapshot is loaded.
    */
   enable(isEnabled: boolean, index?: Index): void
   /**

@@ -1,7 +1,7 @@
 // The rules by which entries are applied: the state machine's version and the log format. A group changes both with one
 // log entry, so every replica, replay and snapshot uses the rules that were in force at each index. A program has a
-// name for each pair of version and format that it supports. A group's current version is one of these names, and it is
-// used wherever state machines are compared (D1).
+// name for each pair of state machine version and log format that it supports. A group's current version is one of
+// these names, and that name is used wherever state machines are compared (D1).
 import { assert, InvariantError, type Index } from '@coppice/protocol'
 import type { StateMachine } from './state-machine.js'
 
@@ -16,7 +16,7 @@ const NEWEST_LOG_FORMAT = ASKERS_LOG_FORMAT
 /** Records can hold aborts (supervision.ts). Only groups whose machine has `supervision` use this format. */
 export const ABORTS_LOG_FORMAT = 5
 
-/** The length of the message fields that carry version names. */
+/** The maximum length of a version name, which is the length of the message fields that carry such names. */
 const MAX_NAME_CHARS = 64
 
 interface Version {
@@ -25,7 +25,7 @@ interface Version {
   readonly logFormat: number
 }
 
-/** This program is older than its group's version. */
+/** Thrown if this program is too old to support its group's version. */
 export class UnknownVersionError extends InvariantError {
   constructor(name: string, has: readonly string[]) {
     super(`the group runs version ${name}, and this program has only ${has.join(', ')}`)
@@ -76,8 +76,8 @@ export class Versions {
   }
 
   /**
-   * The index of the last switch in the log, or 0. It is kept only for a supervised machine, because a new server has
-   * only the newest version of such a machine and cannot replay the entries before the switch.
+   * The index of the last version switch in the log, or 0. It is kept only for a supervised state machine, because a
+   * new server has only the newest version of such a state machine and cannot replay the entries before the switch.
    */
   get switchIndex(): Index {
     return this.#switchIndex
@@ -87,7 +87,10 @@ export class Versions {
     if (this.#machine.supervision !== undefined) this.#switchIndex = index
   }
 
-  /** Returns true if a switch to `name` would be a step forward. Otherwise this replica has missed an older version. */
+  /**
+   * Whether `name` is newer than the current version. If a switch entry names a version that is not newer, this replica
+   * has applied the earlier entries with the wrong version.
+   */
   canSwitchTo(name: string): boolean {
     return this.#all.findIndex((each) => each.name === name) > this.#all.indexOf(this.#current)
   }
@@ -121,8 +124,8 @@ export class Versions {
   }
 
   /**
-   * Whether the group has left its first version, so that it needs a program newer than release 0.1.0 or one with this
-   * version of the state machine.
+   * Whether the group has left its first version. The group then needs a program that is newer than release 0.1.0, or
+   * one that has this version of the state machine.
    */
   get hasSwitched(): boolean {
     return this.#current !== this.#all[0]
@@ -151,8 +154,9 @@ export class Versions {
   }
 
   /**
-   * A switch prevents downgrades, so only versions that something needs are candidates. A state machine without
-   * `needsNewer` gets its newer version immediately.
+   * Returns the versions that the group may switch to. A switch prevents downgrades, so a version is a candidate only
+   * if an operation or an entry needs it. For a state machine without `needsNewer`, the newer version is always a
+   * candidate.
    */
   #findNewer(): readonly Version[] {
     const { logFormat, machine } = this.#current
@@ -169,7 +173,8 @@ function pairsOf(machine: string, newestLogFormat: number): Version[] {
   const pairs = [{ name: machine, machine, logFormat: FIRST_LOG_FORMAT }]
   for (let logFormat = FIRST_LOG_FORMAT + 1; logFormat <= newestLogFormat; logFormat++) {
     const name = `${machine} log/${logFormat}`
-    // A supervised machine needs its format however long its name is. The end of the name has the version.
+    // A supervised state machine needs the format with aborts even if the resulting name is too long. Keep the end of
+    // the name in that case, because the end contains the version.
     pairs.push({ name: logFormat === ABORTS_LOG_FORMAT ? name.slice(-MAX_NAME_CHARS) : name, machine, logFormat })
   }
   return pairs.filter(({ name }) => name === machine || name.length <= MAX_NAME_CHARS)

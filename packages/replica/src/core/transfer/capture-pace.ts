@@ -1,5 +1,5 @@
-// Paces the writing of a snapshot (PROTOCOL 7) to the growth of the log, so that it costs little at any moment and is
-// complete before the next snapshot is due.
+// Paces the writing of a snapshot (PROTOCOL 7) to the growth of the log, so that the snapshot causes little load at any
+// moment but is complete before the next one is due.
 import type { Millis } from '@coppice/protocol'
 
 /** A snapshot is complete before the log has grown by this fraction of the snapshot interval. */

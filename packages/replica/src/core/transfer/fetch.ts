@@ -1,5 +1,6 @@
 // The target's side of a transfer (PROTOCOL 5): copies log records or a snapshot from another replica to this disk,
-// chunk by chunk. Each chunk is requested until it arrives, and a source that does not answer is replaced by the next.
+// chunk by chunk. The request for each chunk is repeated until the chunk arrives. If a source does not answer, the next
+// source is tried.
 import { DecodeError } from '@coppice/protocol'
 import type {
   Index,
@@ -45,7 +46,10 @@ export interface Goal {
    * arrive.
    */
   readonly rebuild: boolean
-  /** Replaces a diverged state: a snapshot at or above this index is taken even if the own log is longer. */
+  /**
+   * Set to replace a diverged state. A snapshot at or above this index is then accepted even if the local log is
+   * longer.
+   */
   readonly minIndex?: Index | undefined
   /** Called when the log has reached its goal. A snapshot transfer ends with a `reload` instead. */
   readonly done: () => void
@@ -156,7 +160,7 @@ export class Fetch {
       writes.push({ kind: 'meta', meta: s.meta })
     }
     if (writes.length > 0) s.write(writes, s.log.nextIndex)
-    // Entries that a source in a running epoch sends as committed are committed.
+    // A source in a running epoch sends only committed entries, so the commit index can advance to the end of the log.
     if (goal.committedOnly) s.commitUpTo(s.log.nextIndex)
     if (refusal !== undefined) return this.#fail(INVALID, refusal)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
@@ -168,7 +172,10 @@ export class Fetch {
     this.#goOn(goal)
   }
 
-  /** D8: returns the name of a switch that shows that the entries so far were replayed with the wrong version. */
+  /**
+   * D8: if the record has a switch to a version that is not newer than the current one, returns the name of that
+   * version. Such a switch shows that the entries so far were replayed with the wrong version.
+   */
   #missedVersion({ firstIndex }: CheckedRecord['header'], record: Uint8Array): string | undefined {
     const s = this.#s
     const first = s.supervision && scanRecord(firstIndex, record).switches[0]
@@ -186,7 +193,7 @@ export class Fetch {
     if (crc !== m.crc) return this.#fail(INVALID, `the CRC of snapshot chunk ${m.chunk} does not match`)
     const isFirst = this.#incoming === undefined
     if (isFirst) {
-      // The snapshot is beyond the goal, or is so old that a delta would be shorter.
+      // Reject a snapshot that lies beyond the goal, or that is so old that fetching the log would be cheaper.
       if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
         return this.#fail('noSnapshot', `the snapshot at index ${m.index} is too old to be useful`)
       }
@@ -222,8 +229,8 @@ export class Fetch {
   }
 
   /**
-   * The first chunk identifies the source's snapshot. Chunks of it that an earlier process has fetched are not fetched
-   * again.
+   * Starts to receive the snapshot that the first chunk identifies. Chunks that this replica fetched before it
+   * restarted are not fetched again.
    */
   #beginIncoming(goal: Goal, m: SnapshotChunkMessage, version: string): void {
     const s = this.#s
@@ -266,7 +273,7 @@ export class Fetch {
       this.#onItsWay = true
       return
     }
-    // The source has a newer snapshot by now, so the transfer starts again with that.
+    // The source has replaced the snapshot with a newer one, so the transfer starts again with the new snapshot.
     if (m.reason === 'noSnapshot') this.#dropIncoming()
     this.#nextSource(m.reason)
   }
@@ -389,7 +396,7 @@ export class Fetch {
   #nextSource(reason: Refused['reason']): void {
     const goal = this.#goal!
     this.#refusals++
-    // A source that cannot serve now may be able to shortly.
+    // Do not fail the goal, because a source that cannot serve now may be able to serve shortly.
     if (reason === 'notServing') return
     if (this.#refusals >= goal.sources.length)
       return this.#fail(reason, `no other replica can supply the data (${reason})`)
@@ -403,7 +410,10 @@ export class Fetch {
     goal.failed(reason, detail)
   }
 
-  /** The snapshot is complete. It replaces the log and the state in one atomic write, and the promise is preserved. */
+  /**
+   * Installs the complete snapshot. One atomic write replaces the log and the state, and keeps the epoch that the
+   * replica has promised.
+   */
   #install({ ownId, origin, version }: IncomingSnapshot): void {
     const s = this.#s
     const { index, chunks, totalBytes } = origin

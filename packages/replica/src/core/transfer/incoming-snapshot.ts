@@ -1,6 +1,6 @@
-// Tracks which chunks of a snapshot have been requested and which have arrived (PROTOCOL 5). A window of bytes is in
-// flight at a time, in any order. Only missing chunks are requested again, with the same request id, so that the source
-// recognizes the retry.
+// Tracks which chunks of a snapshot have been requested and which have arrived (PROTOCOL 5). A bounded number of bytes
+// is in flight at a time, and chunks may arrive in any order. Only missing chunks are requested again, with the same
+// request id, so that the source recognizes the retry.
 import { RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@coppice/protocol'
 import type { SnapshotOrigin } from '../io.js'
 
@@ -20,7 +20,9 @@ export class IncomingSnapshot {
   #asked = 0
   #writing = 0
   readonly #firstToken: number
-  /** The maximum number of chunks that are in flight (R6), and of those that wait for this disk. */
+  /**
+   * The maximum number of chunks in flight (R6), and the maximum number of chunks that wait to be written to this disk.
+   */
   readonly #mostUnderWay: number
   readonly #mostWriting: number
 
@@ -39,7 +41,7 @@ export class IncomingSnapshot {
     return this.#received.low === this.origin.chunks
   }
 
-  /** The exclusive end of its request ids. */
+  /** The exclusive end of the range of request ids for this snapshot. */
   get tokensEnd(): number {
     return this.#firstToken + this.origin.chunks
   }

@@ -1,6 +1,6 @@
 // Rebuilds a state from the chunks of a snapshot as they arrive (PROTOCOL 5). The state is used only once the snapshot
-// is committed on disk, and equals the state that recovery would load. The old state is dropped first, so that two are
-// never in memory together.
+// is committed on disk, and equals the state that recovery would load. The old state is dropped first, so that two
+// states are never in memory together.
 import { assert } from '@coppice/protocol'
 import type { BytesPort } from '@coppice/protocol'
 import { TokenTable } from '../access/token-table.js'
@@ -37,7 +37,8 @@ export class Rebuild {
   }
 
   /**
-   * Accepts each chunk once, in any order, and loads them in their own order. Throws a DecodeError for malformed data.
+   * Accepts each chunk once, in any order, and loads the chunks in the order of their numbers. Throws a DecodeError for
+   * malformed data.
    */
   add(chunk: number, bytes: Uint8Array): void {
     this.#early.set(chunk, bytes)

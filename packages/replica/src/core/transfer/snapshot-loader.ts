@@ -45,9 +45,9 @@ export class SnapshotLoader {
     }
   }
 
-  /** `index` is the snapshot's. */
+  /** `index` is the index at which the snapshot was taken. */
   finish(index: Index): void {
-    // A snapshot from before change logs existed has no changes below its index.
+    // A snapshot from a release without change logs has no changes below its index.
     this.#changes.finish(this.#changesFloor ?? index)
     this.#machine.finish()
   }

@@ -11,12 +11,15 @@ import { StateImage } from './state-image.js'
 /** This many chunks are written together, and share the cost of one commit. */
 const CHUNKS_PER_WRITE = 4
 
-/** The snapshot interval varies randomly within this fraction of its length, half of it in each direction. */
+/**
+ * The random variation of the snapshot interval, as a fraction of the interval. Half of the variation lies above the
+ * interval and half below.
+ */
 const STAGGER = 0.6
 
 /** However large the state is, the snapshot interval is at most this multiple of the configured log bytes. */
 const MAX_WAIT = 4
-/** The same multiple while another replica is copying from this one. */
+/** Like MAX_WAIT, but applies while another replica is copying from this one. */
 const MAX_PIN = 8
 
 interface Running {
@@ -43,7 +46,10 @@ export class Snapshots {
   readonly #s: Shared
   readonly #replication: Replication
   #running: Running | undefined
-  /** Drawn again for each snapshot, so that members with identical logs do not all write their states at once. */
+  /**
+   * A random factor for the snapshot interval. It is chosen again for each snapshot, so that members with identical
+   * logs do not all write their states at once.
+   */
   #stagger = 1
 
   constructor(shared: Shared, replication: Replication) {
@@ -61,7 +67,10 @@ export class Snapshots {
     return running && space.fitsSnapshot && (log.bytesSinceSnapshot >= this.#dueBytes || this.#isRequired)
   }
 
-  /** A joining or diverged server cannot use the current snapshot, so the next one is taken at full speed. */
+  /**
+   * Whether a joining or diverged server needs a newer snapshot than the current one. The next snapshot is then taken
+   * at full speed.
+   */
   get #isRequired(): boolean {
     const s = this.#s
     return s.supervision !== undefined && s.log.snapshotIndex < s.requiredSnapshot
@@ -87,8 +96,8 @@ export class Snapshots {
   }
 
   /**
-   * A large state is written again only after about as many bytes of log, within bounds that keep a
-   * recovery short.
+   * The log growth after which the next snapshot is due. For a large state, this is about the size of the state itself,
+   * but it is bounded so that a recovery stays short.
    */
   get #dueBytes(): number {
     const { log, options, space } = this.#s
@@ -98,8 +107,9 @@ export class Snapshots {
   }
 
   /**
-   * D6: a new snapshot would replace the one that is being fetched, and compact the log that is needed after it. Under
-   * steady writes, a slightly slower learner would then restart forever.
+   * Whether another replica is copying from this one, in which case snapshots are postponed (D6). A new snapshot would
+   * replace the one that is being fetched, and would compact the log that the other replica needs next. Under steady
+   * writes, a slightly slower learner would then restart forever.
    */
   get #shipping(): boolean {
     return this.#s.now < this.#s.shippingUntil
@@ -133,14 +143,18 @@ export class Snapshots {
     })
   }
 
-  /** Makes the snapshot the one to recover from, once it is complete on disk and all its entries are committed. */
+  /**
+   * Commits the snapshot, so that recovery uses it, once the snapshot is complete on disk and all its entries are
+   * committed.
+   */
   maybeCommit(): void {
     const s = this.#s
     const run = this.#running
     if (run === undefined || !run.captured || run.inFlight > 0) return
     if (s.reloading) return // The snapshot's log was truncated or replaced.
     if (s.commitIndex < run.index) return // usable only once commitIndex ≥ n
-    // A snapshot that was started before a transfer waits for the transfer to end. Every commit checks again.
+    // If a transfer has started since this snapshot was begun, the snapshot waits for the transfer to end. The
+    // condition is checked again at every commit.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
     const { snapshotId, index, lineage, chunks, totalBytes, version } = run
@@ -165,7 +179,10 @@ export class Snapshots {
     s.event('snapshotCommitted', { index, chunks, bytes: totalBytes })
   }
 
-  /** The epoch ends here. Uncommitted entries may be discarded, and so may a snapshot that contains them. */
+  /**
+   * Called when the epoch ends. Uncommitted entries may now be discarded, so a snapshot that contains them must be
+   * abandoned.
+   */
   endEpoch(): void {
     if (this.#running !== undefined && this.#s.commitIndex < this.#running.index)
       this.discard('the epoch was sealed before the entries of the snapshot were committed')

@@ -54,9 +54,10 @@ export class TransferSource {
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
     // A store that is being rebuilt, or that has never been in an epoch, cannot be a source.
     if (s.reloading || s.meta.epoch === 0) return this.#refuse(from.id, m.token, 'notServing')
-    // D2: uncommitted entries are shipped only as far as they are frozen.
+    // D2: uncommitted entries are sent only if they can no longer change: the log is sealed, or the entries precede the
+    // current epoch.
     if (!m.committedOnly && !s.sealed && m.to > s.meta.start) return this.#refuse(from.id, m.token, 'notServing')
-    // Learning needs an epoch that runs: only there is the commit index meaningful.
+    // A learner can copy only from a replica in an active epoch, because only then is the commit index meaningful.
     if (m.committedOnly && !s.activated) return this.#refuse(from.id, m.token, 'notServing')
     s.shipUntil(s.now + PIN_MS)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
@@ -125,8 +126,9 @@ export class TransferSource {
   }
 
   /**
-   * D8: a joining server may lack the versions of the machine that ran before the last switch, so it must not replay
-   * those entries. A sealed source cannot take a snapshot, so until it has one, it still serves its fellow members.
+   * Whether the requester must fetch a snapshot instead of the log (D8). A joining server may lack the state machine
+   * versions that ran before the last switch, so it must not replay those entries. A sealed source cannot take a
+   * snapshot, so it still sends its log to the other members until it has one.
    */
   #needsSnapshot({ from, committedOnly }: FetchLog): boolean {
     const s = this.#s
@@ -136,7 +138,7 @@ export class TransferSource {
     return from <= switchIndex && (committedOnly || (from === GENESIS_NEXT && s.log.snapshotIndex > switchIndex))
   }
 
-  /** Returns true if the asker should wait for a newer snapshot, which this source then takes promptly. */
+  /** Returns true if the requester should wait for a newer snapshot. This source then takes one promptly. */
   #isSnapshotTooOld({ minIndex = 0 }: FetchSnapshot): boolean {
     const s = this.#s
     s.requireSnapshot(minIndex)
@@ -144,8 +146,8 @@ export class TransferSource {
   }
 
   /**
-   * Returns true for an older peer that started learning before the group switched its version. It would fail on
-   * entries that it cannot read.
+   * Returns true for a peer with an older program that started learning before the group switched its version. Such a
+   * peer would fail on entries that it cannot read.
    */
   #isTooOld(from: Sender): boolean {
     const s = this.#s
@@ -154,7 +156,10 @@ export class TransferSource {
     return s.versions.hasSwitched
   }
 
-  /** A second copy would only delay the first, so a repeated request is told that the answer is in flight. */
+  /**
+   * Whether the answer to this request is already in flight. A repeated request then gets only a notice of that,
+   * because a second copy of the answer would delay the first.
+   */
   #underWay(peer: NodeId, token: number): boolean {
     const asked = this.#asked.get(peer)?.get(token)
     return asked !== undefined && this.#s.now < asked.until

@@ -12,18 +12,18 @@ import { SpareBytes } from './spare-bytes.js'
 
 /** The bytes captured at a time. Capturing blocks the event loop, so a piece is smaller than a transfer chunk. */
 const PIECE_BYTES = CHUNK_BYTES / 2
-/** The size of a piece with its kind byte and a small value that overshoots the limit. */
+/** The usual size of a piece, including its kind byte and space for a small value that overshoots PIECE_BYTES. */
 const USUAL_PIECE_BYTES = PIECE_BYTES + 4_096
 
 /**
- * The first piece. It is repeated before each piece of the state machine's auxiliary data (`getHistory`), because
- * older programs read its leading numbers and skip the rest.
+ * The kind of the first piece. Each piece of the state machine's auxiliary data (`getHistory`) also starts with this
+ * prelude, because older programs read only the prelude's leading numbers and skip the rest of the piece.
  */
 export const PIECE_PRELUDE = 0
 export const PIECE_TABLE = 1
 export const PIECE_MACHINE = 2
 export const PIECE_CHANGES = 3
-/** Since log format 3, where there are tokens. */
+/** Present since log format 3, and only if the group has tokens. */
 export const PIECE_TOKENS = 4
 
 /** All parts of a replica's state. */

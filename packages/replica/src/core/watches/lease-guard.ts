@@ -1,5 +1,5 @@
-// Watchers with a token are notified only under a valid lease, or once per ping round (PROTOCOL 10). A member that has
-// been removed from the group would not learn that a token was revoked.
+// Watchers with a token are notified only under a valid lease, or once per ping round (PROTOCOL 10). This is necessary
+// because a member that has been removed from the group would not learn that a token was revoked.
 import type { Millis } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
@@ -31,7 +31,7 @@ export class WatchLeaseGuard {
     return this.#askAt > this.#s.now ? this.#askAt : Infinity
   }
 
-  /** Discards an unused confirmation, because a round proves nothing about later changes. */
+  /** Discards an unused confirmation, because a ping round proves nothing about token changes that happen after it. */
   drop(): void {
     if (this.#state === 'confirmed') this.#state = 'none'
   }

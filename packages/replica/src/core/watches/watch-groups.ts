@@ -17,9 +17,9 @@ export class Watch {
   readonly group: WatchGroup
   /** All changes below this index have been sent, and possibly the first changes of this entry. */
   next: Index
-  /** The same point as a position in the change log. It is kept up to date only while the watch lags. */
+  /** The position in the change log that corresponds to `next`. It is kept up to date only while the watch lags. */
   at: Position = 0
-  /** The bytes that may still be sent to the watcher. One message may exceed this. */
+  /** The number of bytes that may still be sent to the watcher. The last message may exceed the remaining credit. */
   credit: number
   /** Bytes sent and not consumed. */
   underWay = 0
@@ -76,7 +76,7 @@ export class WatchGroups {
   readonly #byStream = new Map<number, StreamGroups>()
   #touched: WatchGroup[] = []
   readonly #matched: WatchGroup[] = []
-  /** A large change is sent on its own. */
+  /** Set when the current batches accept no more changes, because a large change must be sent on its own. */
   #full = false
 
   constructor(bytes: BytesPort) {

@@ -1,6 +1,6 @@
-// The watches at this replica. Every watcher of a topic receives each committed change of it once, in order (I7). A
-// watcher that lags or starts in the past catches up in bounded pieces, and one that does not read uses no memory
-// (backpressure).
+// The watches at this replica. Every watcher of a topic receives each committed change of that topic once, in order
+// (I7). A watcher that lags or starts in the past catches up in bounded pieces. A watcher that does not read uses no
+// memory (backpressure).
 import {
   CHANGE_LOG_BYTES,
   FRAGMENT_BYTES,
@@ -36,9 +36,12 @@ import type { WatchGroup } from './watch-groups.js'
 const SCAN_BYTES = 1024 * 1024
 /** The number of lagging watchers that are served in one step. */
 const SERVED_AT_ONCE = 256
-/** A watcher without changes gets a progress notification at this interval, in milliseconds, … */
+/** A watcher without changes gets a progress notification at this interval, in milliseconds. */
 const PROGRESS_EVERY_MS = 10_000
-/** … or after this many bytes of other changes, so that its position stays within the retained changes. */
+/**
+ * A watcher without changes also gets a progress notification after this many bytes of other changes, so that its
+ * position stays within the retained changes.
+ */
 const PROGRESS_EVERY_BYTES = CHANGE_LOG_BYTES / 8
 /** After this many unanswered reports, a replica without a lease may be partitioned. */
 const MAX_UNANSWERED = 8
@@ -71,17 +74,17 @@ export class Watches {
   #count = 0
   /** The number of watchers that receive new changes as they are committed. */
   #live = 0
-  /** All changes below this position have been scanned for the live watchers … */
+  /** The head of the scan: all changes below this position have been scanned for the live watchers. */
   #head: Position = 0
-  /** … and all entries below this index. */
+  /** All entries below this index have been scanned for the live watchers. */
   #headIndex: Index = 0
   /** True if more changes are committed than the last step has scanned. */
   #stoppedEarly = false
   /** True if a watch has started since the last delivery. */
   #hasNew = false
-  /** Watchers that may be served changes below the head, in turn. */
+  /** Lagging watchers, which are served in turn with changes below `#head`. */
   readonly #behind = new Set<Watch>()
-  /** Watchers that begin above the head. */
+  /** Watchers whose first index lies above `#headIndex`. */
   readonly #ahead = new Set<Watch>()
   /** Lagging watchers that have credit, but wait because too many bytes are in flight overall. */
   readonly #held = new Set<Watch>()
@@ -129,8 +132,8 @@ export class Watches {
     this.#byConnection.set(connection, own.set(m.watchId, watch))
     this.#count++
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)
-    // Like a read, determining the current position and the token's permissions needs a lease that is valid after the
-    // request arrived, or a ping round.
+    // Starting a watch determines the current position and the token's permissions. Like a read, this needs a lease
+    // that is valid after the request arrived, or a ping round.
     else if (this.#lease.valid(s.now)) this.#begin(watch)
     else this.#ping.join((outcome) => this.#onRound(watch, outcome))
   }
@@ -143,8 +146,8 @@ export class Watches {
   }
 
   /**
-   * Called when this replica is known to be current. While its epoch is the running one, every acknowledged operation
-   * is below the end of every member's log.
+   * Starts the watch, once this replica is known to be current. As long as the replica's epoch is the running one, its
+   * log contains every acknowledged operation.
    */
   #begin(watch: Watch): void {
     if (this.#endIfDenied(watch)) return
@@ -267,7 +270,7 @@ export class Watches {
     return this.#held.size > 0 && this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
-  /** Moves the head over the committed changes, and notifies the live watchers. */
+  /** Scans the newly committed changes, and notifies the live watchers. */
   #advance(): void {
     const s = this.#s
     const log = this.#log
@@ -315,7 +318,7 @@ export class Watches {
     }
   }
 
-  /** Activates the watches whose start the head has reached. */
+  /** Activates the watches whose first index the scan has reached. */
   #meet(): void {
     for (const watch of this.#ahead) {
       if (this.#headIndex < watch.next) continue
@@ -376,7 +379,8 @@ export class Watches {
 
   #maySend(watch: Watch): boolean {
     if (watch.credit <= 0) return false
-    // A watcher reports consumed bytes only in whole portions, so waiting for a smaller remainder would never end.
+    // A watcher returns credit only in whole portions. A watcher with less than one portion in flight must therefore
+    // always be served, or it would wait forever.
     return watch.underWay < WATCH_CREDIT_BYTES || this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
@@ -411,7 +415,9 @@ export class Watches {
     this.#behind.add(watch)
   }
 
-  /** The watcher waits until it, or other watchers, have consumed some bytes. */
+  /**
+   * Blocks the watcher until it returns credit or, if too many bytes are in flight overall, until other watchers do.
+   */
   #block(watch: Watch, at: Position): void {
     this.#leaveLive(watch)
     watch.at = at

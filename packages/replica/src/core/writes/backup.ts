@@ -12,7 +12,10 @@ import type { AppendMessage, CommitMessage, Index, Millis, NodeId, RecordHeader,
 import type { Shared } from '../shared.js'
 import type { StateHash } from './state-hash.js'
 
-/** The maximum number of ranges in an ack. Entries above them are sent again. */
+/**
+ * The maximum number of received ranges that one acknowledgement lists. The primary retransmits the entries above those
+ * ranges.
+ */
 const MAX_TOLD_RANGES = 64
 
 interface Early {
@@ -27,14 +30,14 @@ export class Backup {
   /** Records that came before their predecessors, by first index. */
   readonly #early = new Map<Index, Early>()
   #earlyBytes = 0
-  /** Entries in the log, and above them those of `#early` (R1: only holes are sent again). */
+  /** The indexes of the entries in the log and in `#early`. The primary retransmits only the gaps between them (R1). */
   readonly #received: RangeCounter
   #ackDue = false
   /** The primary named by the ENTER of an epoch that is not known to be active yet. Its appends are buffered. */
   #expected: NodeId | '' = ''
   /** The time of the last message from this epoch's primary. */
   heardAt: Millis = -Infinity
-  /** A loss is reported once. */
+  /** Whether a data loss has been reported. It is reported only once. */
   #alarmed = false
 
   constructor(shared: Shared, hash: StateHash) {
@@ -43,7 +46,7 @@ export class Backup {
     this.#received = new RangeCounter(shared.log.nextIndex, MAX_OUT_OF_ORDER_OPERATIONS)
   }
 
-  /** A new epoch was entered; `primary` will send its appends. */
+  /** Called when a new epoch has been entered. `primary` is the server from which appends are expected. */
   expect(primary: NodeId | ''): void {
     this.clear()
     this.#expected = primary
@@ -82,7 +85,7 @@ export class Backup {
       s.event('linkRefused', { from: from.id, reason: error.message })
       return
     }
-    // The message and its record must name the same place.
+    // The message and its record must have the same epoch and first index.
     if (header.epoch !== m.epoch || header.firstIndex !== m.prevIndex || header.entries === 0) return
     s.clock.heard(header.epoch, header.elapsedMs, s.now, s.params.drift)
     const end = header.firstIndex + header.entries
@@ -94,7 +97,8 @@ export class Backup {
       // A large record takes long to write, so its arrival is acknowledged immediately to prevent a retransmission.
       if (m.record.length > FRAGMENT_BYTES) this.#ackDue = true
     } else {
-      // Records are never split, so half a record in the log means that two logs were mixed.
+      // Records are never split. If only a part of this record is in the log, entries from two different logs have been
+      // mixed.
       s.event('dataLossSuspected', {
         from: from.id,
         index: header.firstIndex,
@@ -180,8 +184,8 @@ export class Backup {
   #follow(commitIndex: Index): void {
     const s = this.#s
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.meta.epoch && !s.acceptedByPrimary) {
-      // After a restart, entries that the primary committed with this member's ack are missing here. The member gets no
-      // lease and is replaced.
+      // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. It
+      // gets no lease and will be replaced.
       if (!this.#alarmed) s.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
       this.#alarmed = true
       return

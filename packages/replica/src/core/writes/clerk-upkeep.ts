@@ -1,6 +1,7 @@
-// Keeps connected clerks and expires idle ones (PROTOCOL 6). Every third of the TTL, the primary logs one Touch for the
-// clerks that are connected to it, and one Expire for those that have been idle for longer than the TTL in log time. An
-// outage does not count as idle time, because no clerk could have been heard during it.
+// Keeps the sessions of connected clerks alive and expires idle ones (PROTOCOL 6). Every third of the TTL, the primary
+// logs one Touch for the clerks that are connected to it, and one Expire for the clerks that have been idle for longer
+// than the TTL in log time. An outage does not count as idle time, because no clerk could have reached a primary during
+// the outage.
 import type { ClerkId, ConnectionId, Millis } from '@coppice/protocol'
 import type { Primary } from './primary.js'
 import type { Shared } from '../shared.js'
@@ -12,10 +13,13 @@ export class ClerkUpkeep {
   readonly #s: Shared
   readonly #primary: Primary
   readonly #connected = new Set<ConnectionId>()
-  /** When this primary last checked the clerks, or took office. Infinity if this replica is not the primary. */
+  /**
+   * The time at which this replica last checked the clerks, or became the primary. Infinity if it is not the primary.
+   */
   #lookedAt: Millis = Infinity
   /**
-   * The log time at which this primary took office. It could not hear any clerk before that, although time advanced.
+   * The log time at which this replica became the primary. No clerk could reach it before then, although the log's time
+   * advanced.
    */
   #begunAt: Millis = 0
 

@@ -1,8 +1,9 @@
-// Detects members whose state machines have diverged (PROTOCOL 5 R8). Once a second, the primary sends checksums of
-// what the newest committed entries have done, and each backup answers whether its own agree.
+// Detects members whose state machines have diverged (PROTOCOL 5 R8). Once a second, the primary sends checksums of the
+// effects of the newest committed entries, and each backup answers whether its own checksums agree.
 //
-// If a majority of the members agrees, each other member stops serving, leaves the group, and rejoins from a snapshot.
-// Without a majority nobody knows which state is right, so only the primary keeps serving, until an operator decides.
+// If a majority of the members agrees, each member that disagrees stops serving, leaves the group, and rejoins from a
+// snapshot. Without a majority it is unknown which state is right, so only the primary keeps serving until an operator
+// decides.
 import type { Epoch, Index, Millis, NodeId, ReplicaToReplicaControl, Sender, StoreId } from '@coppice/protocol'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
@@ -85,7 +86,8 @@ export class DivergenceCheck {
   onAnswer(from: Sender, m: Message<'sameDeeds' | 'otherDeeds'>): void {
     const s = this.#s
     const round = this.#round
-    // Every later difference of a diverged member may follow from its first one.
+    // Ignore a member that is already known to have diverged, because its later differences may be consequences of the
+    // first one.
     if (round === undefined || !this.#isOfEpoch(from, m) || !s.leading || s.divergedMembers.has(from.storeId)) return
     if (m.kind === 'sameDeeds') {
       if (m.to === round.to) round.agreeing.add(from.id)
@@ -113,7 +115,7 @@ export class DivergenceCheck {
     // Messages at the end of the previous epoch may have been lost, so its entries are compared again.
     this.#next = 0
     this.#round = undefined
-    // An outvoted member remembers that itself, and may have been rebuilt by now.
+    // Forget the outvoted members. Each of them has recorded its own divergence, and may have been rebuilt by now.
     for (const [storeId, { rebuild }] of s.divergedMembers) if (rebuild) s.divergedMembers.delete(storeId)
   }
 
@@ -149,7 +151,10 @@ export class DivergenceCheck {
       this.#s.send(id, { kind: 'diverged', group, epoch, index, command: command.slice(0, 64), rebuild })
   }
 
-  /** The mark is durable, so a restart does not make the replica trust its state again. */
+  /**
+   * Records durably that this replica's state has diverged, so that the replica does not trust its state again after a
+   * restart.
+   */
   #giveUp({ index, command }: { readonly index: Index; readonly command: string }): void {
     if (this.#s.meta.diverged !== undefined) return
     this.#s.writeMeta({ diverged: { index, command } })
@@ -166,7 +171,7 @@ export class DivergenceCheck {
   }
 }
 
-/** Returns one checksum per block of entries. The order of the entries affects it. */
+/** Returns one checksum per block of entries. A checksum depends on the order of the entries. */
 function sumsOf(hashes: Uint32Array): number[] {
   const sums: number[] = []
   for (let start = 0; start < hashes.length; start += DEED_BLOCK) {

@@ -1,9 +1,13 @@
-// Large requests that wait their turn at the primary (PROTOCOL 5 R6). Every entry after a large record waits for its
-// commit, so only about one enters the log at a time. The others wait here in order, without an index.
+// Holds large requests at the primary until they can be admitted (PROTOCOL 5 R6). Every entry after a large record must
+// wait until that record is committed, so only about one large request enters the log at a time. The others wait here
+// in order, and have no index yet.
 import { MAX_RECORD_BYTES, MAX_UNCOMMITTED_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { ClerkId, ConnectionId, RequestsMessage } from '@coppice/protocol'
 
-/** A large request waits while more than this is uncommitted: one value of the maximum size, or several of 1 MiB. */
+/**
+ * A large request waits while more than this many bytes are uncommitted. The limit allows for one value of the maximum
+ * size, or several values of 1 MiB.
+ */
 const LARGE_WINDOW_BYTES = MAX_VALUE_BYTES + 4 * MAX_RECORD_BYTES
 
 export interface HeldFrame {
@@ -28,8 +32,8 @@ export class HeldFrames {
   }
 
   /**
-   * Holds a large frame that does not fit, or that must queue after others. Returns false if it need not or cannot wait
-   * here.
+   * Holds a large frame that does not fit into the window, or that must queue after other held frames. Returns false if
+   * the frame does not need to wait, or if there is no space to hold it.
    */
   hold(connection: ConnectionId, message: RequestsMessage, uncommittedBytes: number): boolean {
     const bytes = sizeOf(message)

@@ -4,8 +4,8 @@ import type { Millis } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
 /**
- * The minimum interval between two ticks. An expiry is at most this late in log time, and no operation sees the expired
- * data after that.
+ * The minimum interval between two ticks, in ms. Data expires at most this late in log time, and no operation sees the
+ * data after this delay.
  */
 const TICK_MS = 10
 
@@ -48,15 +48,16 @@ export class MachineTime {
   }
 
   /**
-   * Called before operations are admitted. After a stall their frame may arrive before the timer fires, and anything
-   * that has expired must expire before them.
+   * Called before operations are admitted. After a stall, a frame of operations may be processed before the expiry
+   * timer fires. Anything that has expired must then be expired before those operations run.
    */
   beforeOperations(): void {
     const { due } = this.#s
     const elapsed = this.#log.elapsed()
     if (!due.any) this.#dueSince = elapsed
     else if (elapsed >= this.#dueSince + TICK_MS) {
-      // Entries that were admitted that long ago may have created something that has expired, too.
+      // Apply the pending entries first. They were admitted at least TICK_MS ago, so they may have created something
+      // that has already expired.
       due.settle()
       this.#dueSince = elapsed
     }

@@ -69,11 +69,11 @@ export class Primary {
   begin(): void {
     const s = this.#s
     const epoch = s.meta.epoch
-    // An earlier process of this store has proposed in this epoch, and its records may be on any member. The reports
-    // say so (cannotLead).
+    // This server claimed the epoch before it restarted, so any member may hold records that it proposed then. It must
+    // not lead again, and its reports state this as `cannotLead`.
     if (s.recovered.meta.claim === epoch) return
-    // The claim must be durable before the first proposal (PROTOCOL 2.7). It was written with ENTER, which is durable
-    // before an activation is accepted.
+    // The claim must be durable before the first proposal (PROTOCOL 2.7). The claim was part of the ENTER write, and
+    // that write is durable before the replica accepts an activation.
     if (s.meta.claim === epoch) return this.#lead(epoch)
     // The store entered the epoch under an older release, whose ENTER did not write the claim.
     s.writeMeta({ claim: epoch }, () => {
@@ -152,7 +152,8 @@ export class Primary {
     if (staleTo > first) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, first, staleTo - first, 'stale'))
     if (knownTo > staleTo) this.#answerKnown(connection, session, staleTo, knownTo)
     if (newTo > knownTo) {
-      // The clerk repeats an unsupported request under another number, so no later copy of it may be admitted.
+      // The clerk repeats an unsupported request under another id, so a late copy of the original request must not be
+      // admitted.
       if (session.unsupported?.id === knownTo)
         return this.#refuseSome(connection, m, knownTo, 1, end, 'unsupported', session.unsupported.problem)
       if (isBeforeBarrier(s, session, m)) return s.reply(connection, waitMessage(s, session, knownTo, end))
@@ -161,7 +162,10 @@ export class Primary {
     if (newTo < end) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, newTo, end - newTo, 'window'))
   }
 
-  /** Skip(from..to) is never rejected because of load, since it is how a clerk learns the outcome of a request. */
+  /**
+   * Handles a Skip. A Skip is never rejected because of load, because the clerk needs the reply to learn the outcome of
+   * a request.
+   */
   onSkip(connection: ConnectionId, m: SkipMessage): void {
     this.#admitHeldOf(m.clerkId)
     const s = this.#s
@@ -189,7 +193,10 @@ export class Primary {
     if (newTo <= m.to) s.reply(connection, refusedMessage(s, 'skip', m.clerkId, newTo, m.to + 1 - newTo, 'window'))
   }
 
-  /** Register: the same nonce gets the same id, as soon as its entry is committed. */
+  /**
+   * Handles a Register. The same nonce always gets the same clerkId, which is sent as soon as the Register entry is
+   * committed.
+   */
   onRegister(connection: ConnectionId, m: RegisterMessage): void {
     const s = this.#s
     if (!this.#mayPropose()) return s.reply(connection, movedMessage(s, 'register', 0, 0, 1))
@@ -236,7 +243,7 @@ export class Primary {
   /** Appends a tick, which passes the log's current time to the state machine. */
   machineTick(): void {
     const s = this.#s
-    // All entries of a record share one time, and the state machine needs a later one.
+    // Start a new record, because all entries of a record share one time and the tick needs a later time.
     if (this.#open.entries > 0 && this.#open.elapsedMs < this.elapsed()) this.#replication.close()
     this.#room(0)
     const index = s.log.nextIndex
@@ -261,7 +268,7 @@ export class Primary {
     s.versions.use(version, index)
   }
 
-  /** Appends a token change. Once it is committed, no member serves by the old tokens. */
+  /** Appends a token change. Once the change is committed, no member authorizes requests by the old tokens. */
   changeTokens(change: TokenChange): { readonly index: Index; readonly result: TokenResult } {
     const s = this.#s
     // The change must be the first run of its record, where every receiver looks for it.
@@ -338,7 +345,10 @@ export class Primary {
       let problem: string | undefined
       let refusal: Refusal | undefined
       let noRoom = false
-      /** Where the run's last operation begins, if its reply must be seen before more are admitted; else 0. */
+      /**
+       * The offset of the run's last operation, if its reply must be checked before more operations are admitted;
+       * otherwise 0.
+       */
       let doubtful = 0
       while (id < to && id - runFirst < maxEntries && doubtful === 0) {
         const next = at + 4 + readU32(buffer, at)
@@ -370,8 +380,8 @@ export class Primary {
         return
       }
       if (problem !== undefined) {
-        // A switch is irreversible, so only a caller that may write can trigger it, or a token for locks whose scope
-        // covers the operation.
+        // A version switch is irreversible, so only two kinds of callers can trigger one: a caller that may write, and
+        // a caller with a token for locks whose scope covers the operation.
         const end = at + 4 + readU32(buffer, at)
         const needsNewer = s.rules.needsNewer?.(buffer, at + 4, end) === true
         const mayChange =
@@ -426,9 +436,9 @@ export class Primary {
   }
 
   /**
-   * Rejects a request that needs free space. If another member may have space and become the primary shortly, the clerk
-   * retries. Otherwise it gets the reason for this request and the following ones that need space, and sends the rest
-   * again.
+   * Rejects a request that needs free space. If only this server is full, another member may become the primary
+   * shortly, so the requests are rejected as overloaded and the clerk retries them. If the whole group is full, this
+   * request and the following ones that need space are rejected with the reason, and the clerk resends the rest.
    */
   #refuseFull(connection: ConnectionId, m: RequestsMessage, at: number, id: RequestId, to: RequestId): void {
     const s = this.#s
@@ -442,14 +452,17 @@ export class Primary {
     for (let next = at; id + count < to; count++) {
       const start = next + 4
       next = start + readU32(buffer, next)
-      // An invalid operation is rejected as such when the clerk sends it again.
+      // Stop at an invalid operation, which is rejected as invalid when the clerk sends it again.
       if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#allowedWhenFull(buffer, start, next))
         break
     }
     this.#refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
   }
 
-  /** The clerk will repeat this request on another session, so all earlier ones must be committed first (rule O3). */
+  /**
+   * Rejects an unsupported request. The clerk will repeat it on another session, so all earlier requests must be
+   * committed first (rule O3).
+   */
   #refuseUnsupported(
     connection: ConnectionId,
     session: ClerkSession,
@@ -485,7 +498,10 @@ export class Primary {
     s.reply(connection, { ...rest, expected: id })
   }
 
-  /** Answers [from, to) from the table, one message for each run they came in. */
+  /**
+   * Answers the requests [from, to) with their stored replies, in one message for each run in which the requests
+   * originally arrived.
+   */
   #answerKnown(connection: ConnectionId, session: ClerkSession, from: RequestId, to: RequestId): void {
     const proof = this.#proofFor(connection)
     for (const segment of session.segments) {
@@ -499,8 +515,8 @@ export class Primary {
   }
 
   /**
-   * Returns the index that must be committed before this caller gets a stored reply again. Another epoch may have
-   * revoked its token, so this epoch must be known to be still running (PROTOCOL 10).
+   * Returns the index that must be committed before a stored reply is resent to this caller. A newer epoch may have
+   * revoked the caller's token, so the primary must first prove that its own epoch is still running (PROTOCOL 10).
    */
   #proofFor(connection: ConnectionId): Index {
     const { access, now } = this.#s
@@ -508,8 +524,8 @@ export class Primary {
   }
 
   /**
-   * Whether the caller may act for the clerk. One that may not is rejected immediately, and uses none of the clerk's
-   * space.
+   * Whether the caller may act for the clerk. A caller that may not is rejected immediately, so that it cannot use up
+   * the clerk's buffer space.
    */
   #speaksFor(connection: ConnectionId, clerkId: ClerkId): boolean {
     const s = this.#s
@@ -518,8 +534,8 @@ export class Primary {
   }
 
   /**
-   * Whether this caller may act for the clerk. If not, it is sent the reason. Clerk ids are easy to guess, and a
-   * clerk's replies are meant only for its token.
+   * Whether this caller may act for the clerk. If it may not, the caller is sent the reason. The check is needed
+   * because clerk ids are easy to guess, and a clerk's replies are meant only for the token that owns the clerk.
    */
   #isServed(
     connection: ConnectionId,
@@ -569,7 +585,7 @@ export class Primary {
 
   /**
    * Sends a reply that depends on the whole state, such as the rejection of an unknown clerk. Only a current primary
-   * may send it, and only once the entries that it depends on cannot be undone, even by a newer primary's log.
+   * may send such a reply, and only once no newer primary can discard the entries that the reply depends on.
    */
   answerWhenSure(connection: ConnectionId, message: ReplicaToClient): void {
     const s = this.#s
@@ -580,8 +596,9 @@ export class Primary {
   }
 
   /**
-   * Returns an index whose commit proves that the whole current log is committed and that this epoch was still running
-   * now. With a lease it is the last entry; otherwise it is an entry that has not been sent yet.
+   * Returns an index whose commit proves two things: that the whole current log is committed, and that this epoch was
+   * still running at this moment. With a lease, this is the index of the last entry. Without a lease, it is the index
+   * of an entry that has not been sent yet.
    */
   #proof(): Index {
     const s = this.#s

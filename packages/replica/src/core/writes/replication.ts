@@ -9,13 +9,13 @@ import type { Shared } from '../shared.js'
 import type { Supervision } from '../state/supervision.js'
 
 /**
- * With this many uncommitted records, the open record waits and grows, which spreads the cost of a batch over more
- * operations.
+ * While this many records are uncommitted, the open record is not closed and keeps growing. This spreads the cost of a
+ * batch over more operations.
  */
 const RECORDS_IN_FLIGHT = 2
 /**
- * A record with fewer entries waits for all earlier ones. On its own it would cost three disk writes and five wake-ups
- * for very little work.
+ * A record with fewer entries than this waits until all earlier records are committed. Sending it separately would cost
+ * three disk writes and five wake-ups for very little work.
  */
 const WORTHY_ENTRIES = 24
 /** A record of this size is sent without waiting. */
@@ -33,7 +33,10 @@ const MAX_DOUBLINGS = 3
 const RESEND_BYTES = 4 * 1024 * 1024
 /** The heartbeat interval of an idle primary, in milliseconds. */
 const HEARTBEAT_MS = 75
-/** The same for a quiescent primary. Its heartbeat carries the log's time, and accepts a backup that has restarted. */
+/**
+ * The heartbeat interval of a quiescent primary, in milliseconds. The heartbeat is still needed to carry the log's
+ * time, and to accept the log of a backup that has restarted.
+ */
 const QUIESCENT_HEARTBEAT_MS = 2_000
 
 interface Backup {
@@ -43,7 +46,7 @@ interface Backup {
   /** The entries in the backup's log and its out-of-order buffer, as acknowledged. */
   readonly received: RangeCounter
   resendAt: Millis
-  /** Resends since its last progress. */
+  /** The number of retransmissions since the backup last made progress. */
   resends: number
   /** The last time at which the backup's log or disk made progress, or had nothing to catch up on. */
   progressAt: Millis
@@ -64,7 +67,10 @@ export class Replication {
     this.#open = open
   }
 
-  /** The epoch starts under this primary. By their ENTER, all members hold exactly [0, start) durably. */
+  /**
+   * Called when this replica starts an epoch as its primary. All members have entered the epoch, so they hold exactly
+   * the entries [0, start) durably.
+   */
   begin(start: Index): void {
     const s = this.#s
     this.stop()
@@ -105,8 +111,9 @@ export class Replication {
   }
 
   /**
-   * True if the pipeline is empty, so that no append will carry the commit index. Otherwise an append will carry it, or
-   * the records in flight commit and this is checked again.
+   * Whether the commit index must be sent in a message of its own, because the pipeline is empty and no append will
+   * carry it. If the pipeline is not empty, either an append carries the commit index, or this check runs again when
+   * the records in flight commit.
    */
   get #owesCommit(): boolean {
     if (this.tail.count > 0 || this.#open.entries > 0) return false
@@ -151,14 +158,15 @@ export class Replication {
 
   onAck(from: Sender, m: AppendAckMessage): void {
     const s = this.#s
-    // R2: an ack of another epoch says nothing about this one's log.
+    // R2: an acknowledgement from another epoch proves nothing about the log of this epoch.
     if (!s.leading || s.sealed || m.epoch !== s.meta.epoch || !s.isMember(from)) return
     const b = this.#backups.find((x) => x.id === from.id)
     if (b === undefined) return
     const progress = m.nextIndex > b.received.low || m.durableIndex > b.durable
     b.durable = Math.max(b.durable, m.durableIndex)
-    // R1: a backup's log may end lower than it reported before, because a restart loses entries that were only in
-    // memory. Those are retransmitted. A merely delayed ack costs at most one retransmission.
+    // R1: a backup's log may end at a lower index than it reported before, because a restart loses the entries that
+    // were only in memory. Those entries are retransmitted. If the acknowledgement was merely delayed, this costs at
+    // most one unnecessary retransmission.
     b.received.reset(Math.max(m.nextIndex, b.durable), m.holds)
     if (progress) {
       b.progressAt = s.now
@@ -216,15 +224,16 @@ export class Replication {
   }
 
   /**
-   * Returns the members that the oldest uncommitted operation has waited for beyond its timeout, and since when it has
-   * waited.
+   * Returns the time since which the oldest uncommitted operation has waited, and the members whose acknowledgements of
+   * it are overdue.
    */
   waiting(): { since: Millis; waitingFor: NodeId[] } | undefined {
     const s = this.#s
     const oldest = this.tail.oldest
     if (!s.leading || oldest === undefined) return undefined
-    // Bytes that reach a disk at a plausible rate are not a fault, so the timeout allows for this record and those that
-    // were uncommitted before it. A member that makes no progress at all gets the time for this record only.
+    // A member that writes data at a plausible rate is not faulty, so the timeout allows time for this record and for
+    // the records that were uncommitted before it. A member that makes no progress at all is allowed time for this
+    // record only.
     const { failMs } = s.params
     const late = s.now - oldest.closedAt > failMs + (oldest.bytesBefore + oldest.bytes.length) / SLOWEST_BYTES_PER_MS
     const stuckMs = failMs + oldest.bytes.length / SLOWEST_BYTES_PER_MS

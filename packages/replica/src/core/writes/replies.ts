@@ -30,7 +30,10 @@ export function movedMessage(
   return refusedMessage(s, of, clerkId, firstId, count, 'moved')
 }
 
-/** The newest active epoch known here, and its primary or the server that is about to become that. */
+/**
+ * Returns the newest active epoch that this replica knows, with its primary or the server that is about to become its
+ * primary.
+ */
 function whoLeads(s: Shared): { epoch: number; primary: string } {
   const known = s.configuration
   const { drain } = s

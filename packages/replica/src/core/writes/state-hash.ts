@@ -1,5 +1,6 @@
-// Compares the states of all members at one index (I9). The primary chooses the end of a record, and announces it
-// before any later entry. Each member hashes its state at that index, in slices, while it keeps serving.
+// Compares the states of all members at one index (I9). The primary chooses an index at the end of a record, and
+// announces that index before it sends any later entry. Each member hashes its state at that index, in slices, while it
+// keeps serving.
 import type { ClientToReplica, ConnectionId, Epoch, Index, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { hashOfTokens } from '../access/token-image.js'
 import type { Replication } from './replication.js'
@@ -72,8 +73,8 @@ export class StateHash {
   }
 
   /**
-   * True if the hash was requested in an epoch that has ended, so that the log will not reach its index in the same
-   * way.
+   * True if the hash was requested in an epoch that has since ended. The hash is then never started, because the log
+   * may reach the index with different entries.
    */
   get #neverBegins(): boolean {
     return this.#machine === undefined && this.#hash === '' && this.#epoch !== this.#s.meta.epoch
@@ -107,7 +108,7 @@ export class StateHash {
 
   #choose(): void {
     const s = this.#s
-    this.#replication.close() // The other members apply whole records.
+    this.#replication.close() // The index must be at the end of a record, because the other members apply whole records.
     this.#want(s.log.nextIndex)
     const { group, epoch } = s.meta
     for (const id of s.members) {

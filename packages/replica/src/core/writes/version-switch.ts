@@ -1,7 +1,7 @@
 // Switches a group to a newer version of its state machine or log format. The primary asks all members which versions
-// they support, and once all support a newer one, a single log entry makes it current. A member with an older program
-// does not answer, or names fewer versions; nothing changes then, and the primary logs which members the group waits
-// for. Before that entry, any member can be downgraded.
+// they support. Once all of them support a newer version, a single log entry makes that version current; before this
+// entry, any member can be downgraded. A member with an older program does not answer, or names fewer versions. The
+// group then keeps its version, and the primary logs which members the group is waiting for.
 import type { Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
@@ -28,8 +28,8 @@ export class VersionSwitch {
   /** The members that the group was waiting for when that was last logged. */
   #told = ''
   /**
-   * Whether the config leader compares versions as this program does. An older one would reject new members after a
-   * switch.
+   * Whether the config leader compares versions in the same way as this program. An older config leader would reject
+   * new members after a switch.
    */
   configKnows = false
 

@@ -1,6 +1,6 @@
-// Rule O3: a request that its clerk has to repeat is not overtaken by the later requests of an ordered
-// session. The primary sets a barrier at that request, and refuses later ones that were sent before the
-// clerk had its answer. The clerk then holds them back until it has finished the repetition.
+// Rule O3: if a clerk has to repeat a request, the later requests of its ordered session must not overtake that
+// request. The primary therefore sets a barrier at the request, and refuses later requests that the clerk sent before
+// it had received the answer. The clerk then holds those requests back until it has finished the repetition.
 import { readU32, type RefusedMessage, type RequestId, type RequestsMessage } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 import type { ClerkSession } from '../state/clerk-session.js'
@@ -16,7 +16,10 @@ export function isBeforeBarrier(s: Shared, session: ClerkSession, m: RequestsMes
   return m.firstIncomplete <= session.barrier
 }
 
-/** Barriers do not survive a failover, so any request of an earlier epoch may be one that has to be repeated. */
+/**
+ * Sets the barrier at the session's last request from an earlier epoch. Barriers do not survive a failover, so any such
+ * request may be one that has to be repeated.
+ */
 function restoreBarrier(s: Shared, session: ClerkSession): void {
   if (s.rules.repeats === undefined) return
   const { first, count } = session.segments.findLast(({ index }) => index < s.meta.start)!
@@ -28,7 +31,10 @@ export function waitMessage(s: Shared, session: ClerkSession, from: RequestId, t
   return { ...refusedMessage(s, 'requests', session.clerkId, from, to - from, 'wait'), expected: session.barrier + 1 }
 }
 
-/** Applies the newest run at once, and tells whether its last operation, which begins at `start`, has to be repeated. */
+/**
+ * Applies the newest run immediately, and returns whether its last operation, which begins at `start`, has to be
+ * repeated.
+ */
 export function lastNeedsRepeat(s: Shared, buffer: Uint8Array, start: number): boolean {
   const replies = s.applier.fullReplies
   let last = 0

@@ -1,9 +1,11 @@
-// Counts the operations that this primary admitted, by the zone of their clerks. Only zones of
-// members are reported, because the primary can go nowhere else.
+// Counts the operations that this primary has admitted, by the zone of their clerks. Only zones that contain a member
+// are reported, because the primary role can move only to a member.
 import type { ConnectionId, Millis, ZoneWrites } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
-/** The number of reports to the config leader within the window that it evaluates. */
+/**
+ * The number of times that the counts are reported to the config leader within the window that the leader evaluates.
+ */
 const TOLD_PER_WINDOW = 15
 
 interface Tally {

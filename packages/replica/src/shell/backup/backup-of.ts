@@ -1,11 +1,15 @@
-// Takes a backup of a running replica, once the entries that it had at the time of the request are committed. Every
-// member has every acknowledged write, so the backup holds all writes that were acknowledged before the request.
+// Takes a backup of a running replica. It first waits until all entries that the replica had at the time of the request
+// are committed. Every member has every acknowledged write, so the backup holds all writes that were acknowledged
+// before the request.
 import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/replica-node.js'
 import type { ReplicaStorage } from '../storage.js'
 import { takeBackup } from './take-backup.js'
 
-/** Nothing commits without a primary. A failover ends within this time. */
+/**
+ * How long to wait for those entries to be committed, in ms. Nothing is committed without a primary, so the timeout is
+ * long enough for a failover.
+ */
 const COMMIT_TIMEOUT_MS = 5_000
 const POLL_MS = 5
 

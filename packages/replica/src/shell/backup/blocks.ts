@@ -19,7 +19,7 @@ const HEAD_BYTES = 10
 const CRC_BYTES = 4
 /** A block must hold a record or a chunk with the largest possible value. */
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
-/** Higher levels save too little for their CPU time. */
+/** The compression level. Higher levels save too little space for the CPU time that they cost. */
 const LEVEL = 1
 /** Random or compressed data is the slowest to deflate and does not shrink, so a sample is tried first. */
 const SAMPLE_BYTES = 8 * 1024

@@ -18,7 +18,7 @@ export function readMachineCode(dataDir: string): MachineCode {
   return Object.fromEntries(stored.map((name) => [name, readFileSync(join(dir, name), 'utf8')]))
 }
 
-/** Answers the same callers as /backup. */
+/** Creates the route, which admits the same callers as /backup. */
 export function machineCodeRoute(
   dataDir: string | undefined,
   refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,

@@ -1,5 +1,5 @@
-// A marker file that exists while a backup is being restored into a data directory. A partial state must never be
-// mistaken for an empty replica or for a complete one.
+// A marker file that exists while a backup is being restored into a data directory. It keeps a partly restored
+// directory from being mistaken for an empty or a complete one.
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '@coppice/runtime/server'

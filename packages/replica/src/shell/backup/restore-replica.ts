@@ -13,10 +13,13 @@ import { BackupError } from './blocks.js'
 import { readBackup } from './read-backup.js'
 import { beginRestore, endRestore } from './restore-mark.js'
 
-/** The most bytes that are queued for the disk at a time. */
+/** The maximum number of bytes that are queued for the disk at a time. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
 
-/** In the header of a stopped store that does not name its version. Its log then determines the version. */
+/**
+ * The version in the backup header of a stopped store that does not name its version. The store's log then determines
+ * the version.
+ */
 export const UNKNOWN_VERSION = 'unknown'
 
 /** Options of `restoreReplica`. */
@@ -49,7 +52,9 @@ export interface Placement {
   readonly within?: StoreId | undefined
   /** Makes the store the only member of an epoch above `afterEpoch` in a rebuilt cluster (P8). */
   readonly founds?: { readonly clusterId: ClusterId; readonly afterEpoch: Epoch } | undefined
-  /** No acknowledged write of any group is missing, so the log continues in the same life. */
+  /**
+   * True if no acknowledged write of any group is missing. The log then continues in the same range of 2^44 indexes.
+   */
   readonly lossless?: boolean | undefined
 }
 

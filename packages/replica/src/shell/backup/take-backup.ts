@@ -6,7 +6,7 @@ import { lineageBelow } from '../../core/log/lineage.js'
 import type { HeldStore } from '../storage.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
 
-/** The fields of the header that the store does not know. */
+/** The fields of the backup header that the store cannot supply. */
 export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version'>
 
 /** Yields all entries below `point.index`, which must be durable, and then releases the store. */

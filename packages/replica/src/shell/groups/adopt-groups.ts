@@ -1,5 +1,5 @@
-// Lets a starting replica host the additional groups that its peers host, so that a new host, or one that
-// was down when a group was created, can replace a member of every group. It stops once nothing is missing.
+// Makes a starting replica host the additional groups that its peers host. A new host, or a host that was down when a
+// group was created, can then replace a member of every group. The adoption ends once no group is missing.
 import type { GroupHere, GroupName, GroupSpec, Liveness, ServerEntry } from '@coppice/protocol'
 import { askHttp, clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'

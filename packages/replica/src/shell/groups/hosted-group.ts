@@ -27,7 +27,7 @@ export class HostedGroup {
     this.#logger = logger
   }
 
-  /** Rejects when it cannot start. */
+  /** Starts the group. Rejects if the group cannot start. */
   begin(): Promise<void> {
     const started = this.#begin()
     this.#starting = started.catch(() => undefined)

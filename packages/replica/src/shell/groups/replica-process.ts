@@ -49,8 +49,8 @@ export class ReplicaProcess implements RunningServer {
   }
 
   /**
-   * Starts the groups that were hosted here before. It does not wait for them, because the server may be told to stop
-   * meanwhile.
+   * Starts the groups that were hosted here before. The method does not wait for them, because the server may be asked
+   * to stop meanwhile.
    */
   resume(): void {
     removeUploads(this.#options.dataDir)
@@ -81,7 +81,7 @@ export class ReplicaProcess implements RunningServer {
     return [{ group: this.#options.group }, ...additional.sort((x, y) => (x.group < y.group ? -1 : 1))]
   }
 
-  /** Rejects with GroupRefused when `add` would. */
+  /** Checks a group without adding it. Rejects with GroupRefused if `add` would reject. */
   check(group: GroupName, spec: GroupSpec): Promise<void> {
     return this.#inTurn(async () => void (await this.#isNew(group, spec)))
   }
@@ -98,7 +98,9 @@ export class ReplicaProcess implements RunningServer {
     return storePiece(this.#options.dataDir, group, isFirst, piece)
   }
 
-  /** Like `add`, but the group starts from the uploaded backup. Nothing is hosted unless that is complete. */
+  /**
+   * Like `add`, but the group starts from the uploaded backup. The group is not hosted unless the backup is complete.
+   */
   restore(group: GroupName, spec: GroupSpec): Promise<void> {
     return this.#inTurn(async () => {
       const { dataDir, id } = this.#options

@@ -1,5 +1,5 @@
-// The backup that `group create --restore` uploads. It arrives in pieces, because the listener ends any request that
-// takes more than a few seconds. The checksums of the backup detect a lost or misplaced piece.
+// The backup that `group create --restore` uploads. It arrives in pieces, because the HTTP listener aborts any request
+// that takes more than a few seconds. The checksums of the backup detect a lost or misplaced piece.
 import { createReadStream, createWriteStream, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'

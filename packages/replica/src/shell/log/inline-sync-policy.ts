@@ -4,7 +4,7 @@
 
 /** If recent inline writes average more than this many milliseconds, the disk is too slow for them. */
 const SLOW_MEAN_MS = 0.4
-/** A single write of more than this many milliseconds has the same effect. */
+/** If a single inline write takes more than this many milliseconds, the disk also counts as too slow. */
 const SLOW_ONCE_MS = 10
 /** The weight of one write in the moving average. */
 const WEIGHT = 1 / 16

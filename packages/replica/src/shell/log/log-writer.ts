@@ -58,7 +58,9 @@ export class LogWriter {
     this.#schedule()
   }
 
-  /** The number of the segment that a record appended after a cut goes to. Only while idle. */
+  /**
+   * The number of the segment that receives the next record after a truncation. Valid only while no write is in flight.
+   */
   get numberAfterCut(): number {
     return this.#segment.empty ? this.#segment.number : this.#segment.number + 1
   }
@@ -141,7 +143,7 @@ export class LogWriter {
       this.#queue = queue.slice(to)
       this.#head = 0
     }
-    // The next write starts while the completions are processed, unless it would block them.
+    // Start the next write before the completion callbacks run, unless that write would block them.
     if (this.#head < this.#queue.length) this.#schedule()
     if (this.#upcoming === undefined) this.#prepare()
     for (let i = from; i < to; i++) queue[i]!.durable?.()

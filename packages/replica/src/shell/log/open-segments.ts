@@ -23,7 +23,8 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
     for (const number of files.numbers()) {
       // The segment was dead but not yet reclaimed when the process exited, or was not ready yet.
       if (number < first || number > marks.prepared) {
-        // Nothing is written to a segment before the metadata records it as prepared.
+        // A segment beyond `prepared` must be empty, because nothing is written to a segment before the metadata
+        // records it as prepared.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
           throw damaged(path, `the file is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
         files.remove(number)
@@ -50,7 +51,8 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
 function findEnd(segment: Segment, mixed: number): void {
   for (const { at, group, marks, record } of segment.frames(undefined, segment.capacity)) {
     const header = wholeRecord(record)
-    // The frame is torn or corrupt, or its metadata never became durable, so that its effect never happened.
+    // Stop at a frame that is torn or corrupt. Also stop at a frame whose metadata never became durable, because its
+    // effect then counts as not written.
     if (header === undefined || marks > mixed) break
     if (!segment.empty && header.firstIndex !== segment.end)
       throw damaged(segment.path, `log record ${segment.end} is missing (the next one is ${header.firstIndex})`)
@@ -59,8 +61,8 @@ function findEnd(segment: Segment, mixed: number): void {
   }
   for (const head of segment.headsBehind(segment.at)) {
     segment.tornTo = head.end
-    // This later frame was written when everything before it was durable, so the incomplete frame is corruption and not
-    // a torn end.
+    // A later frame that was written after the incomplete frame had become durable proves that the incomplete frame is
+    // corrupt, and is not just a torn end.
     if (head.group <= segment.at || head.marks > mixed) continue
     const which = segment.empty ? 'its first log record' : `log record ${segment.end}`
     throw damaged(segment.path, `${which} is damaged, and it is not the last record`)
@@ -78,9 +80,9 @@ function wholeRecord(record: Uint8Array): RecordHeader | undefined {
 }
 
 /**
- * Since the last suffix truncation, only segments wholly below the compaction point have been reclaimed, so none may be
- * missing from there on. An earlier missing segment shows as a hole, or through the log end that was recorded with that
- * truncation.
+ * Checks that no segment is missing. Since the last truncation of the log's end, only segments that lie wholly below
+ * the compaction point have been reclaimed, so all later segments must be present. A missing segment from before that
+ * truncation is detected elsewhere, as a hole or through the log end that the truncation recorded.
  */
 function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { manifest, prepared }: LogMarks): void {
   const { below, stretches } = manifest

@@ -25,7 +25,10 @@ const IDLE = /\.idle$/
 
 /** The interval at which a full disk is checked again. */
 const LOOK_AGAIN_MS = 500
-/** The free space must be this multiple of a segment's size, because other processes write too. */
+/**
+ * A segment is prepared only if the free space is this multiple of its size, because other processes write to the disk
+ * too.
+ */
 const ROOMY_FACTOR = 2
 
 function isFull(error: unknown): boolean {
@@ -43,7 +46,10 @@ function sizeOf(number: number): number {
   return Math.min(SEGMENT_BYTES, FIRST_SEGMENT_BYTES * 2 ** Math.min(number - 1, 16))
 }
 
-/** Describes any log data in `dir` that proves that its store is not new. */
+/**
+ * Returns a description of any log data in `dir`, which proves that the store there is not new. Returns undefined if
+ * there is none.
+ */
 export function recordsIn(dir: string): string | undefined {
   const number = numbersIn(dir).find((each) => holdsRecords(pathOf(dir, each), each))
   return number === undefined ? undefined : `its write-ahead log has records (${pathOf(dir, number)})`
@@ -120,8 +126,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Prepares segment `number` for writing, and resolves when its existence is durable. On a full disk it waits for
-   * space. That loses nothing, and the other servers notice that this one is not writing.
+   * Prepares segment `number` for writing, and resolves when its existence is durable. If the disk is full, the method
+   * waits for space. Waiting loses no data, and the other servers notice that this server is not writing.
    */
   async prepareWithRoom(number: number): Promise<Segment> {
     for (;;) {
@@ -159,7 +165,8 @@ export class SegmentFiles {
     const tag = (randomSeed() | 1) >>> 0
     const file = await open(path, existsSync(path) ? 'r+' : 'w+')
     try {
-      // The old contents of a reused file are as good as zeros, because their frames have a different tag.
+      // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
+      // because their frames have a different tag.
       for (let at = (await file.stat()).size; at < size;) {
         at += (await file.write(ZEROS, 0, Math.min(ZEROS.length, size - at), at)).bytesWritten
       }

@@ -136,7 +136,8 @@ export class SegmentLog {
   /** Reclaims the segments without live records. */
   retireDead(m: Manifest): Promise<void> {
     const dead = this.#segments.slice(0, -1).filter((s) => !isCounted(m, s))
-    // The segments leave the list at once, because another cut may arrive while they are being reclaimed.
+    // Remove the segments from the list immediately, because another truncation may arrive while they are being
+    // reclaimed.
     for (const segment of dead) this.#segments.splice(this.#segments.indexOf(segment), 1)
     const retired = this.#retiring.then(async () => {
       for (const segment of dead) await this.#files.retire(segment)

@@ -11,8 +11,8 @@ const NO_BYTES = new Uint8Array(0)
 const ZEROS = new Uint8Array(WINDOW_BYTES)
 
 /**
- * The flag that makes a write durable when it returns, or 0 where the writer must call `fdatasync`. On macOS
- * O_DSYNC leaves the data in the drive's cache, and Node's `fdatasync` (F_FULLFSYNC) does not.
+ * The flag that makes a write durable by the time it returns, or 0 on platforms where the writer must call `fdatasync`.
+ * On macOS, O_DSYNC leaves the data in the drive's cache, whereas Node's `fdatasync` (F_FULLFSYNC) flushes that cache.
  */
 export const O_DSYNC = process.platform === 'linux' ? constants.O_DSYNC : 0
 
@@ -133,8 +133,8 @@ export class Segment {
   }
 
   /**
-   * Rewrites the last records durably. A failed write may have left them only in the page cache, from which they are
-   * read as if they were on disk. Everything before them was already durable.
+   * Writes the last records again, durably. A failed write may have left them only in the page cache, from where they
+   * can be read although they are not on disk. All earlier records were already durable.
    */
   writeLastAgain(): void {
     const bytes = this.#read(this.lastWriteAt, this.at - this.lastWriteAt)
