@@ -1,5 +1,6 @@
-// A config server stores the CA in tls/authority.key and tls/authority.crt below its data directory, readable only by
-// its user. A reader finds a matching key at every moment.
+// A config server stores the CA in tls/authority.key and tls/authority.crt below its data directory. Only the server's
+// user can read these files. They are written in an order that lets a reader find a matching key and certificate at
+// every moment.
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'

@@ -24,9 +24,9 @@ export interface ReadAuthority {
   /** Random name of the cluster, as in the certificates of its servers. */
   readonly cluster: string
   readonly signer: Signer
-  /** The CAs to be trusted: two while one is being replaced, the old one first. */
+  /** The CAs to trust. During a rotation there are two, with the old one first. */
   readonly roots: readonly X509Certificate[]
-  /** Grows with every step of a replacement. */
+  /** A number that grows with every step of a CA rotation. */
   readonly rank: number
 }
 
@@ -64,7 +64,7 @@ export async function successorOf(old: ReadAuthority, nowMs: number): Promise<Au
   return { key, certificates: textOf([crossed, ...old.roots, own]), leftOut: old.texts.leftOut }
 }
 
-/** The new CA alone. */
+/** Ends a rotation: returns the new CA without the old one. */
 export function withoutPredecessor({ texts, roots }: ReadAuthority): AuthorityTexts {
   return { ...texts, certificates: textOf(roots.slice(-1)) }
 }

@@ -1,4 +1,5 @@
-// A config server's copy of the cluster's CA. Config servers replicate it to each other, and the newest one wins.
+// A config server's copy of the cluster's CA. Config servers replicate the CA to each other, and each keeps the newest
+// version.
 import type { NodeId } from '@coppice/protocol'
 import { textOfCertificateName, wallMs, type CertificateName } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
@@ -66,8 +67,8 @@ export class Authority {
   }
 
   /**
-   * A certificate for the public key in `request` (PEM), followed by those of the CA. `hosts`:
-   * names or IP addresses where the server listens.
+   * Issues a certificate for the public key in `request` (PEM), and returns it followed by the CA's certificates.
+   * `hosts` lists the names or IP addresses at which the server listens.
    */
   async issue(request: string, name: ServerName, hosts: readonly string[]): Promise<string> {
     const { cluster, signer, texts } = this.#known
@@ -76,7 +77,11 @@ export class Authority {
     return `${leaf.toString('pem')}\n${texts.certificates}`
   }
 
-  /** @internal A client certificate for the public key in `request` (PEM), followed by those of the CA. */
+  /**
+   * Issues a client certificate for the public key in `request` (PEM), and returns it followed by the CA's
+   * certificates.
+   * @internal
+   */
   async issueForClient(request: string, id: NodeId, lifetimeMs: number): Promise<string> {
     const { cluster, signer, texts } = this.#known
     const uri = textOfCertificateName({ cluster, role: 'client', id })
@@ -84,14 +89,20 @@ export class Authority {
     return `${leaf.toString('pem')}\n${texts.certificates}`
   }
 
-  /** @internal Whether a trusted CA has issued this certificate, which may have expired. */
+  /**
+   * Whether a trusted CA has issued this certificate. The certificate may have expired.
+   * @internal
+   */
   hasIssued(certificate: X509Certificate): boolean {
     return this.#known.roots.some(
       ({ subject, publicKey }) => certificate.issuer === subject && certificate.verify(publicKey),
     )
   }
 
-  /** @internal Whether this server gets no certificate any more. */
+  /**
+   * Whether this server is excluded from getting certificates.
+   * @internal
+   */
   leavesOut(id: NodeId): boolean {
     return this.#known.texts.leftOut.includes(id)
   }
@@ -115,8 +126,8 @@ export class Authority {
 }
 
 /**
- * Orders CAs. Between two rotations that began at once, every server picks the same one. Between two states of one CA,
- * the one that excludes more servers wins.
+ * Whether `a` is newer than `b`. If two rotations began at the same time, every server picks the same one. Of two
+ * states of the same CA, the state that excludes more servers counts as newer.
  */
 function isNewer(a: ReadAuthority, b: ReadAuthority): boolean {
   if (a.rank !== b.rank) return a.rank > b.rank

@@ -58,7 +58,10 @@ export async function leafCertificate(
   })
 }
 
-/** The certificate of a client. It cannot serve as that of a server, and lasts no longer than a CA does. */
+/**
+ * Creates the certificate of a client. It cannot be used as a server's certificate, and its lifetime is at most that of
+ * a CA.
+ */
 export async function clientCertificate(
   publicKey: webcrypto.CryptoKey,
   name: string,
@@ -93,7 +96,7 @@ export function namesHost(certificate: ReadCertificate, host: string): boolean {
   )
 }
 
-/** The first certificate in a text; undefined: there is none that can be read. */
+/** Returns the first certificate in a PEM text, or undefined if the text has no readable certificate. */
 export function certificateOf(pem: string): ReadCertificate | undefined {
   try {
     return certificatesIn(pem)[0]
@@ -109,7 +112,7 @@ export function hostsIn({ subjectAltName = '' }: ReadCertificate): string[] {
 
 async function common(subject: string, publicKey: webcrypto.CryptoKey, by: Signer, nowMs: number, days: number) {
   return {
-    // Positive and of full length, as verifiers want it.
+    // The serial number must be positive and of full length, because verifiers require that.
     serialNumber: `5${randomBytes(16).toString('hex').slice(1)}`,
     subject,
     issuer: by.subject,

@@ -1,5 +1,6 @@
-// Client certificates that stand for an access token (PROTOCOL 10). A certificate grants nothing by itself:
-// the group knows a token that is derived from its public key, with its own scopes, expiry and revocation.
+// Client certificates that are used in place of an access token (PROTOCOL 10). The certificate itself grants no rights.
+// They come from a token in the group, which is derived from the certificate's public key and has its own scopes,
+// expiry and revocation.
 import { nodeIdSchema } from '@coppice/protocol'
 import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
@@ -15,7 +16,7 @@ export const CLIENT_CERTIFICATE_PATH = '/client-certificate'
 const requestSchema = z.strictObject({
   id: nodeIdSchema,
   request: z.string().max(20_000),
-  /** Null: as long as a CA lasts. */
+  /** Null means the same lifetime as a CA. */
   lifetimeMs: z.number().positive().nullable(),
 })
 
@@ -24,7 +25,10 @@ export interface ClientCertificate {
   readonly key: string
   readonly chain: string
   readonly roots: string
-  /** The token that the certificate stands for. It is not a secret, and is valid only through the certificate. */
+  /**
+   * The token that corresponds to the certificate. The token is not a secret, and is valid only when the certificate is
+   * presented.
+   */
   readonly token: string
 }
 

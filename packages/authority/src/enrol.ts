@@ -10,7 +10,7 @@ import { newRequest } from './request.js'
 /** The time to wait for a cluster that is starting or failing over. */
 const TIMEOUT_MS = 30_000
 
-/** The line that `coppice init` printed, in its parts. */
+/** The parsed form of the join line that `coppice init` printed. */
 export interface JoinLine {
   /** host:port of config servers. */
   readonly configServers: readonly string[]

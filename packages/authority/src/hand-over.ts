@@ -1,5 +1,5 @@
-// Replicates the CA to a config server. The server asks the others when it starts, retries until it has a CA, and keeps
-// the newest.
+// Replicates the CA to a config server. When the server starts, it asks the other config servers for their CA. It
+// retries until it has a CA, and keeps the newest one.
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import { askServer } from './ask.js'
 import type { Authority } from './authority.js'
@@ -7,8 +7,8 @@ import type { AuthorityTexts } from './authority-texts.js'
 import { exchangedSchema } from './messages.js'
 
 /**
- * The retry interval. The others answer a new config server only once the register lists it.
- * 675 -
+ * The retry interval, in ms. Retries are needed because the other config servers answer a new one only once the
+ * register lists it.
  */
 const AGAIN_MS = 2_000
 

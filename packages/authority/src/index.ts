@@ -1,4 +1,4 @@
-// The cluster's own certificate authority, for servers and the command. Clients never load it.
+// The cluster's own certificate authority, for servers and the CLI. Clients never load this package.
 export { Authority, type ServerName } from './authority.js'
 export { readAuthority, writeAuthority } from './authority-files.js'
 export type { AuthorityTexts } from './authority-texts.js'

@@ -41,8 +41,9 @@ export async function answerJoin(
 }
 
 /**
- * The first use of a secret belongs to the second host, whose servers are c2 and r2. In a cluster that had servers
- * before it was secured, ids that are taken are skipped, in steps so large that two uses never collide.
+ * Returns the id of a new server. The first use of a secret belongs to the second host, whose servers are c2 and r2. In
+ * a cluster that had servers before it was secured, an id may already be taken. The number is then increased in steps
+ * that are large enough that two uses never get the same id.
  */
 function newName(role: AskedServer['role'], ordinal: number, state: ConfigState): NodeId {
   const { configServers, formerConfigServers, servers } = state

@@ -30,7 +30,7 @@ export interface CertificatesOptions {
 export interface KeptCertificates {
   /** The HTTP routes for `secureTransport`: joining, renewal and CA replication. */
   readonly requests: OnRequest
-  /** Renews the certificate now if that is due, as after a change of `host`. */
+  /** Renews the certificate now if a renewal is due, for example after `host` has changed. */
   check(): void
   close(): void
 }
@@ -92,7 +92,10 @@ function checkReady(authority: Authority): void {
     throw new HttpError(503, 'this config server has not received the CA yet; ask another config server')
 }
 
-/** A standby config server has such a certificate too, so the register decides who is a config server. */
+/**
+ * Throws unless the caller is a current config server. A certificate with the role `config` is not enough, because a
+ * standby config server has one too, so the register is checked as well.
+ */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
   if (peer?.role !== 'config') throw new HttpError(403, 'only config servers may make this request')
   const { state } = await cluster.getGroup()

@@ -1,5 +1,5 @@
-// A config server's handler for a renewal. The old certificate may have expired, as when a host was off for a month;
-// possession of its key is what counts.
+// A config server's handler for a certificate renewal. The old certificate may have expired, for example because the
+// host was off for a month. The caller only has to prove that it has the old certificate's key.
 import { verify } from 'node:crypto'
 import { nameIn } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'

@@ -1,5 +1,6 @@
-// Renews the certificate of one server at two thirds of its life, and whenever it is not valid now for the host
-// that the server advertises. Open connections stay; new ones show the new certificate.
+// Renews the certificate of one server after two thirds of its lifetime, and whenever the certificate is not currently
+// valid for the host that the server advertises. Open connections are not affected; new connections present the new
+// certificate.
 import { sign } from 'node:crypto'
 import { clearTimeout, setTimeout, wallMs, type Credentials, type Timer } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
@@ -10,13 +11,13 @@ import { hostsFor, newRequest } from './request.js'
 
 /** The interval at which the wall clock is checked. One timer of 20 days would miss a suspension of the host. */
 const LOOK_MS = 60_000
-/** The retry interval without a valid certificate, when the server is unusable. */
+/** The retry interval in ms while the server has no valid certificate, and is therefore unusable. */
 const RETRY_MS = 2_000
 
 /** The options of a `Renewal`. */
 export interface RenewalOptions {
   readonly credentials: Credentials
-  /** The CA of a config server, which issues its own certificate once it has the CA. */
+  /** On a config server, its copy of the CA. Once the server has the CA, it issues its own certificate. */
   readonly authority?: Authority | undefined
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
@@ -27,7 +28,7 @@ export interface RenewalOptions {
   readonly nowMs?: (() => number) | undefined
 }
 
-/** Looks after the certificate of one server, from `start` to `close`. */
+/** Keeps the certificate of one server renewed, from `start` until `close`. */
 export class Renewal {
   readonly #options: RenewalOptions
   readonly #nowMs: () => number
@@ -48,7 +49,10 @@ export class Renewal {
     return !this.#isValid || this.#nowMs() >= notBeforeMs + ((notAfterMs - notBeforeMs) * 2) / 3
   }
 
-  /** A certificate that was issued under a wrong clock may not have begun yet. */
+  /**
+   * The start of the validity period is checked too, because a certificate that was issued by a host with a wrong clock
+   * may not be valid yet.
+   */
   get #isValid(): boolean {
     const { notBeforeMs, notAfterMs, chain } = this.#options.credentials
     const now = this.#nowMs()
@@ -85,7 +89,8 @@ export class Renewal {
       })
     }
     if (this.#closed) return
-    // A fresh certificate that is not valid either (a wrong clock here, an older config server) is not replaced at once.
+    // Retry quickly only after a failed renewal. If a renewal succeeded but the new certificate is not valid either
+    // (because the local clock is wrong or the config server is older), another immediate renewal would not help.
     this.#timer = setTimeout(() => this.start(), hasFailed && !this.#isValid ? RETRY_MS : LOOK_MS).unref()
   }
 

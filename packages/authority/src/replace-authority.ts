@@ -30,7 +30,7 @@ export interface ReplacementStep {
 export interface Replacement {
   /** The `sha256:…` fingerprints of the CAs that servers have now, the newest last. Clients may use any of them. */
   readonly cas: readonly string[]
-  /** Servers that have not followed yet, each with the reason. */
+  /** The servers that do not present a certificate from the newest CAs yet, each with the reason. */
   readonly missing: readonly string[]
 }
 
@@ -82,7 +82,10 @@ function isUnderWay({ roots }: ReadAuthority): boolean {
   return roots.length > 1
 }
 
-/** All config servers must answer, because one without the new CA would continue to issue from the old one. */
+/**
+ * All config servers must answer, because a config server that lacks the new CA would continue to issue certificates
+ * from the old one.
+ */
 async function newestOf(configServers: readonly Server[], credentials: Credentials): Promise<ReadAuthority> {
   const answers = await Promise.all(configServers.map(({ address }) => exchange(address, credentials, null)))
   const found = await Promise.all(answers.flatMap((texts) => (texts === null ? [] : [readAuthorityTexts(texts)])))
@@ -91,7 +94,10 @@ async function newestOf(configServers: readonly Server[], credentials: Credentia
   return newest
 }
 
-/** Makes a server renew unless it presents the newest CAs. Returns the reason if it still does not. */
+/**
+ * Makes a server renew its certificate unless it already presents the newest CAs. Returns the reason if the server
+ * still does not present them afterwards.
+ */
 async function follow(
   server: Server,
   newest: AuthorityTexts,

@@ -5,15 +5,15 @@ import { ALGORITHM, newKeys, pemOfKey } from './keys.js'
 import type { webcrypto, X509Certificate } from './node-types.js'
 import type { Pkcs10CertificateRequest } from './x509.js'
 
-/** A new private key and the request for a certificate of its public half, both as PEM. */
+/** A new private key, and the request for a certificate of the corresponding public key. Both are PEM. */
 export interface CertificateRequest {
   readonly key: string
   readonly request: string
 }
 
 /**
- * Makes a key and asks for a certificate with it: the authority decides whose name it will bear. `host` is
- * the host that a renewed certificate is to name.
+ * Generates a key and a certificate request for it. The request contains no server identity, because the authority
+ * decides that. `host` is the host name or address that a renewed certificate must contain.
  */
 export async function newRequest(host?: string): Promise<CertificateRequest> {
   const { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } = await import('./x509.js')
@@ -23,7 +23,10 @@ export async function newRequest(host?: string): Promise<CertificateRequest> {
   return { key: pemOfKey(keys.privateKey), request: `${request.toString('pem')}\n` }
 }
 
-/** The public key in a request, whose sender has the private one. Throws for anything else. */
+/**
+ * Returns the public key in a request. Throws unless the request is valid and proves that its sender has the private
+ * key.
+ */
 export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey> {
   const parsed = await readRequest(request)
   if (parsed === undefined || !(await parsed.verify().catch(() => false)))
@@ -31,7 +34,10 @@ export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey>
   return parsed.publicKey.export(ALGORITHM, ['verify'])
 }
 
-/** The hosts of the certificate that follows `previous`: the same ones, unless the server has moved. */
+/**
+ * Returns the hosts for the certificate that replaces `previous`. They are the same as in `previous`, unless the server
+ * has moved.
+ */
 export async function hostsFor(request: string, previous: X509Certificate): Promise<string[]> {
   const host = await hostIn(request)
   return host === undefined || namesHost(previous, host) ? hostsIn(previous) : [host]

@@ -1,5 +1,5 @@
-// @coppice/embedded: a whole cluster inside a test's process.
-// The reference gives `Symbol.asyncDispose` to users whose own TypeScript settings do not name it.
+// @coppice/embedded: a whole cluster inside a test's process. The reference directive below declares
+// `Symbol.asyncDispose` for users whose TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
 export { CoppiceError } from '@coppice/protocol'
 export type { EmbeddedCluster, EmbeddedConnectOptions, EmbeddedDbOptions } from './shell/cluster.js'

@@ -1,5 +1,5 @@
-// Describes a server's events in sentences that follow the server's id: "r1 lost its lease: …". The
-// command and the dashboard share this table.
+// Describes a server's events in sentences that follow the server's id: "r1 lost its lease: …". The CLI and the
+// dashboard share this table.
 import type { EventName } from '@coppice/protocol'
 
 /** An event that a server logged. */

@@ -52,7 +52,10 @@ export class Lookout {
   readonly #clients: ClientRegistry
   readonly #memory: Memory
   readonly #epochs = new EpochCounts()
-  /** The server's logger, without the copy for `/events`: audit entries are not for every reader. */
+  /**
+   * The server's original logger, which does not copy entries to `/events`. Audit entries go to this logger, because
+   * not every reader of `/events` may see them.
+   */
   #logger: Logger | undefined
   #backupAtMs: number | undefined
 
@@ -150,7 +153,7 @@ export class Lookout {
       ['/audit', auditRoute(server, this.#audit)],
       ['/clients', clientsRoute(this.#clients)],
       ['/tokens', tokensRoute(server)],
-      // Deprecated names. Servers still use them among themselves, because released servers know no others.
+      // Deprecated paths. Servers still use them among themselves, because older servers know only these paths.
       ['/figures', stats],
       ['/glimpse', summary],
       ...pageRoutes(server, memory),
@@ -204,7 +207,7 @@ export class Lookout {
           this.#clients.visit({ group: who.group, actor, trusts: null })
       }
       const other = groupElsewhere(server, url)
-      // The process is alive, whichever group is asked for.
+      // The liveness route reports on the process, so it answers whichever group is requested.
       if (other !== undefined && route !== liveRoute)
         throw new HttpError(404, `${server.id} does not host group ${other}`)
       await route.answer({ request, response, url, who, auditDetails: details })

@@ -56,7 +56,7 @@ export interface ObservedServer {
   readonly tokens?: {
     /** Each token's name and the hashes of its secrets, in the order of creation. */
     all(): Iterable<{ readonly id: string; readonly hashes: readonly string[] }>
-    /** Why this caller may not list them; undefined when it may. */
+    /** Returns the reason why this caller may not list the tokens, or undefined if it may. */
     refusalOf(who: CallerCredentials): Promise<HttpRefusal | undefined>
   }
   /** The id of the cluster; '' until the server knows it. */

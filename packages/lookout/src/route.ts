@@ -29,7 +29,10 @@ export interface Route {
   http2?(connection: Http2Connection): Promise<void>
 }
 
-/** The path of the route that serves HTTP/2. It is the target of the preface, which no HTTP/1.1 request reaches. */
+/**
+ * The path of the route that serves HTTP/2. It is the request target in the HTTP/2 preface, and no HTTP/1.1 request is
+ * routed to it.
+ */
 export const HTTP2_PATH = '*'
 
 export { sendJson, sendText } from '@coppice/runtime/server'

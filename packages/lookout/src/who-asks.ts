@@ -45,7 +45,8 @@ export async function refusalOf(who: CallerCredentials, server: ObservedServer):
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })
   if (answer.kind === 'denied') return { status: 403, words: answer.message }
-  // No member can verify the token now. A config server names itself in such a status, but omits its version.
+  // A status without a version means that no member can verify the token at the moment. The id cannot be used to detect
+  // this, because a config server includes its id even in such a status.
   if (answer.kind === 'statusAnswer' && answer.status.version === '') return { status: 503, words: answer.status.note }
   return undefined
 }

@@ -1,5 +1,5 @@
-// The descriptions of events and problems that the command and the dashboard share. This entry point is
-// pure and loads no server code.
+// The descriptions of events and problems that the CLI and the dashboard share. This entry point is pure and loads no
+// server code.
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export type { KnownClient, KnownClients } from './audit/client-registry.js'
 export type { TokenFingerprints } from './routes/audit.js'

@@ -33,12 +33,15 @@ export interface EmbeddedConnectOptions extends ConnectOptions {
 /** The options of a key-value client of an embedded cluster. */
 export type EmbeddedDbOptions = DbOptions & EmbeddedConnectOptions
 
-/** A silent server is given up sooner than in production, because failovers are faster too. */
+/**
+ * The time in ms that clients wait for a silent server. It is shorter than in production, because failovers are faster
+ * too.
+ */
 const SILENCE = 250
 const CLIENT = 'client'
 /**
- * A change of members may wait for a server that does not answer, and be taken up again after a
- * failover.
+ * The timeout of admin calls. It is long because a change of members may have to wait for a server that does not
+ * answer, and may be retried after a failover.
  */
 const ANSWER = '30s'
 /** The name of the cluster's own admin client, which no partition affects. */
@@ -49,8 +52,8 @@ interface Closable {
 }
 
 /**
- * A cluster inside this process, made by `startEmbedded`: clients, faults, changes of members.
- * Calls after `close` fail with CLOSED.
+ * A cluster inside this process, created by `startEmbedded`. It provides clients, fault injection and membership
+ * changes. Calls after `close` fail with CLOSED.
  */
 export class EmbeddedCluster {
   readonly #settings: Settings
@@ -83,8 +86,8 @@ export class EmbeddedCluster {
   }
 
   /**
-   * A client as `connect` of @coppice/vkv gives it: for the key-value store, or for the `machine` of
-   * @coppice/machine that the cluster hosts. `close` of the cluster closes it, too.
+   * Returns a client like that of `connect` in @coppice/vkv, either for the key-value store or for the `machine` (see
+   * `@coppice/machine`) that the cluster hosts. Closing the cluster also closes the client.
    */
   async connect(options: EmbeddedDbOptions = {}): Promise<Db> {
     const group = this.#settings.groups.find(({ name }) => name === (options.group ?? DEFAULT_GROUP))
@@ -94,7 +97,7 @@ export class EmbeddedCluster {
     return this.#client(name, more, (all, dial) => connect(this.#configAddresses, all, dial))
   }
 
-  /** An exactly-once clerk of its state machine. `close` of the cluster closes it, too. */
+  /** Returns an exactly-once clerk for the cluster's state machine. Closing the cluster also closes the clerk. */
   async clerk(options: EmbeddedConnectOptions = {}): Promise<Clerk> {
     const { name = CLIENT, ...more } = options
     return this.#client(name, more, (all, dial) => connectClerk(this.#configAddresses, all, dial))
@@ -113,19 +116,19 @@ export class EmbeddedCluster {
     await this.#server(id).start()
   }
 
-  /** As SIGSTOP. */
+  /** Pauses a server, like SIGSTOP. */
   async pause(id: NodeId): Promise<void> {
     await this.#server(id).pause()
   }
 
-  /** As SIGCONT. */
+  /** Resumes a paused server, like SIGCONT. */
   async resume(id: NodeId): Promise<void> {
     await this.#server(id).resume()
   }
 
   /**
-   * Blocks all traffic between the sides, in both directions. A name that is on no side reaches all of them. Sides list
-   * servers, and clients by their `name` option. Earlier partitions stay in effect.
+   * Blocks all traffic between the sides, in both directions. Each side lists servers by id and clients by their `name`
+   * option. A server or client that is on no side can still reach all sides. Earlier partitions stay in effect.
    */
   async partition(...sides: readonly (readonly string[])[]): Promise<void> {
     this.#refuseClosed()
@@ -160,7 +163,7 @@ export class EmbeddedCluster {
 
   /** The status of the first group, its replicas and the config servers, as they report it. */
   async status(options?: AdminCallOptions): Promise<EmbeddedStatus> {
-    // The servers of additional groups refuse requests for the first group.
+    // Leave out the servers of additional groups, because they refuse requests for the first group.
     const others = this.#settings.groups.slice(1).flatMap(({ replicas }) => replicas)
     const servers = this.#servers.filter(({ id }) => !others.includes(id))
     return this.#asking((admin) => statusOf(admin, servers, options))
@@ -265,7 +268,9 @@ function wrong(code: ErrorCode, message: string): CoppiceError {
   return new CoppiceError(message, { code, outcome: 'not-applied' })
 }
 
-/** Aborted with the first of the two; `forget` takes its listeners away. */
+/**
+ * Returns a signal that is aborted as soon as either of the two signals is. `forget` removes the listeners from them.
+ */
 function eitherOf(own: AbortSignal, given: AbortSignalLike): { signal: AbortSignal; forget: () => void } {
   const controller = new AbortController()
   const listened = [own, given].map((signal) => {

@@ -1,4 +1,4 @@
-// The disks of a cluster: in memory, or directories with the stores of production.
+// The disks of a cluster. They are either in memory, or directories with the same stores as in production.
 import { join } from 'node:path'
 import { openRegisterStore, type RegisterStore } from '@coppice/configsvc/server'
 import { ZERO_BALLOT } from '@coppice/configsvc'
@@ -10,7 +10,7 @@ import { MemoryRegister, type RegisterContent } from './memory-register.js'
 import { MemoryStore } from './memory-store.js'
 
 export interface Disks {
-  /** Directory of a server; undefined: in memory. */
+  /** Returns the directory of a server, or undefined if its data is in memory. */
   dirOf(id: NodeId): string | undefined
   /** Opens the store that the last process with this id left, or a new one. */
   openReplica(id: NodeId, group: GroupName): Promise<ReplicaStorage>
@@ -57,7 +57,7 @@ class MemoryDisks implements Disks {
   }
 }
 
-/** Outlives the replica that notes it, as its store does. */
+/** Records the log's time in memory. Like the replica's store, the record survives a restart of the replica. */
 class MemoryTimes implements TimeNotes {
   #noted: (NotedTime & { readonly at: Millis }) | undefined
 
@@ -84,7 +84,7 @@ class DirectoryDisks implements Disks {
     return join(this.#dir, id)
   }
 
-  /** Beside the store. */
+  /** The time is recorded in a file beside the store. */
   timesOf(): undefined {
     return undefined
   }

@@ -1,4 +1,4 @@
-// Holds back what arrives over TCP for a paused server, as the kernel does for a stopped process.
+// Holds back the data that arrives over TCP for a paused server, as the kernel does for a stopped process.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import type { Channel, ChannelOwner } from '@coppice/runtime'
 
@@ -25,7 +25,7 @@ export class Gate {
     for (const run of held) run()
   }
 
-  /** The same channel, behind this gate. */
+  /** Wraps a channel, so that its incoming events pass through this gate. */
   guard(channel: Channel): Channel {
     return new GuardedChannel(channel, this)
   }

@@ -76,7 +76,8 @@ export class MemoryStore implements ReplicaStorage {
 
   async recover(sink: RecoverySink, known: string | undefined): Promise<void> {
     const { snapshot, chunksBySnapshot } = this.#content
-    // The writer of the other snapshots has crashed. An unfinished state transfer continues.
+    // Drop all other snapshots, because the process that was writing them has crashed. An unfinished state transfer is
+    // kept, so that it can continue.
     const kept = [snapshot?.snapshotId, this.unfinished?.snapshotId]
     for (const id of chunksBySnapshot.keys()) if (!kept.includes(id)) chunksBySnapshot.delete(id)
     let bytes = 0
@@ -138,7 +139,7 @@ export class MemoryStore implements ReplicaStorage {
   }
 }
 
-/** The bytes of a record may be used again once it is written. */
+/** Copies a write, because the caller may reuse the bytes of a record once the record is written. */
 function owned(write: DiskWrite): DiskWrite {
   return write.kind === 'record' ? { ...write, bytes: write.bytes.slice() } : write
 }

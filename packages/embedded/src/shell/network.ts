@@ -1,5 +1,5 @@
-// The network of a cluster inside one process: the listeners, and which traffic passes. Partitions and pauses hold
-// frames back, as TCP does, until they end or the heartbeat closes the connection.
+// The network of a cluster inside one process. It tracks the listeners and decides which traffic passes. As with TCP, a
+// partition or a pause holds frames back until it ends or the heartbeat closes the connection.
 import { setImmediate, type Channel, type Dial, type Listener, type Transport } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import { Gate } from './gate.js'
@@ -25,7 +25,10 @@ export class Network implements PipeNetwork {
     this.#nameByAddress.set(address, name)
   }
 
-  /** `tcp`: other processes reach it over TCP at the same address. */
+  /**
+   * Returns the transport of a server. If `tcp` is true, other processes can also reach the server over TCP at the same
+   * address.
+   */
   transportOf(name: string, tcp: boolean): Transport {
     const listen = async (address: string, onChannel: OnChannel, ...others: Others): Promise<Listener> => {
       this.#listeners.set(name, onChannel)

@@ -29,21 +29,21 @@ export interface EmbeddedOptions {
    * a later cluster continues.
    */
   readonly storage?: string | undefined
-  /** Timing of the group, over EMBEDDED_PARAMS. */
+  /** The timing of the group. These fields override those of EMBEDDED_PARAMS. */
   readonly params?: Partial<Params> | undefined
   /**
-   * Timing of the config servers' election, over EMBEDDED_ELECTION (of one) or
-   * EMBEDDED_ELECTION_OF_SEVERAL.
+   * The timing of the config servers' election. These fields override those of EMBEDDED_ELECTION if there is one config
+   * server, and those of EMBEDDED_ELECTION_OF_SEVERAL otherwise.
    */
   readonly election?: Partial<ElectionParams> | undefined
   /**
-   * Makes an empty state machine of your own, for each replica and each of its starts. Default: the
+   * Creates an empty instance of your own state machine. It is called at each start of each replica. Default: the
    * key-value store.
    */
   readonly machine?: MakeMachine | undefined
   /**
-   * Additional groups by name, each with its state machine and the same number of members: those of `bank` are bank-1,
-   * bank-2, …. Connect a client with `{ group: 'bank' }`.
+   * Additional groups by name, each with its state machine. Each group has as many members as the first group; for
+   * example, the members of `bank` are bank-1, bank-2, …. Connect a client with `{ group: 'bank' }`.
    */
   readonly groups?: Readonly<Record<string, MakeMachine>> | undefined
   /** Other processes reach the cluster over TCP at `cluster.url`, on 127.0.0.1. Default false. */

@@ -1,13 +1,12 @@
-// One end of a connection inside this process: the channel of a link, without sockets. Frames are
-// copied when they are sent, and arrive in their order in a later turn, unless the network holds
-// them back.
+// One end of a connection inside this process, which serves as the channel of a link without using sockets. Frames are
+// copied when they are sent. They arrive in order in a later turn, unless the network holds them back.
 import type { Channel, ChannelOwner } from '@coppice/runtime'
 
 /** The interface that pipes need from their network. */
 export interface PipeNetwork {
   /** Whether traffic passes from one name to the other now. */
   passes(from: string, to: string): boolean
-  /** Calls `end.arrive()` soon, when what was sent to it may pass. */
+  /** Calls `end.arrive()` soon, once the frames that were sent to that end are allowed to pass. */
   schedule(end: PipeEnd): void
   /** Connects `from` to this address. Returns the other end, or undefined if the connection fails. */
   accept(from: PipeEnd, address: string): PipeEnd | undefined

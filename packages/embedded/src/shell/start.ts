@@ -16,18 +16,21 @@ import { Server, type Process } from './server.js'
 /** Longest time from the start of the servers to a primary, ms. */
 const FORM_MS = 30_000
 const MiB = 1024 * 1024
-/** In memory, the log and its snapshot compete with the application's tests, so they are kept small. */
+/** The log and its snapshot are kept small, because in memory they take space from the application's tests. */
 const MEMORY_LOG = { snapshotEveryBytes: 16 * MiB, minLogBytesKept: 4 * MiB }
-/** The servers share this process's clock, which they read ten times a second. */
+/**
+ * The clock error that the servers are configured with, in ms. It is small because they all share this process's clock,
+ * which they read ten times a second.
+ */
 const ONE_CLOCK_ERROR_MS = 10
 
 /** The number of recent log lines in the error when no primary is elected. */
 const KEPT_LINES = 20
 
 /**
- * Starts a cluster inside this process: the cores and clients of production over a network in
- * memory. Resolves when its group takes writes. Fails with INVALID_ARGUMENT, with a StartupError of
- * a directory that cannot be used, or UNAVAILABLE when no primary comes.
+ * Starts a cluster inside this process, with the production cores and clients on an in-memory network. Resolves when
+ * the group accepts writes. Fails with INVALID_ARGUMENT for invalid options, with a StartupError if a directory cannot
+ * be used, or with UNAVAILABLE if no replica becomes the primary.
  */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedCluster> {
   const settings = settingsOf(options)
@@ -35,7 +38,7 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
   const { servers, network } = launcher
   const cluster = new EmbeddedCluster(settings, network, servers)
   try {
-    // A replica that reports to a leader is registered by its first report.
+    // Elect a config leader before starting the replicas, so that each replica is registered by its first report.
     await all(servers, 'config')
     await launcher.told('leaderElected', settings.configServers)
     await all(servers, 'replica')

@@ -30,7 +30,8 @@ export interface EmbeddedStatus {
 }
 
 /**
- * Fails with UNAVAILABLE or TIMEOUT when no config server answers, and as any call by its signal.
+ * Fails with UNAVAILABLE or TIMEOUT if no config server answers. Like any call, it can also be aborted through its
+ * signal.
  */
 export async function statusOf(
   admin: AdminClient,

@@ -4,7 +4,10 @@ import type { CallerCredentials } from '@coppice/runtime/server'
 
 /** The identity of a caller. */
 export interface Actor {
-  /** `server`: the certificate of a server, which an operator on its host also presents. */
+  /**
+   * `server` means that the caller presented a server's certificate. An operator on that server's host also uses this
+   * certificate.
+   */
   readonly kind: 'server' | 'token' | 'anonymous'
   /** The id of the server, or the name of the token if this server knows it. */
   readonly name?: string | undefined

@@ -12,8 +12,8 @@ const WINDOW_MS = 60_000
 /** Within one window, refusals are recorded for at most this many different callers and reasons. */
 const MAX_REFUSALS = 30
 /**
- * Refusals have separate files, so that an unauthenticated caller cannot push the record of admin actions out of the
- * log.
+ * Refusals are written to separate files, so that an unauthenticated caller cannot cause so many entries that the
+ * record of admin actions is rotated away.
  */
 const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
 
@@ -100,7 +100,8 @@ async function textOf(path: string): Promise<string> {
 }
 
 function entriesIn(text: string): AuditEntry[] {
-  // A crash can leave a partial line, to which the next entry is appended. Every entry begins with its time.
+  // Also split where an entry begins, which is always with its time. A crash can leave a partial line, to which the
+  // next entry is then appended.
   return text.split(/\n|(?=\{"time":")/).flatMap((line) => {
     try {
       return [JSON.parse(line) as AuditEntry]

@@ -5,7 +5,10 @@ import { actorOf, type Actor } from './audit-entry.js'
 import type { NewAuditEntry } from './audit-log.js'
 import type { ClientRegistry } from './client-registry.js'
 
-/** A connection with more unanswered admin requests than this is not a real operator. */
+/**
+ * The maximum number of unanswered admin requests that are tracked for one connection. A real operator never has this
+ * many.
+ */
 const MAX_PENDING = 64
 
 type Action = Pick<NewAuditEntry, 'group' | 'action' | 'details'>
@@ -28,7 +31,8 @@ export class Auditor implements ClientObserver {
 
   onServed(): void {
     const { shown, trusts = null } = this.#client
-    // The servers' own connections and plain connections depend on neither a token nor a CA.
+    // Do not register connections of servers or connections without TLS, because they depend on neither a token nor a
+    // CA.
     if (this.#actor.kind === 'server' || !shown.secure) return
     this.#disconnect ??= this.#registry.connect({ group: shown.group, actor: this.#actor, trusts })
   }
@@ -50,7 +54,7 @@ export class Auditor implements ClientObserver {
     const action = this.#pending.get(message.requestId)
     this.#pending.delete(message.requestId)
     if (message.kind === 'denied') return this.#finish(action ?? request, 'denied', { reason: message.why })
-    // Without a result, the client repeats the request at the leader, which records it.
+    // A null result means that the client will repeat the request at the leader, which then records it.
     if (action === undefined || message.result === null) return
     const { ok, message: error } = message.result
     const [token] = message.kind === 'tokensAnswer' ? message.result.tokens : []

@@ -20,7 +20,10 @@ import { askSummary, KnownServer, type Place } from './known-server.js'
 const EVERY_MS = 1_000
 /** Healthy servers respond within this time; for the others, the last known status is shown. */
 const ANSWERS_MS = 250
-/** The first poll waits slightly longer than a server needs to count as unresponsive. */
+/**
+ * The first poll waits for this many ms, which is slightly longer than the timeout after which a server counts as
+ * unresponsive.
+ */
 const FIRST_ANSWERS_MS = 2_000
 /** The number of events that are kept for dashboards that connect later. */
 const MAX_EVENTS = 500
@@ -204,7 +207,8 @@ export class ClusterView {
     }))
     const seen = servers.map((server) => ({
       ...summarize(server, server.silence === null ? (server.status ?? undefined) : undefined),
-      // The last status of a new member may predate its epoch, which would look like a member without data.
+      // Omit the epoch. The last status of a new member may predate the epoch that it joined, and it would then look
+      // like a member without data.
       epoch: null,
     }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
@@ -221,7 +225,8 @@ export class ClusterView {
       epoch: known?.epoch ?? null,
       members: known?.members ?? [],
       leader: servers.find(({ status, silence }) => silence === null && status?.role === 'leader')?.id ?? null,
-      // A config server that responds returns the register in the next poll.
+      // Report no problems while the register is still missing but a config server responds, because that server will
+      // return the register in the next poll.
       problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by, { liveness }),
       groups: groups.sort((x, y) => (x.group < y.group ? -1 : 1)),
       servers,

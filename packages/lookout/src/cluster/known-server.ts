@@ -1,5 +1,4 @@
-// One server as the dashboard's server sees it: its last summary, and whether it still
-// responds.
+// One server as seen by the server that hosts the dashboard: its last summary, and whether it still responds.
 import type { GroupName, NodeId } from '@coppice/protocol'
 import { askHttp, monotonicMs, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { ToldEvent } from '../routes/events.js'

@@ -1,5 +1,5 @@
-// The summary that a server sends to the server of a dashboard. It contains everything, so a poll costs one
-// request per server.
+// The summary that each server sends to the server that hosts a dashboard. It contains everything that the dashboard
+// needs, so a poll costs one request per server.
 import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import type { EventRing } from '../event-ring.js'

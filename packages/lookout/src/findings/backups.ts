@@ -3,7 +3,7 @@ import type { Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 
 const NAME = 'backup'
-/** A backup is overdue after two intervals and this much time to write it. */
+/** A backup is overdue after two backup intervals plus this many ms, which allow time for writing it. */
 const GRACE_MS = 10 * 60_000
 
 export function backupFindings({ state, servers }: InspectedCluster): Finding[] {

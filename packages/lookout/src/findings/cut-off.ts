@@ -1,4 +1,5 @@
-// Finds servers that the cluster can reach although the observer cannot: the fault is on the observer's side.
+// Finds servers that the rest of the cluster can reach although the observer cannot. In that case, the fault is on the
+// observer's side.
 import type { Liveness, NodeId } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
 import { reasonsOf, type ServerSummary } from './server-summary.js'

@@ -11,7 +11,7 @@ export interface SeenGroup {
 export interface GroupHealth {
   readonly group: GroupName
   readonly wanted: number
-  /** The fewest members that an automatic change may leave. */
+  /** The minimum number of members that an automatic change may leave. */
   readonly minReplicas: number
   readonly members: Count
   readonly spares: Count
@@ -40,7 +40,8 @@ export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Livene
     }),
     ...others.map(([group, { members, wanted, up, down }]) => {
       const ids = [...new Set([...members, ...up, ...down])]
-      // The status of a process in one group says nothing about its role in another.
+      // Derive each server's summary for this group separately, because the status of a process in one group does not
+      // show its role in another.
       const seen = ids.map((id): ServerSummary => {
         const process = first.seen.find((each) => each.id === id)
         if (process?.role === 'unreachable') return process

@@ -4,7 +4,10 @@ import type { PeerLink } from '@coppice/runtime/server'
 import { listOf, type Finding } from './finding.js'
 import type { InspectedServer, InspectedCluster } from './inspection.js'
 
-/** A needed peer is redialed at once and an attempt takes at most 3 s, so an older failure has passed. */
+/**
+ * Only a failure within this many ms counts. A server redials a peer that it needs immediately, and an attempt takes at
+ * most 3 s, so an older failure must have been resolved.
+ */
 const LATELY_MS = 5_000
 const SLOW_ANSWER_MS = 1_000
 

@@ -29,7 +29,8 @@ export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }:
 export function emptyMemberFindings({ group, members }: GroupHealth, context: Context): Finding[] {
   const { up, gone, empty } = members
   return empty.map((id) => {
-    // The first command lowers the group's target size, so the second must add all of them back.
+    // The first command lowers the group's wanted number of members, so the second command must add all the emptied
+    // replicas again.
     const rejoin = [`reconfigure --to ${up.join(',')}`, `replica add ${empty.join(' ')}`].map((args) =>
       commandOf(context, args, group),
     )
@@ -49,7 +50,10 @@ export function emptyMemberFindings({ group, members }: GroupHealth, context: Co
   })
 }
 
-/** Config servers that have all lost their data cannot detect it. They form a new cluster, which refuses the old replicas. */
+/**
+ * Finds a cluster whose config servers have all lost their data. They cannot detect the loss themselves. They form a
+ * new cluster, which refuses the old replicas.
+ */
 export function forgottenCluster({ state, servers }: InspectedCluster): Finding[] {
   if (state === undefined || state.epoch > 0) return []
   const refused = servers

@@ -64,7 +64,7 @@ function addReplica(context: Context): ReturnType<typeof run> {
 export function singleCopyFindings(health: GroupHealth, context: Context): Finding[] {
   const { group, members, wanted, eligible } = health
   if (wanted > 1 || members.up.length !== 1 || members.ids.length !== 1) return []
-  // Two members would stop whenever either one fails.
+  // Suggest adding two members, because a group of two would stop whenever either member fails.
   const remedy =
     eligible.length >= 2 && context.hasQuorum
       ? run('Add members', commandOf(context, `replica add ${eligible.slice(0, 2).join(' ')}`, group))

@@ -46,7 +46,8 @@ function twice({ servers }: InspectedCluster): Finding[] {
     const stranger = events.find(({ name, fields }) => name === 'strangerRefused' && fields['id'] === server.id)
     const addresses = new Set(places)
     const takesTurns = places.length >= TURNS && addresses.size > 1
-    // A registered server that has lost its data is itself the one that is refused.
+    // Report a refused store only if the registered server is healthy. Otherwise the refused store may be that same
+    // server, which has lost its data.
     if (!takesTurns && (stranger === undefined || !isWell(server))) return []
     if (stranger !== undefined) addresses.add(String(stranger.fields['address'])).add(server.address)
     return [

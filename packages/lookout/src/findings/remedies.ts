@@ -9,7 +9,10 @@ export interface Context {
   readonly by: StartedBy
   /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */
   readonly options: string
-  /** The group that the observer selected, which its environment may also select for the next command. */
+  /**
+   * The group that the observer selected. The observer's environment may select the same group for the next command
+   * too.
+   */
   readonly selected: GroupName
   /** False when the config service cannot change any membership. */
   readonly hasQuorum: boolean
@@ -48,14 +51,17 @@ export function together(...remedies: readonly (Remedy | undefined)[]): Remedy {
   }
 }
 
-/** Splits failed servers by remedy: those that only need a restart stay together, and each other one stands alone. */
+/**
+ * Splits failed servers by remedy. The servers that only need a restart form one list, and each other server forms a
+ * list of its own.
+ */
 export function byRemedy(gone: readonly NodeId[], seen: readonly ServerSummary[]): NodeId[][] {
   const needsRestart = (id: NodeId): boolean => seen.find((each) => each.id === id)?.diagnosis?.next === undefined
   const dead = gone.filter(needsRestart)
   return [...(dead.length === 0 ? [] : [dead]), ...gone.filter((id) => !needsRestart(id)).map((id) => [id])]
 }
 
-/** How to bring back at least `atLeast` of the failed servers. */
+/** Returns the advice for bringing back at least `atLeast` of the failed servers. */
 export function bringBack(
   gone: readonly NodeId[],
   atLeast: number,
@@ -86,7 +92,10 @@ export function bringBack(
   return together(...cures, manually(`${start}: ${how}`))
 }
 
-/** Diagnoses of a server whose process still exists, or is about to: removing its host would be wrong or refused. */
+/**
+ * The diagnoses which mean that a server's process still exists or is starting. Removing the host of such a server
+ * would be wrong, or would be refused.
+ */
 const STILL_THERE = new Set(['paused', 'blocked', 'starting', 'refuses', 'isolated', 'group-stopped'])
 
 const diagnosisOf = (id: NodeId, seen: readonly ServerSummary[]): string =>
@@ -98,7 +107,7 @@ export function isStillThere(id: NodeId, seen: readonly ServerSummary[]): boolea
   return STILL_THERE.has(name) || name === 'stands-still'
 }
 
-/** How to give up on failed servers; undefined when that is impossible or makes no sense. */
+/** The advice for removing the hosts of failed servers; undefined when that is impossible or makes no sense. */
 export function removeHosts(
   gone: readonly NodeId[],
   context: Context,

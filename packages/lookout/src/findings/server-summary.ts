@@ -55,8 +55,9 @@ export function summarize(
 export type StartedBy = 'dev' | 'run' | 'server'
 
 /**
- * Corrects the observer's view with that of the config leader, whose view decides failovers. A server that only the
- * observer cannot reach counts as up, and a server that only the observer can reach counts as failed.
+ * Corrects the observer's view with that of the config leader, whose view decides failovers. A server that the leader
+ * can reach counts as up even if the observer cannot reach it. A server that the leader cannot reach counts as failed
+ * even if the observer can reach it.
  */
 export function reconciled(seen: readonly ServerSummary[], liveness: ServerLiveness | undefined): ServerSummary[] {
   return seen.map((server) => {

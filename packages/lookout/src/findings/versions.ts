@@ -11,7 +11,8 @@ export function versionFindings({ servers }: InspectedCluster): Finding[] {
   if (old.length === 0) return []
   const versions = listOf([...new Set(old.map(({ status }) => status.version))])
   const ofOthers = known.find((server) => speaks(server) === newest)!.status.version
-  // Builds between two releases have the version of the next one.
+  // Omit the version if it equals that of the other servers. This can happen because a build between two releases has
+  // the version number of the next release.
   const which = versions === ofOthers ? '' : ` (${versions})`
   return [
     {

@@ -1,6 +1,6 @@
-// Keeps one day of samples in bounded memory: one row per second for 15 minutes, and fewer for older
-// data. Counters stay exact when rows are dropped, and a maximum column keeps the maximum since the
-// previous row.
+// Keeps one day of samples in bounded memory: one row per second for 15 minutes, and fewer rows for older data.
+// Counters stay exact when rows are dropped. A column that holds a maximum keeps the maximum over all rows that were
+// dropped since the previous row.
 const TIERS = [
   { everyMs: 1_000, rows: 900 },
   { everyMs: 15_000, rows: 960 },
@@ -57,7 +57,7 @@ class Tier {
         ? [...row]
         : row.map((value, i) => (this.#columns[i] === 'worst' ? Math.max(value, worst[i]!) : value))
     const before = this.#ring.at(this.#next - 1)
-    // A clock that was set back counts as elapsed time, so sampling continues.
+    // If the clock was set back, the difference counts as elapsed time, so that sampling continues.
     const sinceMs = before === undefined ? Infinity : Math.abs(merged[0]! - before[0]!)
     // Samples arrive every second or slightly later, so half a second early counts as on time.
     if (sinceMs < this.#everyMs - 500) {

@@ -21,7 +21,8 @@ export class Sampler {
   beat(): void {
     const now = monotonicMs()
     if (now < this.#nextMs) return
-    // An idle server calls less often, which must not stretch the interval.
+    // An idle server calls this method less often. Schedule from the previous due time, so that late calls do not
+    // stretch the interval.
     this.#nextMs = Math.max(this.#nextMs + EVERY_MS, now + EVERY_MS / 2)
     const { replica } = this.#server.figures()
     // A replica has no statistics while it loads its state.

@@ -10,7 +10,7 @@ export function replicaMetrics(r: ReplicaFigures): Metric[] {
   return [
     gauge('coppice_member', 'Whether this replica is a member of its group (1) or a spare (0).', r.isMember),
     gauge('coppice_primary', 'Whether this replica is the primary.', r.isPrimary),
-    // A spare is not in contact with the primary.
+    // The gauge is omitted for a spare, which is never in contact with the primary.
     gauge(
       'coppice_has_primary',
       'Whether this member is the primary or in contact with it.',
@@ -65,7 +65,9 @@ export function replicaMetrics(r: ReplicaFigures): Metric[] {
   ]
 }
 
-/** Below 1, a server rejects writes that need space. */
+/**
+ * The free space of each resource, as a multiple of its watermark. Below 1, a server rejects writes that need space.
+ */
 function headroomOf({ freeDiskBytes, memory }: ReplicaFigures): Record<string, number> {
   const disk = roomOf({ freeDiskBytes })
   return memory === undefined ? { disk } : { disk, memory: roomOf({ freeDiskBytes: Infinity, memory }) }

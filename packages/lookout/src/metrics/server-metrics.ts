@@ -9,7 +9,8 @@ import { replicaMetrics } from './replica-metrics.js'
 export function labelledMetricsOf(first: Figures, additionalGroups: readonly Figures[]): LabelledMetrics[] {
   // An additional group learns the cluster's id later than the first one.
   const labelsOf = ({ id, group }: Figures): Labels => ({
-    // The name outlives restores and recoveries, so rules and dashboards keep working.
+    // Use the cluster's name instead of its id. The name stays the same after restores and recoveries, so alert rules
+    // and dashboards keep working.
     cluster: clusterNameOf(first.cluster),
     server: id,
     ...(group === undefined ? {} : { group }),

@@ -32,8 +32,9 @@ export function actionRoute(supervisor: ServerSupervisor | undefined): Route {
 }
 
 /**
- * Protects against cross-site requests. A page that --allow-origin names may query this server but not press its
- * buttons. The content type is required because it makes a browser send a preflight request.
+ * Whether the request comes from the dashboard itself, which protects against cross-site requests. A page that
+ * --allow-origin names may query this server, but may not perform the dashboard's actions. The JSON content type is
+ * required because it makes a browser send a preflight request.
  */
 function isOwnPage({ headers }: IncomingMessage): boolean {
   const { origin, host } = headers

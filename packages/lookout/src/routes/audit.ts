@@ -15,7 +15,10 @@ export interface TokenFingerprints {
   readonly fingerprints: readonly string[]
 }
 
-/** `?since=MS&limit=N`. Only the primary can verify the scope `admin`, so a secured cluster requires a server's certificate. */
+/**
+ * Serves the audit log, with the query `?since=MS&limit=N`. In a secured cluster the route requires a server's
+ * certificate instead of a token, because only the primary can verify that a token has the scope `admin`.
+ */
 export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   return {
     for: 'readers',

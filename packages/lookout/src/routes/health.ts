@@ -11,8 +11,9 @@ export const liveRoute: Route = {
 }
 
 /**
- * Succeeds when the server can serve reads. With `?all`, it covers every group of the process and also accepts a
- * spare that its group does not need, which is the condition for restarting the next host.
+ * Succeeds when the server can serve reads. With `?all`, the check covers every group of the process, and also succeeds
+ * for a spare that its group does not need. A rolling restart waits for `?all` to succeed before it restarts the next
+ * host.
  */
 export function readyRoute(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Route {
   return {
@@ -36,7 +37,8 @@ async function problemOf(server: ObservedServer): Promise<string | undefined> {
 
 async function problemOfAll(server: ObservedServer, hosted: readonly ObservedServer[]): Promise<string | undefined> {
   if (server.role === 'config') return problemOf(server)
-  // Reading through each group would wake the quiescent ones at every probe, so the config leader is asked instead.
+  // Ask the config leader instead of sending a read to each group, because the reads would wake the quiescent groups at
+  // every probe.
   const liveness = await livenessOf(server).catch(() => undefined)
   if (liveness === undefined) return problemOf(server)
   const { id } = server

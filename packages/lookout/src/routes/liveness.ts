@@ -1,5 +1,6 @@
-// /liveness: the config leader's view of all servers. Any server answers, by asking the leader if necessary,
-// so a client that cannot reach the leader can still tell its own network problem from the cluster's.
+// /liveness: the config leader's view of all servers. Any server answers, by asking the leader if necessary. A client
+// that cannot reach the leader can therefore still distinguish a problem of its own network from a problem of the
+// cluster.
 import type { ConfigFigures, Liveness } from '@coppice/protocol'
 import { askHttp } from '@coppice/runtime'
 import { sendJson, sendText, type Route } from '../route.js'

@@ -11,7 +11,7 @@ export const nodeText: TextPort = {
   decode: (bytes) => decoder.decode(bytes),
 }
 
-/** Browsers have no bytes that are not zeroed. */
+/** Allocates bytes. They are zeroed, because browsers cannot allocate uninitialized memory. */
 export function uninitialized(length: number): Uint8Array {
   return new Uint8Array(length)
 }

@@ -1,6 +1,9 @@
 // The process information of a browser page. This file replaces this-process.ts there.
 
-/** All pages have this name. Sessions that operators must tell apart need names of their own. */
+/**
+ * The process name, which is the same for all pages. If operators must distinguish sessions, give the sessions explicit
+ * names.
+ */
 export const processName = 'browser'
 
 /** A page has no environment variables. */

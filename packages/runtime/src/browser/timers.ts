@@ -37,7 +37,7 @@ const nextTurns: (() => void)[] = []
 const { port1, port2 } = new MessageChannel()
 Object.assign(port1, { onmessage: () => nextTurns.shift()!() })
 
-/** Uses a message channel, because browsers delay timers by 4 ms, and those of a hidden page by seconds. */
+/** Uses a message channel, because browsers delay timers by 4 ms, and by seconds in a hidden page. */
 export function setImmediate(run: () => void): void {
   nextTurns.push(run)
   port2.postMessage(undefined)

@@ -71,7 +71,7 @@ class PageChannel implements Channel {
   uncork(): void {}
 
   close(_code: number, reason: string): void {
-    // Among the close codes that servers use, this is the only one that a page may send.
+    // Always use the normal close code, because a page may not send any of the other codes that servers use.
     this.#socket.close(CLOSE_NORMAL, shortReason(reason))
   }
 
@@ -115,7 +115,9 @@ function channelTo(address: string, secure: boolean, path = '/'): Channel {
 /** Connects without TLS. */
 export const dialWs = (address: string, path?: string): Channel => channelTo(address, false, path)
 
-/** Connects with TLS. The browser verifies the certificate against its own CAs; a page cannot inspect it. */
+/**
+ * Connects with TLS. The browser verifies the certificate against its own CAs; a page cannot inspect the certificate.
+ */
 export const secureDial = () => dialSecure
 
 const dialSecure = (address: string, path?: string): Channel => channelTo(address, true, path)

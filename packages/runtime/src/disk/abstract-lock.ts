@@ -1,6 +1,6 @@
 // A lock that is a listening socket with a system-wide name: a named pipe on Windows, an abstract socket on Linux. The
-// kernel releases it when the process exits for any reason. Abstract sockets are visible only within one network
-// namespace, so Linux needs a second lock.
+// kernel releases the lock when the process exits for any reason. Abstract sockets are visible only within one network
+// namespace, so Linux needs a second lock that works across containers.
 import { createServer, type Server } from 'node:net'
 
 /** The length of a socket address in bytes, including the leading zero byte. */
@@ -9,8 +9,8 @@ const ADDRESS_BYTES = 108
 /** Acquires the lock `name`. Returns undefined if another process holds it. */
 export async function lockByName(name: string): Promise<{ release(): void } | undefined> {
   if (process.platform === 'win32') return held([await listening(`\\\\.\\pipe\\${name}`)])
-  // Node 20 pads an abstract name with zeros and later versions do not, which yields two different names. Take both
-  // where possible.
+  // Node 20 pads an abstract socket name with zeros and later versions do not, so the same lock has two different
+  // names. Acquire both names where possible.
   const filled = await listening(filledUp(name))
   if (filled === undefined) return undefined
   const short = await listening(`\0${name}`)
@@ -24,7 +24,7 @@ function filledUp(name: string): string {
   return `\0${name}`.padEnd(ADDRESS_BYTES, '\0')
 }
 
-/** Whether this version of Node pads names, so that both names are the same. */
+/** Whether this version of Node pads names with zeros, in which case the padded and the unpadded name are the same. */
 async function fillsUp(name: string): Promise<boolean> {
   const tried = `${name}-${process.pid}-${process.hrtime.bigint()}`
   const short = await listening(`\0${tried}`)
@@ -39,7 +39,7 @@ function held(servers: readonly (Server | undefined)[]): { release(): void } | u
   return { release: () => void servers.forEach((server) => server?.close()) }
 }
 
-/** A server that only occupies the address. Returns undefined if the address is in use. */
+/** Starts a server whose only purpose is to occupy the address. Returns undefined if the address is in use. */
 export function listening(path: string): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     // No connection to this socket is expected.

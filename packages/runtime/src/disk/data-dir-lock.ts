@@ -1,11 +1,14 @@
-// Ensures one process per data directory (PROTOCOL 7: lmdb alone lets two processes write one environment). The kernel
-// holds the lock and releases it when the process exits for any reason, so it never goes stale and no liveness check
-// can race:
-//   Linux    a socket in the directory (socket-lock.ts), which works across containers, and an abstract socket named after the
-//            directory's device and inode (the same for every path), which older versions use;
-//   Windows  a named pipe with that name;
-//   macOS    the lock file itself, opened with O_EXLOCK.
-// The lock file only names the holder, and its presence shows that the directory has not been replaced.
+// Ensures that only one process uses a data directory (PROTOCOL 7), because lmdb alone would let two processes write to
+// one environment. The kernel holds the lock and releases it when the process exits for any reason, so the lock never
+// goes stale and needs no liveness check. The mechanism depends on the system:
+// - Linux: a socket in the directory (socket-lock.ts), which works across containers. In addition, an abstract socket
+// that older versions use; it is named after the directory's device and inode, which are the same for every path to the
+// directory.
+// - Windows: a named pipe with that same name.
+// - macOS: the lock file itself, opened with O_EXLOCK.
+//
+// The content of the lock file only names the holder. The file's presence shows that the directory has not been
+// replaced.
 import { closeSync, constants, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory } from '../process/make-directory.js'
@@ -17,8 +20,8 @@ import { lockBySocket } from './socket-lock.js'
 /** The lock of this process on a data directory. */
 export interface DataDirLock {
   /**
-   * Called when the directory has been deleted or replaced, so that writes would be lost, and repeatedly until the lock
-   * is released. The writer of the directory sets it.
+   * Called when the directory has been deleted or replaced, in which case writes would be lost. It is called repeatedly
+   * until the lock is released. The code that writes to the directory sets this callback.
    */
   onLost: (reason: string) => void
   /** `onLost` is also called when one of these files is deleted or replaced. `files` is called for every check. */
@@ -34,8 +37,8 @@ const O_EXLOCK = 0x20
 const NO_SPACE = new Set(['ENOSPC', 'EDQUOT'])
 
 /**
- * Creates `dir` if necessary and locks it for this process. `what` names the holder to other processes ('replica r1').
- * Rejects with a StartupError that names the current holder.
+ * Creates `dir` if necessary and locks it for this process. `what` describes the holder to other processes, for example
+ * 'replica r1'. If the directory is already locked, rejects with a StartupError that names the current holder.
  */
 export async function lockDataDir(dir: string, what: string): Promise<DataDirLock> {
   const unusable = (problem: string, error: unknown): StartupError =>
@@ -95,7 +98,8 @@ async function take(dir: string, file: string, identity: string): Promise<Held> 
     if (bySocket === undefined) byName.release()
     return bySocket && { release: () => [bySocket, byName].forEach((each) => each.release()) }
   } catch (error) {
-    // Some file systems do not support sockets, and a full one has no space for one. The data is opened anyway.
+    // Continue without this lock if the socket cannot be created. Some file systems do not support sockets, and a full
+    // file system has no space for one.
     if (NO_SOCKETS.has((error as NodeJS.ErrnoException).code!)) return byName
     byName.release()
     throw error

@@ -1,13 +1,13 @@
 // Detects that the data directory of a running server, or a file of its store, has been deleted or replaced. Unlinked
-// files stay writable, so the server would acknowledge writes that vanish with its process. The checks are
-// asynchronous, because a hung disk must not block the event loop.
+// files stay writable, so the server would otherwise acknowledge writes that are lost when its process exits. The
+// checks are asynchronous, because a hung disk must not block the event loop.
 import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { Housekeeping } from '../time/housekeeping.js'
 
 /**
- * The first directory of a process is checked every second, the second one every two seconds, and so on. The first is
- * the server's own directory, which contains those of its groups.
+ * The base interval between checks, in ms. The first directory of a process is checked every second, the second one
+ * every two seconds, and so on. The first is the server's own directory, which contains the directories of its groups.
  */
 const EVERY_MS = 1_000
 let watched = 0
@@ -76,8 +76,8 @@ export class DirectoryWatch {
 
   async #isLost(): Promise<boolean> {
     if ((await readFile(this.#file, 'utf8')) === this.#words) return false
-    // Different content alone comes from a process that was refused the lock, and a different inode alone from the file
-    // system.
+    // The directory counts as replaced only if both the file's content and the directory's inode have changed. A
+    // process that was refused the lock can change the content alone, and the file system can change the inode alone.
     return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
   }
 }

@@ -1,10 +1,13 @@
-// Runs a check when some files may have changed. The operating system reports changes in their directories, which costs
-// an idle process nothing. A slow poll finds the rest, as on network file systems and behind symbolic links.
+// Runs a check when some files may have changed. The operating system reports changes in the files' directories, so an
+// idle process does no work. A slow poll finds the changes that are not reported, for example on network file systems
+// and behind symbolic links.
 import { watch, type FSWatcher } from 'node:fs'
 import { dirname } from 'node:path'
 import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
-/** The delay of a check after a change, in which further files of the same update are written. */
+/**
+ * The delay between a change and the check, in ms. It allows time for the other files of the same update to be written.
+ */
 const SETTLE_MS = 500
 const POLL_MS = 15_000
 /** The polling interval if a directory cannot be watched, for example at the limit of inotify watches. */
@@ -19,7 +22,7 @@ export class FileChanges {
   #hasChanged = false
   #isClosed = false
 
-  /** `check` resolves with whether it must run again soon. */
+  /** `check` resolves to true if it must run again soon. */
   constructor(paths: readonly string[], check: () => Promise<boolean>) {
     this.#check = check
     const pollOften = (): void => {

@@ -21,7 +21,7 @@ import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { treeProblem } from './lmdb-tree.js'
 
-// Layout of a meta page as that version writes it, little-endian.
+// The layout of a meta page as lmdb-js 3.5.6 writes it, little-endian.
 const FLAGS_AT = 18
 const META_FLAG = 0x08
 const MAGIC_AT = 24
@@ -110,15 +110,15 @@ function checkPages(fd: number, size: number, written: bigint): void {
     const problem = treeProblem(pages, newest.bytes.readBigUInt64LE(at))
     if (problem !== undefined) throw new LmdbDamaged(problem)
   }
-  // After a failed write, the page cache may hold a header that is not on disk, so write the headers again. The pages
-  // that a header refers to were durable before it was written.
+  // Write the headers again, because after a failed write the page cache may hold a header that is not on disk. This is
+  // safe because the pages that a header refers to were durable before the header was written.
   for (const { bytes, at } of metas) writeSync(fd, bytes, 0, bytes.length, at)
   fdatasyncSync(fd)
 }
 
 /**
- * Records the last durable transaction of an open environment in the background. The record may lag behind, but is
- * never ahead.
+ * Records the last durable transaction of an open environment, in the background. The recorded transaction may be older
+ * than the last durable one, but is never newer.
  */
 export class WrittenMark {
   readonly #data: number
@@ -155,7 +155,8 @@ export class WrittenMark {
 
   async #write(): Promise<void> {
     try {
-      // The file is created only now, because it must not claim that a store existed before anything was durable.
+      // Create the file only after the first durable commit. Otherwise it could claim that a store existed although
+      // nothing was durable.
       this.#file ??= await open(this.#path, existsSync(this.#path) ? 'r+' : 'w+')
       for (let said = -1n; said !== this.#txn;) {
         said = this.#txn
@@ -165,7 +166,7 @@ export class WrittenMark {
         await this.#file.write(bytes, 0, WRITTEN_BYTES, 0)
       }
     } catch {
-      // lmdb reports a full or failing disk. The record lags until the next write.
+      // Ignore the error, because lmdb reports a full or failing disk. The record stays outdated until the next write.
     }
     this.#busy = undefined
   }

@@ -1,9 +1,12 @@
 // Restricts an lmdb environment to one process on Linux, across containers and across versions of this package.
 //
-// lmdb holds a kernel lock on its lock file while it is open, but only a shared one. A process that opens the
-// environment as its only user rewrites the header of that file. We therefore write a marker before opening: if it
-// survives, another process was first. Once we own the environment, we remove the magic number, so that lmdb-js kills
-// any other process that opens it. The next sole user restores it.
+// lmdb holds a kernel lock on its lock file while the environment is open, but that lock is only a shared one. However,
+// when a process opens the environment as its only user, lmdb rewrites the header of the lock file. This module
+// therefore writes a marker into the header before opening the environment. If the marker is still there afterwards,
+// another process already had the environment open.
+//
+// Once this process owns the environment, it removes the magic number from the lock file, so that lmdb-js kills any
+// other process that opens the environment. lmdb restores the magic number for the next process that is the only user.
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs'
 
 // The layout of lmdb's lock file in lmdb-js 3.5.6: u32 magic · u32 format · u64 last transaction · u32 reader slots
@@ -11,9 +14,12 @@ import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from '
 const MAGIC_BYTES = 4
 const TXN_AT = 8
 const SLOTS_AT = 16
-/** The marker. It is below the real number of slots, and unused slots read as empty. */
+/**
+ * The marker, which is written as the number of reader slots that were ever used. It is harmless, because it is below
+ * the real number of slots and unused slots read as empty.
+ */
 const MANY_SLOTS = 100
-/** More than lmdb needs. lmdb uses the size that it finds. */
+/** The size of the lock file, which is more than lmdb needs. lmdb accepts the size of an existing file. */
 const WHOLE_BYTES = 12_288
 
 export class LmdbLockFile {
@@ -42,7 +48,7 @@ export class LmdbLockFile {
     writeSync(this.#fd, slots, 0, slots.length, SLOTS_AT)
   }
 
-  /** Whether another process has the environment open too. Valid after opening it. */
+  /** Whether another process also has the environment open. Valid only after the environment has been opened. */
   get isShared(): boolean {
     return this.#read(SLOTS_AT) >= MANY_SLOTS
   }

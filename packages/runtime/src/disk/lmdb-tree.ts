@@ -1,5 +1,6 @@
-// Walks the B-tree pages of an lmdb environment as lmdb will, and finds pointers that lead outside the file. lmdb-js
-// 3.5.6 follows them and kills the process with a signal. The values have their own checksums and are not read here.
+// Walks the B-tree pages of an lmdb environment in the same way as lmdb, and finds pointers that lead outside the file.
+// lmdb-js 3.5.6 would follow such a pointer and kill the process with a signal. The values have their own checksums and
+// are not read here.
 import { readSync } from 'node:fs'
 
 // Layout of a page, little-endian: u64 number · u64 transaction · u16 · u16 flags · u16 end of the offsets · u16 begin of the nodes · offsets …

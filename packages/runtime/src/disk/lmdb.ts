@@ -1,12 +1,15 @@
-// Opens an lmdb environment with the settings the protocol needs and commits to it durably, in
-// order, in groups (PROTOCOL 7).
+// Opens an lmdb environment with the settings that the protocol needs, and commits to it durably, in order and in
+// groups (PROTOCOL 7).
 //
-// Settings, and why:
-// - overlappingSync off: lmdb-js otherwise resolves a write when it is visible and syncs later; after one failed fdatasync its
-//   `flushed` never settles while the next put succeeds. Without it a write's promise means "on the disk" and a failed sync rejects it.
-// - no writemap: with it a full disk is SIGBUS instead of an error.
-// - no cache, no compression, binary values: records are checksummed bytes already; what is read is read once.
-// - one transaction at a time, and none after a failure: an acknowledgement may never rest on a later transaction's luck.
+// The settings and their reasons:
+// - overlappingSync is off, so a write's promise resolves when the write is on disk and rejects if the sync fails. With
+// overlappingSync, lmdb-js resolves a write when it is visible and syncs later. After one failed fdatasync, its
+// `flushed` promise then never settles, while the next put succeeds.
+// - There is no writemap, because with a writemap a full disk causes SIGBUS instead of an error.
+// - There is no cache and no compression, and values are binary. Records are already checksummed bytes, and each value
+// is read only once.
+// - Only one transaction runs at a time, and none runs after a failure, so an acknowledgement never depends on the
+// success of a later transaction.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { open, type Database, type RootDatabase } from 'lmdb'
@@ -28,13 +31,12 @@ export type LmdbKey = string | number | LmdbKey[]
 export interface LmdbOptions {
   /** Names of the tables this environment holds. */
   readonly tables: readonly string[]
-  /** Returns the evidence from other files that the environment cannot be new, if there is any. */
+  /** Returns a description of other files that prove that the environment is not new, if there are any. */
   readonly used?: () => string | undefined
   /** The operator's remedy for a corrupt environment: a sentence that is appended to the error message. */
   readonly remedy?: string
   /**
-   * Called once, when a commit failed: what was not acknowledged may or may not be there, so the
-   * process must stop.
+   * Called once when a commit has failed. Unacknowledged writes may or may not be on disk, so the process must stop.
    */
   onFailure(reason: string): void
 }
@@ -43,7 +45,10 @@ export interface LmdbOptions {
 export interface LmdbTable {
   /** A copy of the value. */
   get(key: LmdbKey): Uint8Array | undefined
-  /** Only inside the `writes` of a commit; `value` may be reused when that commit is durable. */
+  /**
+   * Stores a value. It may be called only inside the `writes` callback of a commit. The caller may reuse `value` once
+   * that commit is durable.
+   */
   put(key: LmdbKey, value: Uint8Array): void
   remove(key: LmdbKey): void
   /** Entries in key order with start ≤ key < end; the values are copies. */
@@ -66,8 +71,8 @@ export interface Lmdb {
   readonly file: OpenFile
   table(name: string): LmdbTable
   /**
-   * Runs `writes` (puts and removes) in the next transaction and calls `durable` when it is on the
-   * disk. All commits that wait for a running one share the next transaction; `durable` is called
+   * Runs `writes` (puts and removes) in the next transaction, and calls `durable` when that transaction is on disk. All
+   * commits that arrive while a transaction is running share the next transaction. The `durable` callbacks are called
    * in the order of the commits (R2).
    */
   commit(writes: () => void, durable: () => void): void
@@ -90,7 +95,8 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
   let lockFile: LmdbLockFile | undefined
   try {
     makeDirectory(dirname(paths.data))
-    // Other systems lock the part of the file that would be written, or the whole directory.
+    // The marker is used only on Linux. Other systems lock either the part of the file to which the marker would be
+    // written, or the whole directory.
     if (process.platform === 'linux') lockFile = new LmdbLockFile(paths.lock)
     const lockKnows = (): string | undefined =>
       lockFile?.wasUsed === true ? 'its lock file records committed transactions' : undefined
@@ -104,14 +110,14 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
   } catch (error) {
     lockFile?.close()
     const { message } = error as Error
-    // Either we found the damage, or lmdb did.
+    // Corruption is reported either by the checks in lmdb-file.ts or by lmdb itself.
     if (!(error instanceof LmdbDamaged || message.startsWith('MDB_')))
       throw new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${message}`, error)
     const { remedy } = options
     throw new StartupError('STORE_UNUSABLE', `${paths.data}: ${message}.${remedy === undefined ? '' : ` ${remedy}`}`)
   }
-  // Left open: closing it would also take away the reader marks of the other process, if that has
-  // the same pid in its container.
+  // Leave the environment open. Closing it would also release the reader slots of the other process, if that process
+  // has the same pid in its own container.
   throw new StartupError('DIRECTORY_IN_USE', `store ${path} is in use by another process, perhaps in another container`)
 }
 
@@ -139,7 +145,7 @@ class LmdbEnvironment implements Lmdb {
       useWritemap: false,
       cache: false,
       maxDbs: options.tables.length + 1,
-      // Writes reach lmdb in one piece from `next`; there is nothing to wait for.
+      // `next` passes each transaction's writes to lmdb at once, so lmdb need not wait for more.
       eventTurnBatching: false,
     } as Parameters<typeof open>[0])
     for (const name of options.tables)
@@ -182,7 +188,7 @@ class LmdbEnvironment implements Lmdb {
   #onDurable(group: Commit[]): void {
     this.#running = false
     this.#written.onDurable()
-    // Begun before the completions run, so that the disk works while they are processed.
+    // Start the next transaction before the completion callbacks run, so that the disk works while they are processed.
     if (this.#waiting.length > 0) this.#next()
     for (const { durable } of group) durable()
     this.#maybeIdle()

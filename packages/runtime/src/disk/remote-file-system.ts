@@ -20,7 +20,7 @@ const REMOTE = new Map([
 
 /** The name of the network file system that holds `dir`, or undefined if the disk appears to be local. */
 export async function remoteFileSystem(dir: string): Promise<string | undefined> {
-  // The numbers are Linux's alone.
+  // The file system numbers are specific to Linux.
   if (process.platform !== 'linux') return undefined
   try {
     // Some platforms return the type as a signed number.

@@ -1,10 +1,11 @@
 // A lock that is a listening socket inside the directory, so that it works across network and process namespaces
-// (containers that share a volume). A connection succeeds while the holder lives, even if it is stopped. After its exit
-// the kernel refuses connections, so the lock never goes stale.
+// (containers that share a volume). Connecting to the socket succeeds while the holder is alive, even if the holder is
+// paused. After the holder exits, the kernel refuses connections, so the lock never goes stale.
 //
-// The socket is in the directory `lock.held`. Each process creates a private directory with its socket and renames it
-// to `lock.held`, which the kernel allows only while `lock.held` is missing or empty. A dead socket is removed by its
-// unique name. Exactly one of any number of concurrent processes therefore gets the lock.
+// The socket is in the directory `lock.held`. Each process creates a private directory with its own socket, and renames
+// that directory to `lock.held`. The kernel allows the rename only while `lock.held` is missing or empty. A dead socket
+// is removed by its unique name, so a live one is never removed by mistake. Exactly one of any number of concurrent
+// processes therefore gets the lock.
 import {
   chmodSync,
   closeSync,
@@ -47,7 +48,8 @@ export async function lockBySocket(dir: string): Promise<{ release(): void } | u
     }
     await removeLeftOvers(dir)
   } catch (error) {
-    // The lock holder removed our directory as a leftover, because its socket was not listening yet.
+    // The lock holder may have removed this process's private directory as a leftover, because the socket in it was not
+    // listening yet.
     const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT' || !existsSync(own)
     const isRemoved = isGone && !existsSync(join(held, name))
     server?.close()
@@ -124,7 +126,7 @@ function answers(path: string): Promise<boolean> {
   })
 }
 
-/** Runs `use` with an address for `dir`/`name`, which may be longer than an address can be. */
+/** Calls `use` with a socket address for `dir`/`name`, even if that path is longer than a socket address may be. */
 async function withAddress<T>(dir: string, name: string, use: (address: string) => Promise<T>): Promise<T> {
   const path = join(dir, name)
   if (Buffer.byteLength(path) <= MAX_ADDRESS_LENGTH) return use(path)

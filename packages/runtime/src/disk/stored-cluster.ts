@@ -8,7 +8,7 @@ import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.js'
 export interface StoredCluster {
   /** '' if the server has not learned its cluster id yet. */
   readonly clusterId: ClusterId
-  /** Durable when it resolves. */
+  /** Changes the cluster id. The change is durable when the promise resolves. */
   rename(to: ClusterId): Promise<void>
   close(): Promise<void>
 }

@@ -1,5 +1,6 @@
-// Resolves a name without a thread: from the hosts file, then from the name servers, with the search domains of
-// resolv.conf. It knows no other source of the system's resolver, so only its positive answers are used.
+// Resolves a name without using a thread: first from the hosts file, then from the name servers, with the search
+// domains of resolv.conf. The system's resolver may have other sources too, so only positive answers from this module
+// are used.
 import dns, { type LookupAddress } from 'node:dns'
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -16,7 +17,7 @@ export async function queryDirectly(name: string): Promise<LookupAddress[]> {
     const answers = await Promise.allSettled([resolver.resolve4(candidate), resolver.resolve6(candidate)])
     const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
     if (found.length > 0) return found.map(withFamily)
-    // Without an answer for this candidate, a later one could be a different host.
+    // Stop after a timeout. This candidate name may exist, and a later candidate could resolve to a different host.
     if (answers.some((answer) => answer.status === 'rejected' && answer.reason.code === dns.TIMEOUT)) break
   }
   return []
@@ -39,7 +40,10 @@ function candidatesFor(name: string): string[] {
 
 const withFamily = (address: string): LookupAddress => ({ address, family: isIP(address) })
 
-/** The words of each line, without comments. A system that lacks the file, as Windows does, has no lines. */
+/**
+ * Returns the words of each line, without comments. The result is empty on a system that lacks the file, such as
+ * Windows.
+ */
 function linesOf(file: string): string[][] {
   try {
     return readFileSync(file, 'utf8')

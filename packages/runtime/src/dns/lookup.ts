@@ -1,7 +1,8 @@
-// Resolves host names for every connection that Coppice makes. The system's resolver runs on two threads of Node's
-// pool and cannot be cancelled, so names whose servers do not answer could occupy both and delay all others.
+// Resolves host names for every connection that Coppice makes. The system's resolver runs on two threads of Node's pool
+// and cannot be cancelled. Names whose DNS servers do not answer could therefore occupy both threads and delay all
+// other names. Three rules prevent this:
 //
-// - A name has at most one look-up open, which all its callers share.
+// - A name has at most one look-up in flight, which all its callers share.
 // - Names whose last look-up timed out take turns on one thread.
 // - A name that has to wait for a thread is also resolved without one (direct-query.ts).
 import dns, { type LookupAddress } from 'node:dns'
@@ -11,7 +12,7 @@ import { queryDirectly } from './direct-query.js'
 
 /** libuv gives look-ups half of its four threads. */
 const THREADS = 2
-/** A look-up that fails after this long has timed out. */
+/** A look-up that fails after this many ms is considered to have timed out. */
 const TIMED_OUT_MS = 1_000
 /** The time that a name waits for a thread before it is queried directly. */
 const MAX_WAIT_MS = 100

@@ -6,14 +6,14 @@ import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
 import { lookup } from '../dns/lookup.js'
 
-/** Opens a connection for other uses than links, such as HTTP. Rejects with a descriptive error. */
+/** Opens a connection for a purpose other than a link, such as HTTP. Rejects with a descriptive error. */
 export type Connect = (address: string) => Promise<Socket>
 
 /** The body and headers of a request. */
 export interface HttpQuestion {
-  /** Sent as JSON, by POST. */
+  /** A body that is sent as JSON in a POST request. */
   readonly question?: object | undefined
-  /** Sent as it is, by POST, in place of `question`. */
+  /** A body that is sent unchanged in a POST request, instead of `question`. */
   readonly bytes?: Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
@@ -61,7 +61,7 @@ export async function openHttp(
   const body = question === undefined ? bytes : JSON.stringify(question)
   const type = question === undefined ? 'application/octet-stream' : 'application/json'
   const all = {
-    // The server does not trust host names, so the header does not use the one in the address.
+    // The server rejects host names that it does not know, so the Host header does not use the name from the address.
     host: `localhost:${parseHostPort(address)!.port}`,
     ...headers,
     ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),

@@ -5,12 +5,15 @@ export const RELAY_PROTOCOL = 8
 /** Stands in place of an address for any config server that the relay can reach. */
 export const ANY_CONFIG_SERVER = 'config'
 
-/** @internal The path that asks for `path` at the server that advertises `address`. */
+/**
+ * Returns the path that asks a relay to request `path` from the server that advertises `address`.
+ * @internal
+ */
 export function relayPath(address: string, path = '/'): string {
   return `/via/${address.replace('[', '%5B').replace(']', '%5D')}${path}`
 }
 
-/** Undefined: the request is for the server that received it. */
+/** Parses a relay path. Returns undefined if the request is for the server that received it. */
 export function parseRelayPath(url = ''): { readonly address: string; readonly path: string } | undefined {
   const [, address, path] = /^\/via\/([^/]+)(\/.*)$/.exec(url) ?? []
   if (address === undefined || path === undefined) return undefined

@@ -8,8 +8,8 @@ export interface Asker {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
   /**
-   * Whether the Host header is an IP address or a name that the server knows. Under any other name, the request may
-   * come from a foreign page in the browser of a user who can reach this server (DNS rebinding).
+   * Whether the Host header is an IP address or a name that the server knows. With any other name, the request may come
+   * from a malicious page in the browser of a user who can reach this server (DNS rebinding).
    */
   readonly byOwnName: boolean
 }
@@ -27,7 +27,10 @@ export interface Http2Connection {
   readonly socket: Socket
   /** The name in the client's certificate, if the cluster's CA has signed it. */
   readonly peer: CertificateName | undefined
-  /** Returns why requests on this connection must be rejected. That can change, so ask for every request. */
+  /**
+   * Returns the reason why requests on this connection must be rejected, or undefined. The result can change, so call
+   * this for every request.
+   */
   refusal(): string | undefined
   /** Marks the client as legitimate, so that its connection is not dropped to make room for others. */
   authenticated(): void

@@ -6,9 +6,11 @@ import type { CertificateName } from '../tls/certificate-name.js'
 import type { OnRequest } from '../http/request.js'
 import type { Door } from '../tls/credentials.js'
 
-/** One connection below a link: whole frames, both ways, in order. */
+/** The connection that carries a link. It transmits whole frames in both directions, in order. */
 export interface Channel {
-  /** Set by the link, before the turn ends in which it got the channel. */
+  /**
+   * The receiver of the channel's events. The link sets it in the same event loop turn in which it gets the channel.
+   */
   owner: ChannelOwner
   /** Whether the channel is encrypted. For a dialed channel, this is known once it is open. */
   readonly secure?: boolean | undefined
@@ -57,8 +59,8 @@ export interface ChannelOwner {
 export type Dial = (address: string, path?: string) => Channel
 
 /**
- * For an address that a client asks a server to relay to: the addresses to try, or `self` if it is the server's
- * own. An address that belongs to no server of the cluster has none.
+ * Returns the addresses to try when a client asks this server to relay to `address`, or `self` if that is the server's
+ * own address. The list is empty for an address that belongs to no server of the cluster.
  */
 export type RelayTargets = (address: string) => readonly string[] | 'self'
 

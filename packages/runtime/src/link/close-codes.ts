@@ -12,7 +12,7 @@ const MAX_REASON_BYTES = 123
 
 /** Truncates a reason to fit into a close frame. */
 export function shortReason(reason: string): string {
-  // No character is split.
+  // `encodeInto` never splits a character.
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(MAX_REASON_BYTES))
   return reason.slice(0, read)
 }

@@ -1,6 +1,6 @@
-// Whether the two ends of a link belong to the same cluster (PROTOCOL 0). A new or restored server
-// learns its cluster id only after it has begun to accept connections, so the hellos alone cannot
-// settle this. Until both ids are known, the link compares them again for every message.
+// Checks whether the two ends of a link belong to the same cluster (PROTOCOL 0). A new or restored server learns its
+// cluster id only after it has begun to accept connections, so the hellos alone cannot decide this. Until both ids are
+// known, the link compares them again for every message.
 import type { ClusterId, Message } from '@coppice/protocol'
 
 /**

@@ -41,7 +41,10 @@ export interface WsDialerOptions {
   readonly speaks?: number | undefined
   /** Default: WebSockets over TCP. */
   readonly dial?: Dial | undefined
-  /** @internal Other ways to the servers than their advertised addresses. Default: none. */
+  /**
+   * Alternative routes to the servers, besides their advertised addresses. Default: none.
+   * @internal
+   */
   readonly routes?: Routes | undefined
 }
 
@@ -78,7 +81,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   #race: RouteRace
   /** Undefined until a route has led to the server. */
   #link: Link | undefined
-  /** The messages that wait for that, encoded. */
+  /** The encoded messages that wait until the link exists. */
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #recheck: Timer | undefined

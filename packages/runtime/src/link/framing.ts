@@ -1,7 +1,7 @@
-// Transport frames: the content of one WebSocket frame (rule R6). A first byte below 0xf0 is the kind
-// of a whole small message, so the common case needs no header and no copy. The others are:
+// Transport frames: the content of one WebSocket frame (rule R6). A first byte below 0xf0 is the kind of a whole small
+// message, so the common case needs no header and no copy. The other first bytes are:
 //
-//   0xf0 hello, 0xf1 refused   JSON: who is speaking, or why the other end may not
+//   0xf0 hello, 0xf1 refused   JSON: the sender's identity, or why the other end is refused
 //   0xf2 ping                  the sender's cluster id, UTF-8
 //   0xf3 to 0xf5               fragments of a large message (protocol/src/transport/fragments.ts)
 import { DEFAULT_FRAMING, type Framing } from '@coppice/protocol'
@@ -16,7 +16,7 @@ export const FIRST_TRANSPORT_KIND = 0xf0
 /** The production sizes, with memory that is not zeroed first. */
 export const FRAMING: Framing = { ...DEFAULT_FRAMING, allocate: uninitialized }
 
-/** A frame of `kind` around `body`. */
+/** Returns a frame that consists of the byte `kind` followed by `body`. */
 export function frameOf(kind: number, body: Uint8Array): Uint8Array {
   const frame = new Uint8Array(1 + body.length)
   frame[0] = kind

@@ -1,5 +1,5 @@
-// The heartbeat timer that all links of a process share. Links count beats instead of milliseconds, so that a process
-// that has stalled does not consider all its peers dead.
+// The heartbeat timer that all links of a process share. Links count the timer's beats instead of milliseconds, so that
+// a process does not consider all its peers dead after it has itself stalled.
 import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 
 /** The interval at which links check their state. */

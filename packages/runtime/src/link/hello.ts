@@ -25,7 +25,9 @@ export interface Hello {
   /** '' for a client. */
   readonly id: NodeId
   readonly storeId: StoreId
-  /** Random per process start: tells a restarted peer from a second connection of the same one. */
+  /**
+   * A random id for each process start. It distinguishes a restarted peer from a second connection of the same process.
+   */
   readonly incarnation: string
   /** '' while not yet known. */
   readonly clusterId: ClusterId
@@ -33,7 +35,7 @@ export interface Hello {
   readonly token: string
   /** The address that a server advertises. Version 0.1.0 does not send it. */
   readonly address?: string
-  /** The fingerprints of the CAs that a client trusts. Released ends neither send nor read this field. */
+  /** The fingerprints of the CAs that a client trusts. Older releases neither send nor read this field. */
   readonly trusts?: readonly string[] | undefined
 }
 
@@ -84,8 +86,8 @@ export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
 }
 
 /**
- * Refuses a hello that does not match the name in the certificate. A server's certificate may be used by a client, such
- * as an operator's command on that host.
+ * Refuses a hello that does not match the name in the certificate. A client may use a server's certificate, as the CLI
+ * does when an operator runs it on that server's host.
  */
 export function certificateRefusal(peer: CertificateName | undefined, theirs: Hello): Refusal | undefined {
   if (peer === undefined || theirs.role === 'client') return undefined
@@ -114,8 +116,8 @@ export const MAX_TRUSTED_CAS = 8
 const MAX_FIELD_LENGTH = 255
 
 /**
- * Decodes the body of a hello frame. From a hello of another version only the version is read, so that the refusal can
- * name it.
+ * Decodes the body of a hello frame. If the hello has another protocol version, only the version is read, so that the
+ * refusal can name it.
  */
 export function decodeHello(body: Uint8Array): Hello {
   const json = jsonOf(body, 'hello')

@@ -1,5 +1,5 @@
-// One connection: hello, heartbeat, frames to messages and back, and the reasons for closing it.
-// Both ends use it.
+// A link is one connection between two processes. It handles the hello, the heartbeat, the conversion between frames
+// and messages, and the reasons for closing the connection. Both ends use this class.
 import {
   asKnownBy,
   commonVersion,
@@ -46,7 +46,10 @@ import type { CertificateName } from '../tls/certificate-name.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 
 export interface LinkOwner {
-  /** A client dials through a relay: the certificate is that of the relay, which has verified the server's. */
+  /**
+   * True if a client dials through a relay. The certificate then belongs to the relay, which has itself verified the
+   * target server's certificate.
+   */
   readonly isRelayed?: boolean
   /** Returns this end's current hello. `theirs` is the hello of the other end, if it has arrived. */
   hello(theirs?: Hello): Hello
@@ -162,8 +165,8 @@ export class Link {
   }
 
   /**
-   * Sends a message encoded for `version`, see `SendQueue.send`; kept until the link is open,
-   * dropped when it is closed.
+   * Sends a message that was encoded for `version` (see `SendQueue.send`). The message is queued until the link is
+   * open, and dropped if the link is closed.
    */
   sendBytes(bytes: Uint8Array, tail?: Uint8Array): void {
     if (this.#state === 'open') {
@@ -178,7 +181,7 @@ export class Link {
     this.#pendingBytes += length
   }
 
-  /** Whether a big message with this very tail is still being sent. */
+  /** Whether a large message with this same tail object is still being sent. */
   isSending(tail: Uint8Array): boolean {
     return this.#queue.isSending(tail)
   }
@@ -242,7 +245,10 @@ export class Link {
     this.#queue.frame(frameOf(FRAME_PING, nodeText.encode(clusterId)))
   }
 
-  /** Announces an id that was learned after the hello. On a mismatch, that ping makes the other end close the link. */
+  /**
+   * Returns false if the two ends belong to different clusters. If this end has learned its cluster id since the hello,
+   * it first announces the id in a ping. On a mismatch, that ping makes the other end close the link.
+   */
   #maySend(): boolean {
     const own = this.#owner.hello().clusterId
     if (own !== this.#announced) this.#sendPing(own)
@@ -334,7 +340,7 @@ export class Link {
     this.#finish(refusal.reason, refusal, CLOSE_POLICY)
   }
 
-  // Both ends may learn their cluster after the hello; then they must still agree.
+  // Handles the cluster id in a ping. Either end may learn its id after the hello, and the ids must then still match.
   #onPing(clusterId: ClusterId): void {
     if (clusterId === '') return
     this.#cluster.theirs = clusterId

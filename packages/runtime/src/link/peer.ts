@@ -1,5 +1,6 @@
 // The connection from this process to another server. The server is dialed, with backoff, when there is something to
-// send. An inbound link is used as well. When both ends dial at once, the link of the lower id is kept.
+// send. If the server has connected to this process, that inbound link is used as well. When both ends dial at once,
+// the link that the server with the lower id dialed is kept.
 import { backoffMs, NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
 import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
@@ -32,7 +33,10 @@ export class Peer {
   readonly #ownId: NodeId
   readonly #dialChannel: Dial
   readonly #ownerOf: OwnerOfDialed
-  /** The peer's addresses, the likeliest first: the one learned last, or the next one after a failed dial. */
+  /**
+   * The peer's addresses, with the most likely one first. That is the address that was learned last or, after a failed
+   * dial, the next one in the list.
+   */
   #addresses: readonly string[] = []
   #outbound: Link | undefined
   #inbound: Link | undefined
@@ -80,10 +84,10 @@ export class Peer {
   }
 
   setAddress(address: string): void {
-    // A report of an address may be older than an earlier report, so no address is discarded immediately.
+    // Reports of addresses can arrive out of order, so a new address does not immediately replace the known ones.
     if (this.#addresses.includes(address)) return
-    // A dial of the old address may hang, whereas an open link has been verified by its hello. The dial is closed
-    // first, so that the new address is tried next.
+    // Abort a pending dial, because a dial of the old address may hang. An open link is kept, because its hello has
+    // verified it. The dial is aborted before the list changes, so that the new address is tried next.
     if (this.#outbound?.open === false) this.#outbound.close('the address changed')
     this.#addresses = [address, ...this.#addresses].slice(0, MAX_ADDRESSES)
     this.#backoffMs = FIRST_BACKOFF_MS
@@ -157,7 +161,7 @@ export class Peer {
   #openLink(): Link | undefined {
     const outbound = this.#outbound?.open === true ? this.#outbound : undefined
     const inbound = this.#inbound?.open === true ? this.#inbound : undefined
-    // Both ends prefer the same one.
+    // If both links are open, both ends choose the same link.
     return this.#keepsOutbound ? (outbound ?? inbound) : (inbound ?? outbound)
   }
 

@@ -1,5 +1,5 @@
-// Opens a link over the first route that leads to its target. The next route is tried when those before it have
-// failed or are slow, because a firewall that drops packets gives no error.
+// Opens a link over the first route that reaches the target. The next route is tried when the earlier ones have failed,
+// and also when they are slow, because a firewall that drops packets causes no error.
 import { clearTimeout, setImmediate, setTimeout, type Timer } from '../time/timers.js'
 import { RELAY_PROTOCOL } from '../http/relay-path.js'
 import type { Dial } from './channel.js'
@@ -33,7 +33,7 @@ export class RouteRace {
   readonly #tried = new Set<string>()
   readonly #running = new Set<Link>()
   readonly #failures: Failure[] = []
-  /** An entry that was asked to relay, and whose release cannot. */
+  /** An address from the client's URL whose server was asked to relay, but is too old to do so. */
   #tooOld: string | undefined
   #timer: Timer | undefined
   #isOver = false
@@ -112,7 +112,8 @@ export class RouteRace {
     if (this.#isOver) return
     this.#isOver = true
     const { target, routes, owner } = this.#options
-    // Where the advertised address leads elsewhere, such as to a local cluster, its refusal says nothing about the target.
+    // If the target was last reached by another route, ignore failures of the direct route. The advertised address may
+    // then lead to a different server, such as one of a local cluster, whose refusal does not concern the target.
     const isDetoured = routes.isDetoured(target)
     const failures = this.#failures.filter(({ route }) => !isDetoured || route.kind !== 'direct')
     const refused = failures.find(

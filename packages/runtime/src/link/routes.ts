@@ -1,21 +1,26 @@
-// Decides how a client reaches a server whose advertised address may not be reachable from the client's network.
-// In order of preference: that address (or the one it is mapped to), an address of the client's URL that leads
-// to the same server, and a relay by any server of the URL (docs/design/addresses.md).
+// Decides how a client reaches a server whose advertised address may not be reachable from the client's network
+// (docs/design/addresses.md). The routes are, in order of preference:
+// 1. the advertised address, or the address to which it is mapped;
+// 2. an address from the client's URL (called an entry) that leads to the same server;
+// 3. a relay by any server in the client's URL.
 import { ANY_SERVER, type NodeId } from '@coppice/protocol'
 import { ANY_CONFIG_SERVER, RELAY_PROTOCOL, relayPath } from '../http/relay-path.js'
 import { monotonicMs } from '../time/timers.js'
 import type { Hello } from './hello.js'
 
-/** A server that was reached directly is probably restarting. Other routes are tried after this long. */
+/**
+ * If a server that was reached directly stops answering, it is probably restarting. Other routes are therefore tried
+ * only after this many ms.
+ */
 const DIRECT_GRACE_MS = 3_000
-/** An entry that could not be reached is left out of detours for this long. */
+/** An address from the client's URL that could not be reached is not used for indirect routes for this many ms. */
 const ENTRY_BACKOFF_MS = 1_000
 
 /** The addresses that a client knows apart from those that servers advertise. */
 export interface RoutesOptions {
   /** The addresses of the client's URL. */
   readonly entries: readonly string[]
-  /** For an advertised address, the one to dial instead. */
+  /** Maps an advertised address to the address to dial instead. */
   readonly addressMap?: Readonly<Record<string, string>> | undefined
   /** True: advertised addresses are never dialed, because only the entries are known to be safe. */
   readonly entriesOnly?: boolean | undefined
@@ -25,7 +30,7 @@ export interface RoutesOptions {
 export interface Target {
   readonly address: string
   readonly role: 'config' | 'replica'
-  /** Undefined: whichever server has the address. */
+  /** Undefined to accept whichever server has the address. */
   readonly id: NodeId | undefined
 }
 
@@ -45,14 +50,20 @@ interface Entry {
 export const keyOfRoute = ({ address, path }: Route): string => address + path
 export const directRoute = (address: string): Route => ({ kind: 'direct', address, path: '/' })
 
-/** @internal The routes of one client, and what it has learned about them. */
+/**
+ * The routes of one client, and what the client has learned about them.
+ * @internal
+ */
 export class Routes {
   readonly #addressMap: ReadonlyMap<string, string>
   readonly #entriesOnly: boolean
   readonly #entries = new Map<string, Entry>()
-  /** For each address that was reached directly: since when it has been failing, or undefined. */
+  /**
+   * For each address that was once reached directly, the time since which the direct route has been failing, or
+   * undefined if it works.
+   */
   readonly #direct = new Map<string, number | undefined>()
-  /** For each address that was last reached another way: that route. */
+  /** For each address that was last reached indirectly, the route that was used. */
   readonly #detours = new Map<string, Route>()
 
   constructor({ entries, addressMap = {}, entriesOnly = false }: RoutesOptions) {
@@ -61,7 +72,7 @@ export class Routes {
     for (const address of [...entries, ...this.#addressMap.keys()]) this.#entries.set(this.#mapped(address), {})
   }
 
-  /** Undefined: the address must not be dialed. */
+  /** Returns the direct route, or undefined if the advertised address must not be dialed. */
   direct({ address }: Target): Route | undefined {
     const mapped = this.#mapped(address)
     return this.#entriesOnly && !this.#entries.has(mapped) ? undefined : directRoute(mapped)
@@ -72,7 +83,7 @@ export class Routes {
     return this.#detours.has(address)
   }
 
-  /** The routes to try next, at the same time; none when every route is in `tried`. */
+  /** Returns the routes to try next, concurrently. The result is empty when every route is in `tried`. */
   next(target: Target, tried: ReadonlySet<string>): readonly Route[] {
     for (const batch of this.#batches(target)) {
       const fresh = batch.filter((route) => !tried.has(keyOfRoute(route)))
@@ -81,7 +92,7 @@ export class Routes {
     return []
   }
 
-  /** Records who answered on a route, and returns whether that is the target. */
+  /** Records which server answered on a route, and returns whether that server is the target. */
   leadsTo(target: Target, route: Route, hello: Hello): boolean {
     const entry = this.#entries.get(route.address)
     if (entry !== undefined && route.kind !== 'relay') this.#entries.set(route.address, { hello })
@@ -108,7 +119,8 @@ export class Routes {
 
   *#batches(target: Target): Generator<readonly Route[]> {
     const detour = this.#detours.get(target.address)
-    // A route to any config server does not lead to the server that has this address.
+    // A relay to an arbitrary config server is reused only if any server will do, because it need not lead to the
+    // server that has this address.
     if (detour !== undefined && (target.id === ANY_SERVER || detour.path !== relayPath(ANY_CONFIG_SERVER)))
       yield [detour]
     const direct = this.direct(target)
@@ -121,7 +133,7 @@ export class Routes {
     const entries = [...this.#entries].filter(([, { failedAtMs = -Infinity }]) => now - failedAtMs >= ENTRY_BACKOFF_MS)
     const at = (address: string): Route => ({ kind: 'entry', address, path: '/' })
     for (const [address, { hello }] of entries) if (hello !== undefined && is(target, hello, false)) yield [at(address)]
-    // The caller goes through the entries itself while it looks for any server.
+    // Skip the untried entries if any server will do, because the caller then tries the entries itself.
     if (own === undefined || target.id !== ANY_SERVER)
       yield entries.filter(([, { hello }]) => hello === undefined).map(([address]) => at(address))
     for (const [address, { hello }] of entries)

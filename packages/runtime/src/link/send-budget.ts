@@ -5,7 +5,10 @@ import { monotonicMs } from '../time/timers.js'
 
 /** A connection counts against the budget once it has this many bytes queued. */
 const COUNTED_FROM = 1024 * 1024
-/** A connection that has read within this time is spared, until twice the bound is reached. */
+/**
+ * A connection whose client has read data within this many ms is not closed, unless the queued bytes reach twice the
+ * bound.
+ */
 const STALLED_MS = 500
 
 export interface Waiting {
@@ -20,7 +23,7 @@ export class SendBudget {
   readonly #most: number
   readonly #now: () => number
   readonly #above: SendBudget | undefined
-  /** The connections that count, and since when. */
+  /** The connections that count against the budget, each with the time since which it has counted. */
   readonly #large = new Map<Waiting, number>()
 
   /** `above` is a larger budget that covers these connections and others. */

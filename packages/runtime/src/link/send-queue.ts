@@ -1,5 +1,5 @@
-// The sending side of one connection. FrameScheduler decides the order of frames; this class makes
-// everything of one turn leave in one system call, and gives up on a receiver that is too slow.
+// The sending side of one connection. FrameScheduler decides the order of frames. This class sends all frames of one
+// event loop turn in a single system call, and closes the connection if the receiver is too slow.
 import { assert, FrameScheduler, MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import type { Channel } from './channel.js'
 import type { SendBudget, Waiting } from './send-budget.js'
@@ -30,14 +30,14 @@ export class SendQueue implements Waiting {
     return this.#scheduler.waitingBytes + this.#channel.bufferedBytes
   }
 
-  /** Whether a big message with this very tail is still being sent. */
+  /** Whether a large message with this same tail object is still being sent. */
   isSending(tail: Uint8Array): boolean {
     return this.#scheduler.isSending(tail)
   }
 
   /**
-   * Sends one encoded message: `message`, followed by `tail` when it is a big one with bytes that
-   * others share.
+   * Sends one encoded message. A large message may end in a `tail`, which other messages share and which is sent after
+   * `message`.
    */
   send(message: Uint8Array, tail?: Uint8Array): void {
     assert(message[0]! < FIRST_TRANSPORT_KIND, 'message kinds are below the transport kinds')
@@ -46,7 +46,7 @@ export class SendQueue implements Waiting {
     this.#scheduler.send(message, tail)
   }
 
-  /** Sends one transport frame, before any fragment that still waits. */
+  /** Sends one transport frame ahead of any fragments that are still waiting. */
   frame(frame: Uint8Array): void {
     if (this.#ended) return
     this.#cork()

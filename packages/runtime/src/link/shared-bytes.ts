@@ -1,4 +1,5 @@
-// Encodes a message that goes to several servers in one turn only once per protocol version.
+// Caches the encoding of a message that goes to several servers in one turn, so that the message is encoded only once
+// per protocol version.
 import { EMPTY_BYTES, encodeMessage, type Message } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { nodeText } from '../process/node-bytes.js'

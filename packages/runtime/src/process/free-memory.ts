@@ -41,13 +41,13 @@ function ofCgroups(root: string): (MemoryRoom | undefined)[] {
   return found
 }
 
-/** The path, and all above it. */
+/** Returns the path and all its ancestors. */
 function upFrom(path: string): string[] {
   return path === '/' ? [path] : [path, ...upFrom(dirname(path))]
 }
 
 function ofCgroup(dir: string, limitFile: string, taken: readonly string[]): MemoryRoom | undefined {
-  // Empty: there is none; "max": no limit.
+  // The file is empty if it does not exist, and contains "max" if there is no limit.
   const limitBytes = Number.parseInt(textOf(join(dir, limitFile)))
   if (!(limitBytes < NO_LIMIT)) return undefined
   let used = 0
@@ -62,7 +62,7 @@ function textOf(path: string): string {
   try {
     return readFileSync(path, 'latin1')
   } catch {
-    // Another system, or one without cgroups.
+    // The file is missing on systems other than Linux, and on systems without cgroups.
     return ''
   }
 }

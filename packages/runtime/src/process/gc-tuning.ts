@@ -1,5 +1,5 @@
-// Sets how often the garbage collector of a server runs a full mark. By default V8 counts the short-lived byte arrays
-// of every frame, and marks several times a second under load.
+// Sets how often the garbage collector of a server runs a full mark phase. By default, V8 counts the short-lived byte
+// arrays of every frame as heap growth, and therefore runs that phase several times a second under load.
 import { setFlagsFromString } from 'node:v8'
 
 /**

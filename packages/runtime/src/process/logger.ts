@@ -1,5 +1,5 @@
-// Logs one JSON line on stderr per event of the fixed list. Only numbers, booleans, short strings
-// and lists of them pass, so keys and values cannot get into a log.
+// Logs one JSON line on stderr for each event from the fixed list of events. Only numbers, booleans, short strings and
+// lists of these are logged, so users' keys and values cannot get into a log.
 import { pino } from 'pino'
 import type { EventName } from '@coppice/protocol'
 

@@ -1,5 +1,5 @@
-// Creates a directory and its parents. Node's `recursive` option loops forever where the system creates no directories
-// and reports a missing parent, as below /proc.
+// Creates a directory and its parents. Node's `recursive` option is not used, because it loops forever in places such
+// as /proc, where the system reports a missing parent for every attempt to create a directory.
 import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 

@@ -2,8 +2,8 @@
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort, TextPort } from '@coppice/protocol'
 
-// Buffer's native methods work on any Uint8Array as `this`; called this way no Buffer object is
-// made for each use.
+// Buffer's native methods accept any Uint8Array as `this`. Calling them that way avoids creating a Buffer object for
+// each use.
 type Slice = (this: Uint8Array, start: number, end: number) => string
 type Write = (this: Uint8Array, text: string, offset: number) => number
 interface NativeMethods {
@@ -38,8 +38,8 @@ export const nodeText: TextPort = {
 }
 
 /**
- * The same bytes as a plain Uint8Array. Everything handed to cores is one: `slice` of a Buffer
- * would alias where `slice` of a Uint8Array copies.
+ * Returns the same bytes as a plain Uint8Array. Cores must never receive a Buffer, because `slice` of a Buffer shares
+ * memory whereas `slice` of a Uint8Array copies.
  */
 export function plain(buffer: Uint8Array): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length)

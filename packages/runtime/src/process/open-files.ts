@@ -1,11 +1,14 @@
-// Divides the process's limit of open files. Servers need files for log segments, stores and peers; clients get the
-// rest, however many servers the process runs. A margin above the clients' share is kept for connections that are only
-// told that the server is full.
+// Divides the process's limit of open files. A part is reserved for the servers' log segments, stores and peers, and
+// client connections get the rest, however many servers the process runs. A margin above the clients' share allows the
+// server to accept further connections only to report that it is full.
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { monotonicMs } from '../time/timers.js'
 
-/** The fraction of the limit that clients never get, and its bounds. */
+/**
+ * The fraction of the limit that is reserved for servers. The next two constants are the minimum and maximum of that
+ * reserve.
+ */
 const RESERVED_PART = 1 / 4
 const MIN_RESERVED = 64
 const MAX_RESERVED = 1_024
@@ -14,8 +17,8 @@ const TIMEOUT_MS = 10_000
 const AGAIN_MS = 50
 
 /**
- * The connection limits of this process. Above `clients`, clients are refused after their hello; above `all`,
- * connections are refused unread.
+ * The connection limits of this process. Above `clients` connections, a client is refused after its hello. Above `all`
+ * connections, a connection is refused before anything is read from it.
  */
 export interface ConnectionLimits {
   readonly files: number
@@ -54,7 +57,10 @@ let limits: ConnectionLimits | undefined
 /** The connections that this process has accepted and not closed. */
 export const accepted = {
   count: 0,
-  /** Computed once, preferably before there are connections, because the process report lists each of them. */
+  /**
+   * The limits are computed once, preferably before there are connections. The computation may use the process report,
+   * which lists every connection and so gets slower as they grow in number.
+   */
   get limits(): ConnectionLimits {
     return (limits ??= connectionLimits(mostOpenFiles()))
   },

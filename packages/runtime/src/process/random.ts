@@ -2,7 +2,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import type { Random } from '@coppice/protocol'
 
-/** Math.random, as it was when this module was loaded: for jitter, never for identities. */
+/** `Math.random`, captured when this module was loaded. Use it for jitter, never for ids. */
 export const systemRandom: Random = Math.random
 
 /** A random identity (store, cluster, process incarnation): 128 bits in hexadecimal. */
@@ -10,7 +10,7 @@ export function randomId(): string {
   return randomBytes(16).toString('hex')
 }
 
-/** 256 random bits that nobody can guess, as text. */
+/** Returns 256 cryptographically secure random bits, as a string. */
 export function randomSecret(): string {
   return randomBytes(32).toString('base64url')
 }

@@ -1,5 +1,4 @@
-// SIGTERM and SIGINT stop a server in order, within a deadline. A second signal ends the process at
-// once.
+// SIGTERM and SIGINT stop a server gracefully, within a deadline. A second signal ends the process immediately.
 import { monotonicMs, setTimeout } from '../time/timers.js'
 
 /** The signals that stop a server. */

@@ -1,4 +1,4 @@
-// An expected reason why a server cannot start, as opposed to a bug. The command prints its message without a stack
+// An expected reason why a server cannot start, as opposed to a bug. The CLI prints the error's message without a stack
 // trace.
 
 /** Kind of a StartupError. */

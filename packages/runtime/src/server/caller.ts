@@ -14,7 +14,7 @@ const SERVER: Caller = { kind: 'server' }
 export interface CallerCredentials {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
-  /** '': none. */
+  /** The access token, or '' if there is none. */
   readonly token: string
   readonly group: GroupName
 }
@@ -22,10 +22,12 @@ export interface CallerCredentials {
 export function callerWho({ peer, secure, token, group }: CallerCredentials, door: Door): Caller {
   if (door === 'open') return ANYBODY
   const isServer = peer !== undefined && peer.role !== 'client'
-  // A server that shows such a token speaks for a client, with that client's rights. From anyone else it proves nothing.
+  // A certificate token is valid only if a server presents it on behalf of a client, and it then grants that client's
+  // rights. From any other caller it proves nothing.
   if (isCertificateToken(token))
     return door === 'closed' ? { kind: 'token', hash: tokenHash(isServer ? token : ''), group } : WITHOUT_TOKEN
-  // A server's certificate counts in every mode, because tokens must be created before authentication is enforced.
+  // A server's certificate is accepted in every authentication mode, because an operator must be able to create tokens
+  // before authentication is enforced.
   if (isServer) return SERVER
   if (door === 'closed') return { kind: 'token', hash: tokenHash(token), group }
   if (!secure) return WITHOUT_TLS

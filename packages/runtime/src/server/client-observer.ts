@@ -1,4 +1,4 @@
-// The hooks through which a server audits its client connections. Reads and writes that succeed never reach them.
+// The hooks through which a server audits its client connections. Successful reads and writes never call these hooks.
 import type { Message } from '@coppice/protocol'
 import type { CallerCredentials } from './caller.js'
 
@@ -7,7 +7,10 @@ export interface ObservedClient {
   readonly shown: CallerCredentials
   /** The remote host:port. */
   readonly address: string
-  /** The fingerprints of the CAs that the client says it trusts; older clients do not say. */
+  /**
+   * The fingerprints of the CAs that the client reports that it trusts. Undefined for older clients, which do not
+   * report them.
+   */
   readonly trusts: readonly string[] | undefined
 }
 

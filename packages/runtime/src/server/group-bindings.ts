@@ -51,7 +51,10 @@ export class GroupBindings<R extends ServerRole> {
     binding?.handlers.onMessage(from, message as WireMessages[R]['hears'])
   }
 
-  /** A request for an unknown group goes to the first group, which authorizes it before it reports that. */
+  /**
+   * A request for an unknown group goes to the first group, which authorizes the caller before it reports that the
+   * group is unknown.
+   */
   readonly #onRequest: OnRequest = (request, response, asker) => {
     const binding = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
     return binding.requests?.(request, response, asker) ?? false
@@ -63,7 +66,10 @@ export class GroupBindings<R extends ServerRole> {
   })
 }
 
-/** A config server serves all groups, and names the one it means in the message. */
+/**
+ * Returns the group that a message is for. A config server serves all groups, so its messages name the group
+ * themselves.
+ */
 function groupOf(theirs: Hello, message: Message, speaker: GroupAddress | undefined): GroupName | undefined {
   if (theirs.role !== 'config') return speaker?.group ?? theirs.group
   return 'group' in message ? message.group : undefined

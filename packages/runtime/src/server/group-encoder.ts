@@ -31,8 +31,8 @@ export class GroupEncoder {
   }
 
   /**
-   * The message is dropped if the peer is unreachable, or if it is for an additional group and the peer's version has
-   * none.
+   * Sends a message to a peer. The message is dropped if the peer is unreachable, or if it is for an additional group
+   * and the peer's protocol version does not support additional groups.
    */
   say(peer: Peer, message: Message): void {
     const { version } = peer
@@ -41,16 +41,16 @@ export class GroupEncoder {
     if (known === undefined) return
     const tail = tailOf(known)
     if (tail === undefined || tail.length <= FRAGMENT_BYTES) return peer.send(this.#encode(known, version))
-    // A record that is still on its way is not queued again: on a slow link repetitions would only
-    // delay it further.
+    // Do not queue a record that is still being sent. On a slow link, a retransmission would only delay the record
+    // further.
     if (!peer.isSending(tail)) peer.send(this.#headed(encodeHead(known as BulkMessage, nodeText)), tail)
   }
 
   #encode(message: Message, version: number): Uint8Array {
-    // The same record goes to every backup of the turn.
+    // Encode an append only once, because the same record goes to every backup in this turn.
     if (message.kind === 'append') return this.#appends.of(message, version)
-    // A register with its history is the largest of the control messages, and goes to all config
-    // servers while writes wait.
+    // Encode a proposal only once. It holds a whole register with its history, so it is the largest control message,
+    // and it goes to all config servers while writes are paused.
     if (message.kind === 'propose') return this.#proposals.of(message, version)
     return this.#headed(encodeMessage(message, nodeText))
   }

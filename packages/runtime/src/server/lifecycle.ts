@@ -1,5 +1,6 @@
-// The lifecycle of a server in this process, for every role. A server starts, may be paused, leaves and stops
-// gracefully; or it halts or is killed. It stops only once, and its store is closed last.
+// The lifecycle of a server in this process, for every role. A server starts and may be paused. It ends in one of three
+// ways: it leaves and stops gracefully, it halts after a fatal error, or it is killed. A server stops only once, and
+// its store is closed last.
 import { remoteFileSystem } from '../disk/remote-file-system.js'
 import type { Logger } from '../process/logger.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
@@ -17,17 +18,14 @@ export interface RunningServer {
   /** The host:port that it advertises to clients and other servers. */
   readonly advertised?: string | undefined
   /**
-   * Asks the cluster to continue without this server. Resolves when it does, when no change is needed, or after
-   * `withinMs`. Call `stop` afterwards. A server that stops without leaving is waited for until its failure is
-   * detected.
+   * Asks the cluster to continue without this server. Resolves when the cluster has done so, when no change is needed,
+   * or after `withinMs`. Call `stop` afterwards. If a server stops without leaving, the cluster waits for it until the
+   * failure detector notices that it is gone.
    */
   leave(withinMs: number): Promise<void>
   /** Stops gracefully: accepts no new work, makes queued writes durable, and closes the store. */
   stop(): Promise<void>
-  /**
-   * Settles once, after `stop` or after a halt; a halt does not wait for a disk that may never
-   * answer.
-   */
+  /** Settles once, after `stop` or after a halt. A halt does not wait for the disk, which may never respond. */
   readonly stopped: Promise<ServerStopped>
 }
 
@@ -38,7 +36,7 @@ export interface HostedServer extends RunningServer {
    * server.
    */
   pause(): void
-  /** As SIGCONT. */
+  /** Like SIGCONT: resumes a paused server. */
   resume(): void
   /** Like kill -9: notifies no one and abandons the store. Resolves once all its resources are closed. */
   crash(): Promise<void>
@@ -54,7 +52,10 @@ export interface LivingServer {
   readonly advertised?: string | undefined
   /** Starts to listen and to take part in the cluster. Resolves to the bound address. */
   start(): Promise<string>
-  /** Asks the core to leave; the core calls `left` later. Returns false if there is no core that others wait for. */
+  /**
+   * Asks the core to leave; the core calls `left` later. Returns false if no core is running, so that other servers are
+   * not waiting for this one.
+   */
   leave(): boolean
   suspend(): void
   resume(): void

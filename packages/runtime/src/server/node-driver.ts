@@ -1,12 +1,12 @@
-// Drives one core: gives it one input at a time, carries out its effects before the next step,
-// wakes it, and stops at the first broken invariant. It knows nothing of the protocol.
+// Drives one core. The driver passes one input at a time to the core, executes the core's effects before the next step,
+// wakes the core when it is due, and stops at the first broken invariant. The driver knows nothing about the protocol.
 import { Durations, latestOf } from '@coppice/protocol'
 import type { Clock, CommonEffect, ConnectionId, Core, EventName, Millis, NodeId } from '@coppice/protocol'
 import { setIdle } from '../time/housekeeping.js'
 import { joinPulse, leavePulse, PULSED_FROM_MS } from '../time/pulse.js'
 import { afterSending } from '../time/turn.js'
 
-/** A core as the driver sees it; what only some cores have is optional. */
+/** A core as the driver sees it. The fields that only some cores have are optional. */
 export interface DrivenCore<I, E> extends Core<I, E> {
   /** The core has an open batch, and needs `flush` at the end of this turn. */
   readonly wantsFlush?: boolean
@@ -50,17 +50,18 @@ export interface NodeDriverOptions<I, E> {
   write(token: number, writes: readonly WriteOf<E>[], durable: () => void): void
   /** Effects that are not common to all cores. */
   other(effect: OtherEffect<E>): void
-  /** The core asked to stop, or threw. Called once; nothing is given to the core afterwards. */
+  /** Called once if the core asked to stop or threw an exception. The core gets no input afterwards. */
   onHalt(reason: string): void
   onEvent(name: EventName, fields: Readonly<Record<string, unknown>>): void
   /**
-   * Returns the input that reports the process's health to the core, or undefined. It is called every 100 ms, and first
-   * after a stall or a clock jump. `sleptMs` is the event loop's delay, 0 when on time.
+   * Returns the input that reports the process's health to the core, or undefined. It is called every 100 ms, and
+   * before any other input after a stall or a clock jump. `sleptMs` is the event loop's delay, or 0 if the loop was on
+   * time.
    */
   readonly health?: (sleptMs: Millis) => I | undefined
   /**
-   * The core is one of many in this process and shares their timer. Wake-ups that are not due soon may be 100 ms late,
-   * and health is reported once a second unless something has changed.
+   * True if the core is one of many in this process that share one timer. A wake-up that is not due soon may then be up
+   * to 100 ms late, and health is reported only once a second unless something has changed.
    */
   readonly pulsed?: boolean | undefined
 }
@@ -68,11 +69,13 @@ export interface NodeDriverOptions<I, E> {
 const HEALTH_EVERY_MS = 100
 /** An idle core is woken after this long without an input, so that a stall of the process is still noticed. */
 const IDLE_HEALTH_MS = 400
-/** A health check later than this was held up by a stall, not by ordinary work. */
+/**
+ * A health check that is more than this many ms late is assumed to have been delayed by a stall, not by ordinary work.
+ */
 const STALL_MS = 100
-/** The number of pulses between health reports to a core with a shared timer. */
+/** The number of ticks of the shared timer between two health reports to a core that uses that timer. */
 const HEALTH_PULSES = 10
-/** Under load a capture still gets one piece this often. */
+/** Even under load, a capture gets time for one piece at this interval, in ms. */
 const MAX_CAPTURE_INTERVAL_MS = 10
 
 const TICK = { kind: 'tick' } as const
@@ -81,8 +84,8 @@ const APPLY = { kind: 'apply' } as const
 const CAPTURE = { kind: 'capture' } as const
 
 /**
- * Drives one core in this process: inputs one at a time, effects in their order, nothing after a
- * broken invariant.
+ * Drives one core in this process. It passes inputs one at a time, executes effects in order, and stops after a broken
+ * invariant.
  */
 export class NodeDriver<I, E> {
   /** The delays of the event loop, sampled every 100 ms. */
@@ -140,7 +143,7 @@ export class NodeDriver<I, E> {
     if ((this.#options.pulsed === true || this.#idle) && !this.#suspended && !this.#stepping) this.#checkHealth()
   }
 
-  /** Gives one input to the core; queued while another one is being worked on. */
+  /** Passes one input to the core. The input is queued if another one is being processed. */
   input(input: I): void {
     if (this.#stopped || this.#core === undefined) return
     this.#inputsThisTurn++
@@ -298,7 +301,8 @@ export class NodeDriver<I, E> {
     this.#afterStep()
   }
 
-  // Keeps a single timer. Postponing the wake-up costs nothing until the old time is reached.
+  // Sets the core's single wake-up timer. If the wake-up is only postponed, the timer is not reset until the old time
+  // is reached.
   #armWake(at: Millis): void {
     if (
       this.#options.pulsed === true &&
@@ -340,7 +344,10 @@ export class NodeDriver<I, E> {
     this.#armHealth()
   }
 
-  /** An idle core has one timer for its ticks and its health checks, which moves with every step. */
+  /**
+   * Sets the timer of an idle core. One timer serves both its ticks and its health checks, and is moved after every
+   * step.
+   */
   #armIdleWake(wakeAt: Millis): void {
     const now = this.#clock.now()
     this.#healthAt = Math.max(now, Math.min(wakeAt, now + IDLE_HEALTH_MS))
@@ -358,7 +365,7 @@ export class NodeDriver<I, E> {
     if (!this.#stopped && !this.#idle) this.#armHealth()
   }
 
-  /** The clocks are compared for each input, because it may be the first after the host was suspended. */
+  /** The clocks are compared for each input, because any input may be the first one after the host was suspended. */
   #hasNews(): boolean {
     const latest = latestOf(this.#clock)
     const doubt = this.#clock.doubtMs ?? 0
@@ -372,7 +379,7 @@ export class NodeDriver<I, E> {
     const late = now - this.#healthAt
     this.loopDelays.add(Math.max(0, late))
     this.#healthAt = now + HEALTH_EVERY_MS
-    // Timers do not count the time during which the host was suspended.
+    // Set the wake-up timer again, because timers do not count the time during which the host was suspended.
     if (late > STALL_MS) this.#wakeSetFor = Infinity
     const input = this.#options.health?.(late > STALL_MS ? late : 0)
     if (input !== undefined && this.#core !== undefined) this.#run(input)

@@ -1,10 +1,13 @@
 // Detects that a server's process has exited: its links are closed, and an address that accepted connections before now
-// refuses them. An address that was never reachable from here proves nothing.
+// refuses them. A refusal at an address that was never reachable from this host proves nothing.
 import type { NodeId, ServerStore } from '@coppice/protocol'
 import type { PortState } from '../websocket/probe-port.js'
 import { setTimeout } from '../time/timers.js'
 
-/** An exiting process closes its sockets one by one, possibly the listening one last. */
+/**
+ * The delays between probes, in ms. Several probes are needed because an exiting process closes its sockets one by one,
+ * and may close the listening socket last.
+ */
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 
 export class PortProber {

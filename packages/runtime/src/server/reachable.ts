@@ -62,7 +62,7 @@ async function addressTowards(host: string, port: number): Promise<string | unde
   return undefined
 }
 
-/** The external addresses of this host: those of IPv4 if there are any. */
+/** The external addresses of this host. If it has IPv4 addresses, only those are returned. */
 function ownAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
   const outward = all.filter((each) => !each.internal && !each.address.startsWith('fe80'))

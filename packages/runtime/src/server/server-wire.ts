@@ -1,6 +1,6 @@
-// All connections of one server process: accepts peers and clients, dials peers on demand, and
-// hands messages to the process. Cores decide what to send; what cannot be sent now is dropped, as
-// a network would.
+// Manages all connections of one server process. It accepts peers and clients, dials peers on demand, and passes
+// received messages to the process. The cores decide what to send. A message that cannot be sent now is dropped, as on
+// a lossy network.
 import {
   isName,
   NEWEST_PROTOCOL,
@@ -111,7 +111,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   }
 
   /**
-   * Sends to another server; lost when it cannot be reached now. A message to oneself is lost too.
+   * Sends a message to another server. The message is lost if that server cannot be reached now. A message to this
+   * server itself is also lost.
    */
   send(to: NodeId, message: WireMessages[R]['says']): void {
     this.#say(to, message as Message, this.#encoder)
@@ -153,7 +154,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     await this.#listener?.close()
   }
 
-  /** Only servers of the cluster are relayed to, so a client cannot use this server to reach anything else. */
+  /** The server relays only to servers of the cluster, so a client cannot use it to reach anything else. */
   #relayTargets(address: string): readonly string[] | 'self' {
     const peers = [...this.#peers.values()]
     if (address === this.#options.address?.()) return 'self'
@@ -253,7 +254,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       onMessage: (_, message, speaker) => role!.onMessage(message, speaker),
       onClose: (_, reason, refusal) => {
         this.#unidentified.delete(link)
-        // No handler knows a connection before its hello, so log a bad first frame or a refusal here.
+        // Log a bad first frame or a refusal here, because a connection has no handler until its hello is accepted.
         if (role === undefined) this.#noteRefused(from, reason, refusal)
         else role.onClose(reason)
       },
@@ -279,7 +280,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     }
   }
 
-  /** A config server has the clients of all groups. */
+  /** A config server keeps the clients of all groups in one set. */
   #clientsOf({ group }: Hello): ServerClients<R> {
     return (this.#bindings.of(group) ?? this.#first).clients
   }

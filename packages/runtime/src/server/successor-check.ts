@@ -1,6 +1,7 @@
 // Fences a server whose cluster has been replaced by a restore or a recovery (PROTOCOL P8). Two such servers could
-// otherwise form a quorum and serve old data to clients that still have their addresses. Only the answer of an address
-// that the server dials as one of its peers counts, so a copy that was restored elsewhere fences nobody.
+// otherwise form a quorum and serve old data to clients that still have their addresses. The server is fenced only if
+// the newer cluster answers at an address that the server dials as one of its peers. A copy of the cluster that was
+// restored elsewhere therefore fences no server.
 import { supersedes, type ClusterId } from '@coppice/protocol'
 import { fenceOf, setFence } from '../disk/fence.js'
 import { askHttp, type Connect } from '../http/client.js'
@@ -31,7 +32,10 @@ export class SuccessorCheck {
     if (code === 'WRONG_CLUSTER' && typeof address === 'string') await this.ask(address)
   }
 
-  /** Asks the server at `address` for its cluster, and fences this one if that cluster has replaced its own. */
+  /**
+   * Asks the server at `address` for its cluster id, and fences the local server if that cluster has replaced the local
+   * server's cluster.
+   */
   async ask(address: string, withinMs = ASK_TIMEOUT_MS): Promise<void> {
     const { dataDir, connect, clusterId, halt } = this.#options
     if (dataDir === undefined || connect === undefined) return

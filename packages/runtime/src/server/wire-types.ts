@@ -71,7 +71,7 @@ export interface HostWire<R extends ServerRole> {
   listen(): Promise<string>
   /** Records an address of a server. With `dial`, connects immediately. */
   setAddress(id: NodeId, address: string, dial?: boolean): void
-  /** Sends to another server; lost when it cannot be reached now. */
+  /** Sends a message to another server. The message is lost if that server cannot be reached now. */
   send(to: NodeId, message: WireMessages[R]['says']): void
   /** Sends a reply to a client. The reply is dropped if the client has disconnected. */
   reply(connection: ConnectionId, message: WireMessages[R]['answer']): void
@@ -105,11 +105,11 @@ export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> 
   readonly listen: string
   /** The address that this server advertises; undefined while it is not known. */
   readonly address?: () => string | undefined
-  /** '' while unknown: then any cluster's peers are accepted. */
+  /** Returns the cluster id, or '' while it is unknown. Peers of any cluster are accepted until it is known. */
   readonly clusterId: () => ClusterId
   /**
-   * Returns why this store may not connect under this id, or undefined. By default every store may; the core sees each
-   * sender's storeId.
+   * Returns the reason why this store may not connect under this id, or undefined. By default every store may connect,
+   * and the core checks each sender's storeId.
    */
   readonly refuseStore?: (peer: ServerStore) => string | undefined
   /** The highest protocol version that this server supports. Default: the newest. */

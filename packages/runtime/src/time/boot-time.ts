@@ -6,11 +6,11 @@ import { bootMs, wallMs } from './timers.js'
 
 /** One reading of this host's clocks, which can be stored. */
 export interface MachineTime {
-  /** Names the boot; '' where the system does not. */
+  /** The id of the current boot, or '' if the system provides none. */
   readonly boot: string
   /**
-   * The time since boot, without suspension, and with it where the system reports that. In a container, it may count
-   * from the container's start.
+   * The time since boot, excluding suspension. The next field includes suspension, where the system reports it. In a
+   * container, these times may count from the container's start.
    */
   readonly awakeMs: Millis
   readonly bootMs: Millis
@@ -27,7 +27,7 @@ export function machineTime(): MachineTime {
   return { boot, awakeMs, bootMs: Math.floor(bootMs?.() ?? awakeMs), wallMs: wallMs() }
 }
 
-/** A lower bound for the time from `before` to `after`. A clock that was set back proves nothing. */
+/** A lower bound for the time from `before` to `after`. A clock that was set back contributes nothing to the bound. */
 export function msBetween(before: MachineTime, after: MachineTime): Millis {
   if (before.boot === '' || before.boot !== after.boot) return Math.max(0, after.wallMs - before.wallMs)
   return Math.max(0, after.awakeMs - before.awakeMs, after.bootMs - before.bootMs)

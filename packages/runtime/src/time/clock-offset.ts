@@ -1,5 +1,5 @@
-// Tracks the offset between two clocks that cannot be read at the same instant. It keeps the bounds that all readings
-// agree on, until a reading falls outside them.
+// Tracks the offset between two clocks that cannot be read at the same instant. It keeps the bounds on the offset that
+// are consistent with all readings. A reading outside those bounds shows that one clock has jumped.
 import type { Millis } from '@coppice/protocol'
 
 /** The lower and upper bound of a jump of one clock against the other. Both are negative for a jump backwards. */

@@ -1,4 +1,5 @@
-// Monotonic time and timers of this process, behind the port of packages/protocol.
+// The monotonic time and the timers of this process, as an implementation of the `Clock` interface of
+// packages/protocol.
 import type { Clock } from '@coppice/protocol'
 import { MachineClock } from './host-clock.js'
 import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
@@ -26,8 +27,9 @@ export const systemClock: Required<Clock> = {
 }
 
 /**
- * Keeps the process alive until the returned function is called. The timers of `systemClock` do not, so code that owes
- * a result while no socket is open, such as a call that waits to reconnect, needs this.
+ * Keeps the process alive until the returned function is called. The timers of `systemClock` do not keep it alive. Code
+ * that must still deliver a result while no socket is open therefore needs this function; an example is a call that
+ * waits to reconnect.
  */
 export function holdProcess(): () => void {
   const timer = setInterval(() => undefined, MAX_TIMER_MS)

@@ -1,6 +1,6 @@
 // The elapsed time on this host, including suspension (PROTOCOL 3, guards). Linux's monotonic clock stops during
-// suspension, so it is compared with the wall clock whenever an upper bound of the time is needed, and with the time
-// since boot.
+// suspension. Whenever an upper bound of the time is needed, the monotonic clock is therefore compared with the wall
+// clock and with the time since boot.
 import type { Millis } from '@coppice/protocol'
 import { ClockDistance } from './clock-offset.js'
 import { clearInterval, setInterval, type Timer } from './timers.js'
@@ -18,16 +18,16 @@ export interface MachineClocks {
 }
 
 /**
- * The polling interval in ms. Listeners learn of a jump within this time, and a wall clock that is set back within it
- * can hide a suspension.
+ * The polling interval in ms. Listeners learn of a jump within this time. If the wall clock is set back within the same
+ * interval as a suspension, the suspension can go undetected.
  */
 const LOOK_EVERY_MS = 50
 /** The resolution of the time since boot, in ms. Some systems report whole seconds. */
 const BOOT_GRAIN_MS = 10
 const SECOND_MS = 1_000
 /**
- * Smaller jumps are counted but not reported to listeners, because a wall clock that is being slewed makes them
- * constantly.
+ * Jumps below this many ms are counted but not reported to listeners, because a wall clock that is being slewed makes
+ * such jumps constantly.
  */
 const TELL_MS = 5
 
@@ -37,7 +37,7 @@ export class MachineClock {
   readonly #bootGrain: Millis
   readonly #wallApart = new ClockDistance()
   readonly #bootApart = new ClockDistance()
-  /** The certain duration of suspensions, which the monotonic clock does not count. */
+  /** The time for which the host has certainly been suspended. The monotonic clock does not count this time. */
   #slept: Millis = 0
   #doubt: Millis = 0
   #bootDue: Millis = -Infinity
@@ -45,7 +45,10 @@ export class MachineClock {
   #wallAt: Millis = Number.NaN
   #wallSince: Millis = 0
   #latestAt: Millis = 0
-  /** An unchanged wall clock proves nothing unless it has been seen to advance. */
+  /**
+   * Whether the wall clock has been seen to advance. Until then, an unchanged reading does not prove that no time has
+   * passed.
+   */
   #wallGoes = false
   readonly #listeners = new Set<() => void>()
   #timer: Timer | undefined
@@ -67,8 +70,8 @@ export class MachineClock {
   }
 
   /**
-   * An upper bound of the current time, to the millisecond. Each call checks for a suspension. A suspension moves the
-   * wall clock, so no other clock is read while that shows the same millisecond.
+   * An upper bound of the current time, to the millisecond. Each call checks for a suspension. A suspension always
+   * advances the wall clock, so the other clocks are not read as long as the wall clock shows the same millisecond.
    */
   latest(): Millis {
     return this.#wallGoes && this.#clocks.wall() === this.#wallAt ? this.#latestAt : this.#compare()
@@ -95,8 +98,8 @@ export class MachineClock {
     const wallAt = wall()
     let at = monotonic()
     const stepped = this.#wallApart.observe(wallAt - at, wallAt + 1 - before)
-    // A step in either direction may stand for elapsed time, because a paused virtual machine has its wall clock set
-    // afterwards.
+    // A step of the wall clock in either direction may mean that time has passed, because the wall clock of a paused
+    // virtual machine is set when the machine resumes.
     let passed = stepped === undefined ? 0 : Math.abs(stepped.most)
     let slept = 0
     if (boot !== undefined && (passed > 0 || at >= this.#bootDue)) {

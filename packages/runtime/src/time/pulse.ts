@@ -1,5 +1,5 @@
 // One timer for the cores of all additional groups of a process. Their periodic work happens in the same turn, so their
-// messages to a server leave together and the config leader confirms all their leases in one round.
+// messages to a server are sent together, and the config leader confirms all their leases in one round.
 import { clearInterval, setInterval, type Timer } from './timers.js'
 
 /** The interval of the shared timer. */

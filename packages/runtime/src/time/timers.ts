@@ -1,5 +1,5 @@
-// The timers and clocks of this process, captured when this module is loaded. An application's tests may fake Node's
-// timers later, and links, elections and leases must continue.
+// The timers and clocks of this process, captured when this module is loaded. An application's tests may later replace
+// Node's timers with fakes, and links, elections and leases must keep working when they do.
 import { uptime } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import * as timers from 'node:timers'
@@ -13,15 +13,15 @@ export interface Timer {
 type SetTimer = (run: () => void, delayMs: number) => Timer
 type ClearTimer = (timer: Timer | undefined) => void
 
-/** Node's own, as it was when this module was loaded. */
+/** Node's `setTimeout`, captured when this module was loaded. */
 export const setTimeout: SetTimer = timers.setTimeout
-/** Node's own, as it was when this module was loaded. */
+/** Node's `clearTimeout`, captured when this module was loaded. */
 export const clearTimeout = timers.clearTimeout as ClearTimer
-/** Node's own, as it was when this module was loaded. */
+/** Node's `setInterval`, captured when this module was loaded. */
 export const setInterval: SetTimer = timers.setInterval
-/** Node's own, as it was when this module was loaded. */
+/** Node's `clearInterval`, captured when this module was loaded. */
 export const clearInterval = timers.clearInterval as ClearTimer
-/** Node's own, as it was when this module was loaded. */
+/** Node's `setImmediate`, captured when this module was loaded. */
 export const setImmediate: (run: () => void) => unknown = timers.setImmediate
 
 /** Milliseconds of this process's monotonic clock. */

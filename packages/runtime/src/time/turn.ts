@@ -1,11 +1,17 @@
-// The phases at the end of an event loop turn, on one shared setImmediate. First, batches are closed (a core's flush, a
-// clerk's frame). Then sockets are uncorked, so that a turn's output takes one system call per connection. Disk writes
-// come last, because a short durable write blocks the loop and the other processes have their work by then. Messages
-// that such a write releases are sent in the same turn.
+// The phases at the end of an event loop turn, which run in one shared setImmediate callback:
+// 1. Batches are closed (a core's flush, a clerk's frame).
+// 2. Sockets are uncorked, so that a turn's output takes one system call per connection.
+// 3. Disk writes start. They come last because a short durable write blocks the event loop, and by this point the other
+// processes have already received their work.
+//
+// Messages that were waiting for such a write are sent in the same turn.
 import { setImmediate } from './timers.js'
 
 const PHASES = 3
-/** The number of rounds per turn. Later callbacks wait for the next turn, so that sockets are read in between. */
+/**
+ * The maximum number of times that the phases run in one turn. Later callbacks wait for the next turn, so that sockets
+ * are read in between.
+ */
 const MAX_ROUNDS = 3
 
 type Run = () => void
@@ -13,22 +19,17 @@ type Run = () => void
 const lists: Run[][] = [[], [], []]
 let scheduled = false
 
-/** Calls `run` when the inputs of this turn are consumed: the place to close a batch. */
+/** Calls `run` when the inputs of this turn have been processed. Use it to close a batch. */
 export function atEndOfTurn(run: Run): void {
   add(0, run)
 }
 
-/**
- * Calls `run` after everything given to `atEndOfTurn` in this turn: the place to uncork a socket.
- */
+/** Calls `run` after all `atEndOfTurn` callbacks of this turn. Use it to uncork a socket. */
 export function afterTurn(run: Run): void {
   add(1, run)
 }
 
-/**
- * Calls `run` after everything given to `afterTurn` in this turn: the place for a write that may
- * block for a moment.
- */
+/** Calls `run` after all `afterTurn` callbacks of this turn. Use it for a write that may block briefly. */
 export function afterSending(run: Run): void {
   add(2, run)
 }

@@ -5,7 +5,9 @@ import type { X509Certificate } from '../process/node-types.js'
 
 /** The identity in a certificate. */
 export interface CertificateName {
-  /** Name that `init` or `secure` gave the cluster; not the id of its register. */
+  /**
+   * The name that `coppice init` or `coppice secure` gave the cluster. It differs from the cluster id in the register.
+   */
   readonly cluster: string
   readonly role: 'config' | 'replica' | 'client'
   readonly id: NodeId

@@ -1,6 +1,6 @@
-// Access tokens that a client certificate stands for (PROTOCOL 10). Such a token is derived from the
-// certificate's public key, so it is not a secret. A replica therefore accepts it only from another server,
-// which has seen the client prove possession of the private key in a TLS handshake.
+// Access tokens that correspond to a client certificate (PROTOCOL 10). Such a token is derived from the certificate's
+// public key, so it is not a secret. A replica therefore accepts the token only from another server, to which the
+// client has proved possession of the private key in a TLS handshake.
 import { createHash } from 'node:crypto'
 
 const PREFIX = 'certificate:'

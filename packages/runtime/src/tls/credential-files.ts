@@ -1,5 +1,5 @@
-// The files of a server's credentials. Each is replaced as a whole, and at every moment a server
-// that starts finds a key and a certificate that belong together.
+// The files of a server's credentials. Each file is replaced atomically, in an order that lets a starting server find a
+// matching key and certificate at every moment.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FileChanges } from '../disk/file-changes.js'
@@ -44,8 +44,8 @@ export class CredentialFiles {
   read(): CredentialTexts | undefined {
     const { key, chain, roots, door } = this.paths
     const said = door === undefined ? 'closed' : readSecret(door)
-    // A stored mode without a certificate means that files were lost. Such a server must not start without
-    // authentication.
+    // The server has no credentials only if both the mode and the certificate are missing. A stored mode without a
+    // certificate means that files were lost, and such a server must not start without authentication.
     if (door !== undefined && said === undefined && readSecret(chain) === undefined) return undefined
     this.#known = { key: needed(key), chain: needed(chain), roots: needed(roots), door: (said ?? '').trim() }
     return this.#known
@@ -57,7 +57,7 @@ export class CredentialFiles {
     const writeDoor = (): void => {
       if (door !== undefined) put(door, texts.door === '' ? '' : `${texts.door}\n`)
     }
-    // A crash halfway must not leave authentication off when it is to be enforced.
+    // Write the mode `closed` first, so that a crash partway through does not leave authentication disabled.
     if (texts.door === 'closed') writeDoor()
     const keyBefore = readSecret(key) ?? ''
     // The old key is needed until the new certificate has been written.
@@ -88,7 +88,8 @@ export class CredentialFiles {
     // This process may have written meanwhile.
     if (texts === undefined || before !== this.#known) return true
     if (isSame(before, texts)) return false
-    // The files change one after the other, so only contents that two checks agree on are used.
+    // The files change one after the other, so new contents are used only after two consecutive checks have found the
+    // same contents.
     if (last === undefined || !isSame(last, texts)) {
       this.#found = texts
       return true
@@ -98,7 +99,7 @@ export class CredentialFiles {
     return false
   }
 
-  /** Returns undefined if a file cannot be read. An unreadable file never turns authentication off. */
+  /** Returns undefined if a file cannot be read, so that an unreadable file never disables authentication. */
   async #readNow(doorBefore: string): Promise<CredentialTexts | undefined> {
     const read = (path: string): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined)
     const { paths } = this

@@ -197,7 +197,8 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
   if (key === undefined) throw unusable(`${paths.key} has no key for the certificate in ${paths.chain}`)
   if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)
   const ca = trustAnchors(roots)
-  // The cluster's own CA issues complete chains; an external one often leaves out its root.
+  // Complete the chain only for an external CA, which often leaves out its root. The cluster's own CA issues complete
+  // chains.
   const cert = paths.door === undefined ? completeChain(chain, roots) : texts.chain
   const contextOptions = { key, cert, ca, minVersion: 'TLSv1.3' } as const
   return {

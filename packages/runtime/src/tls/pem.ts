@@ -28,8 +28,8 @@ export function fingerprintOf(certificate: X509Certificate): string {
 const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
 
 /**
- * CAs in the form that the `ca` option of TLS takes. OpenSSL ends a chain at an intermediate CA only if that is
- * marked as trusted; Node's `allowPartialTrustChain` is missing before 20.18.
+ * Converts CAs to the form that the TLS option `ca` takes. Each CA is explicitly marked as trusted, because OpenSSL
+ * otherwise does not end a chain at an intermediate CA, and Node's `allowPartialTrustChain` is missing before 20.18.
  */
 export function trustAnchors(cas: readonly X509Certificate[]): string[] {
   return cas.map((ca) => {
@@ -41,7 +41,10 @@ export function trustAnchors(cas: readonly X509Certificate[]): string[] {
   })
 }
 
-/** A chain, continued with those of `cas` that issued it. A client that knows only a fingerprint needs the CA itself. */
+/**
+ * Returns the chain, followed by those of `cas` that issued it. A client that knows only a CA's fingerprint needs to
+ * receive the CA's certificate.
+ */
 export function completeChain(chain: readonly X509Certificate[], cas: readonly X509Certificate[]): string {
   const complete = [...chain]
   for (;;) {

@@ -1,6 +1,6 @@
-// Trusts CAs that are known only by the fingerprints in a URL. A server sends its whole chain. The certificate with a
-// matching fingerprint is taken from the first connection, which is then closed, and OpenSSL verifies all later
-// connections against it.
+// Trusts CAs that are known only by the fingerprints in a URL. A server sends its whole certificate chain. The client
+// takes the certificate with a matching fingerprint from the first connection and closes that connection. OpenSSL then
+// verifies all later connections against that certificate.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type DetailedPeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
 import { fingerprintOf, trustAnchors } from './pem.js'
@@ -36,8 +36,8 @@ export class PinnedCas {
 }
 
 /**
- * The certificates that a server has sent, some of them twice. Deno's `X509Certificate` links only to its direct
- * issuer, which hides the old CA while it is being replaced, so the older `getPeerCertificate` is asked as well.
+ * Yields the certificates that a server has sent, some of them twice. Deno's `X509Certificate` links only to its direct
+ * issuer, which hides the old CA during a CA rotation. The older method `getPeerCertificate` is therefore used as well.
  */
 function* chainOf(socket: TLSSocket): Generator<X509Certificate, void> {
   let certificate = certificateFrom(socket)

@@ -1,5 +1,5 @@
-// The verified identity of the other end of a socket. A TLS socket without a certificate has a proof without a name; a
-// plain socket has no proof.
+// A proof is the verified identity of the other end of a socket. A TLS socket without a certificate has a proof without
+// a name; a plain socket has no proof.
 import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { fingerprintOf } from './pem.js'

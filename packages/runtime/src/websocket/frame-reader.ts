@@ -1,5 +1,6 @@
-// Reads whole binary frames directly from a socket after ws has completed the handshake. At the first other or
-// malformed frame, it passes that frame and all later bytes to ws, which implements the full protocol.
+// Reads whole binary frames directly from a socket after the library ws has completed the handshake. At the first frame
+// that is malformed or of any other kind, the reader passes that frame and all later bytes to ws, which implements the
+// full protocol.
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { uninitialized } from '../process/node-bytes.js'
@@ -10,7 +11,10 @@ const LENGTH_16 = 126
 const LENGTH_64 = 127
 const MASK_BYTES = 4
 
-/** Frames of this size or more are assembled in reused memory, because allocating it costs more than the copy. */
+/**
+ * Frames of this size or more are assembled in reused memory, because allocating new memory for them would cost more
+ * than copying them.
+ */
 const LARGE_BYTES = 16 * 1024
 /** The maximum number of buffers kept for reuse. Many connections may have a partial frame at the same time. */
 const MAX_SPARE = 8
@@ -39,8 +43,8 @@ export class FrameReader {
   #ended = false
 
   /**
-   * `masked`: whether the other end must mask (it is the one that dialed). `onFrame` gets the
-   * payload of each frame, valid for the call only; `toWs` gets bytes that may be kept.
+   * `masked` is whether the other end must mask its frames, which is the case if it dialed. `onFrame` gets the payload
+   * of each frame, which is valid only during the call. `toWs` gets bytes that it may keep.
    */
   constructor(masked: boolean, onFrame: (frame: Uint8Array) => void, toWs: (bytes: Uint8Array) => void) {
     this.#masked = masked

@@ -13,7 +13,7 @@ export function divertHttp2(http: Server, onHttp2: (socket: Socket) => void): vo
     const look = (): void => {
       const head = socket.read(PREFACE.length) as Buffer | null
       if (head === null) return
-      // Reading the rest as well keeps the first chunk in one piece.
+      // Read the remaining buffered bytes too, so that they are put back together with the head as one chunk.
       socket.unshift(Buffer.concat([head, (socket.read() as Buffer | null) ?? Buffer.alloc(0)]))
       socket.off('readable', look).off('end', destroy)
       if (head.equals(PREFACE)) onHttp2(socket)

@@ -1,6 +1,7 @@
 // The library ws is CommonJS and loads Node's built-in modules with `require`. In a program that esbuild has bundled as
-// an ECMAScript module, those calls fall back to a global `require`, which does not exist. This module provides one
-// while ws is being evaluated, so that users need no bundler settings. Unbundled, ws has a `require` of its own.
+// an ECMAScript module, those calls fall back to a global `require`, which does not exist. This module provides a
+// global `require` while ws is being evaluated, so that users need no bundler settings. When ws is not bundled, it has
+// its own `require`.
 import { createRequire } from 'node:module'
 
 const isLent = !('require' in globalThis)

@@ -18,10 +18,15 @@ import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
 import { Relay } from './relay.js'
 
-/** A connection is closed if its request is not complete within this time. Node checks at the second interval. */
+/**
+ * A connection is closed if its request is not complete within this many ms. Node checks for that every LOOK_EVERY_MS.
+ */
 const REQUEST_MS = 5_000
 const LOOK_EVERY_MS = 1_000
-/** A connection that a route has kept open is closed after this time without a request. Clients' pools give up sooner. */
+/**
+ * A connection that a route has kept open is closed after this many ms without a request. The connection pools of
+ * clients close idle connections sooner.
+ */
 const KEEP_ALIVE_MS = 120_000
 
 const SOCKETS = { ...SOCKET_LIMITS, clientTracking: false, WebSocket: CoppiceSocket } as const
@@ -81,7 +86,8 @@ export async function listenOn(
   http.on('request', (request, response) => {
     const { socket } = request
     unauthenticated.asks(request)
-    // Node closes idle connections only if the HTTP server is the one that listens.
+    // Close the connection after the response. Node closes idle connections only if the HTTP server itself is
+    // listening, which is not always the case here.
     response.setHeader('connection', 'close')
     const refusal = refusalOf(request)
     if (refusal !== undefined) return void response.writeHead(403, refusal).end(`${refusal}\n`)
@@ -129,7 +135,10 @@ function nameOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`
 }
 
-/** Above the limit, connections are refused unread, because each one uses a file descriptor that a server needs. */
+/**
+ * Above the limit, a connection is refused before anything is read from it, because each connection uses a file
+ * descriptor that a server may need.
+ */
 function takePlace(socket: Socket): void {
   accepted.count++
   socket.once('close', () => accepted.count--)

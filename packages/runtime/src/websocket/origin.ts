@@ -1,5 +1,5 @@
-// Decides which web pages may connect to a server. A browser sends the page's origin, and lets any page reach every
-// server that its user can reach, including those on loopback.
+// Decides which web pages may connect to a server. This check is needed because a browser lets any page reach every
+// server that its user can reach, including servers on loopback. The browser sends the page's origin with the request.
 import { isIP } from 'node:net'
 import type { IncomingHttpHeaders } from 'node:http'
 

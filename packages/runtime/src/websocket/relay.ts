@@ -1,5 +1,5 @@
-// Passes a client's request or WebSocket on to another server of the cluster, for clients that can reach only
-// this one. The relay shows no certificate and adds no rights: the other server authorizes the client's token.
+// Forwards a client's request or WebSocket to another server of the cluster, for clients that can reach only this
+// server. The relay presents no certificate and adds no rights: the other server authorizes the client's token.
 import { request as send } from 'node:http'
 import { pipeline } from 'node:stream'
 import { plainConnect, type Connect } from '../http/client.js'
@@ -24,7 +24,7 @@ export class Relay {
   readonly #targets: RelayTargets
   readonly #connectSecure: Connect
 
-  /** `connectSecure` continues connections that arrived by TLS. */
+  /** `connectSecure` opens the onward connection for clients that connected with TLS. */
   constructor(targets: RelayTargets = () => 'self', connectSecure: Connect = plainConnect) {
     this.#targets = targets
     this.#connectSecure = connectSecure

@@ -59,13 +59,13 @@ export function secureDialForCallers(credentials: Credentials): Dial {
   return (address, path) => dialWs(address, path, connect)
 }
 
-/** The connections below those of `secureDialForCallers`. */
+/** Opens the plain TLS connections on which `secureDialForCallers` is built. */
 export function secureConnectForCallers(credentials: Credentials): Connect {
   const belief = (): Belief => ({ ...beliefOf(credentials), context: credentials.callerContext })
   return (address) => secureSocket(address, belief)
 }
 
-/** Opens a TLS connection for other uses than links, such as HTTP. Rejects with a descriptive error. */
+/** Opens a TLS connection for a purpose other than a link, such as HTTP. Rejects with a descriptive error. */
 export function secureConnect(address: string, trust: Trust): Promise<Socket> {
   return secureSocket(address, beliefIn(trust))
 }
@@ -93,7 +93,10 @@ async function secureSocket(address: string, belief: () => Belief): Promise<Sock
   }
 }
 
-/** The holder of a client certificate must not receive the tokens of other clients. */
+/**
+ * Returns an error message if the other end has a client certificate instead of a server's. The holder of a client
+ * certificate must not receive the tokens of other clients.
+ */
 function posing(socket: Socket, address: string): string | undefined {
   const name = proofOf(socket)?.name
   return name?.role === 'client' ? `${address} has the certificate of client ${name.id}, not of a server` : undefined

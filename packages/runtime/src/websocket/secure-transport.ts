@@ -1,5 +1,5 @@
-// Links between servers with mTLS (TLS 1.3). One port serves TLS and plain connections, which the first byte
-// distinguishes.
+// Links between servers with mTLS (TLS 1.3). One port serves both TLS and plain connections, and distinguishes them by
+// their first byte.
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
@@ -40,7 +40,8 @@ const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its
 function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused = () => undefined): Entrance {
   /** The sockets whose certificate was rejected, with the reason. */
   const problems = new WeakMap<Socket, string>()
-  // HTTP/2 serves only gRPC, whose clients offer nothing else. A client that offers both gets HTTP/1.1.
+  // HTTP/2 is used only for gRPC, whose clients offer no other protocol. A client that offers both protocols gets
+  // HTTP/1.1.
   const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['http/1.1', 'h2'] })
   const useNewest = (): void => void tls.setSecureContext(credentials.contextOptions)
   useNewest()
@@ -48,7 +49,8 @@ function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused
     const from = `${socket.remoteAddress}`
     const problem = proveClient(socket, from, credentials.name.cluster)
     if (problem !== undefined) problems.set(socket, problem)
-    // A client that rejects this server's certificate disconnects without giving a reason, so log our own problem.
+    // A client that rejects this server's certificate disconnects without giving a reason, so also log any known
+    // problem with this server's own certificate.
     const told = problem ?? ownProblem(credentials)
     if (told !== undefined) onRefused(`${from}:${socket.remotePort}`, told)
     http.emit('connection', socket)

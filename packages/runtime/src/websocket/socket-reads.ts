@@ -8,8 +8,8 @@ const READ_BYTES = 256 * 1024
 let shared: Buffer | undefined
 
 /**
- * From now on the frames of `socket`, whose handshake ws has just finished, go to `onFrame`, each
- * valid for the call only. `masked`: whether the other end must mask.
+ * From now on, passes the frames of `socket` to `onFrame`. ws must have just finished the socket's handshake. Each
+ * frame is valid only during the call. `masked` is whether the other end must mask its frames.
  */
 export function takeReads(socket: Socket, masked: boolean, onFrame: (frame: Uint8Array) => void): FrameReader {
   const ofWs = socket.listeners('data').at(-1) as (chunk: Buffer) => void
@@ -33,7 +33,7 @@ interface UserBufferHandle {
 
 /**
  * Applies Node's `onread` option to an existing socket, because an accepted socket cannot be given options. If this
- * version of Node stores the option differently, nothing changes and reads still arrive as events.
+ * version of Node stores the option differently, the function has no effect and reads still arrive as events.
  */
 function shareBuffer(socket: Socket, push: (bytes: Uint8Array) => void): void {
   const handle = (socket as unknown as { _handle?: UserBufferHandle | null })._handle

@@ -23,7 +23,7 @@ export const SOCKET_LIMITS = {
   maxPayload: MAX_FRAME_BYTES,
   // All frames of one read are handled in one turn, so that they share its batch.
   allowSynchronousEvents: true,
-  // Text frames are refused as such; nobody needs to know whether they were UTF-8.
+  // Text frames are always rejected, so there is no need to validate their UTF-8.
   skipUTF8Validation: true,
 } as const
 
@@ -33,7 +33,7 @@ export const CLIENT_OPTIONS: ClientOptions = {
   ...SOCKET_LIMITS,
   ...{ lookup },
   handshakeTimeout: HANDSHAKE_MS,
-  // A zero mask lets ws skip masking at both ends. Masks protect proxies from hostile scripts in
-  // browsers; this is neither.
+  // A zero mask lets ws skip masking at both ends. Masks exist to protect proxies from hostile scripts in browsers, and
+  // this code does not run in a browser.
   generateMask: (mask) => void mask.fill(0),
 }

@@ -1,5 +1,6 @@
-// Accepted connections that have not identified themselves. They have a short timeout and limited capacity: a new one
-// evicts the oldest, so that a flood of idle connections cannot keep out peers or clients.
+// Tracks accepted connections that have not identified themselves. They have a short timeout, and their number is
+// limited. At the limit, a new connection evicts the oldest one, so that a flood of idle connections cannot keep out
+// peers or clients.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { accepted } from '../process/open-files.js'
@@ -55,8 +56,8 @@ export class UnauthenticatedConnections {
   }
 
   /**
-   * Records an unverified identity. The connection stays as long as there is capacity. A TLS socket may be passed for
-   * its underlying socket.
+   * Records that the connection has identified itself but is not verified yet. The connection is kept as long as there
+   * is capacity. A TLS socket may be passed in place of its underlying socket.
    */
   hears(socket: Socket): void {
     const key = keyOf(socket)

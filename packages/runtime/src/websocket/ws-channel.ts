@@ -24,8 +24,8 @@ export class WsChannel implements Channel {
   #awaitsHello = false
 
   /**
-   * An accepted connection comes with its TCP `socket`; a dialed one (socket undefined) waits for
-   * its own.
+   * An accepted connection is passed with its TCP `socket`. For a dialed connection, `socket` is undefined, and the
+   * channel waits for the socket to be created.
    */
   constructor(ws: WebSocket, socket: Socket | undefined) {
     this.#ws = ws
@@ -100,8 +100,9 @@ export class WsChannel implements Channel {
       this.#awaitsHello = false
       unauthenticated.hears(this.#socket!)
     }
-    // The receiver may keep a large frame instead of copying it, so it must not be in the buffer that the next read
-    // overwrites. A fragment is copied into its message.
+    // Copy the frame unless the receiver is known to use it immediately. The receiver may keep a reference to any other
+    // frame, and the next read would overwrite it. A fragment needs no copy here, because it is copied into its
+    // message.
     const isLent = isFragment(frame[0]) || (frame.length <= FRAGMENT_BYTES && isUsedAtOnce(frame))
     this.owner.onFrame(isLent ? frame : frame.slice(), true)
   }

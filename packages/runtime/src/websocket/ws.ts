@@ -1,5 +1,6 @@
-// The library ws. Bun replaces the name `ws` with an imitation that hides the TCP socket, so `#ws` in package.json
-// leads Bun to the same library under an alias. The order of the imports matters: see lend-require.ts.
+// Imports the library ws. Bun replaces the module `ws` with its own imitation, which hides the TCP socket. `#ws` in
+// package.json therefore directs Bun to the real library under an alias. The order of the imports matters: see
+// lend-require.ts.
 import { takeRequireBack } from './lend-require.js'
 import { WebSocket, WebSocketServer, type ClientOptions } from '#ws'
 
