@@ -29,7 +29,10 @@ import { ZONES } from './zones.js'
 
 /** The time until a refused connection is noticed. */
 const NOTICE_MS = 2
-/** Clients pause for about this long, which lets a group become quiescent if it may. */
+/**
+ * The idle time in ms after which a group quiesces. Clients pause for about this long, so that quiescence occurs in the
+ * runs that allow it.
+ */
 const REST_AFTER_MS = 60
 
 /** Native helpers that pure code cannot provide itself. */
@@ -44,7 +47,7 @@ export interface ClientLoad {
   busyZone: string | undefined
   crashSomeClient(): void
   pauseSomeClient(ms: number): void
-  /** Suspends the host of one client. If `told` is true, one of its clocks reveals the sleep afterwards. */
+  /** Suspends the host of one client. If `told` is true, one of the host's clocks reveals the sleep afterwards. */
   putSomeClientToSleep(ms: number, told: boolean): void
   /** Called for every acknowledged write. */
   onWritten: (() => void) | undefined
@@ -140,9 +143,9 @@ export class Cluster {
   }
 
   /**
-   * Whether this client may rely on something that has expired, without any way to find out. Either no clock of its
-   * host revealed a sleep, or the log's time, by which its locks, sessions and cached values expire, ran on a clock
-   * that was stopped.
+   * Whether this client may be relying on something that has expired, without any way to detect it. This happens in two
+   * cases: the client's host slept and none of its clocks revealed that, or the log's time ran on a clock that was
+   * stopped. The log's time matters because the client's locks, sessions and cached values expire by it.
    */
   deceives(client: ClientHost): boolean {
     return client.deceived || this.oracle.times.stoodStill
@@ -247,7 +250,10 @@ export class Cluster {
     return this.hosts.find((h) => h.address === address)
   }
 
-  /** Draws the error of a wall clock. A fifth of the promised bound is reserved for drift between two readings. */
+  /**
+   * Returns a random error for a wall clock. A fifth of the configured bound is reserved for drift between two
+   * readings.
+   */
   wallError(): number {
     const { clockErrorMs } = this.plan
     const most = clockErrorMs === undefined ? 1e4 : 0.8 * clockErrorMs

@@ -1,9 +1,11 @@
-// Counts the situations that a run reached. Each of them must occur within a few hundred seeds, which reveals a
-// simulator that no longer exercises something.
+// Counts the situations that a run reached. Each situation must occur within a few hundred seeds. If one does not, the
+// simulator has stopped exercising it.
 import type { Cluster } from './cluster.js'
 import type { Workload } from './workload/workload.js'
 
-/** The situations that every large set of seeds must reach. The fuzz tests and the command check this. */
+/**
+ * The situations that every large set of seeds must reach. The fuzz tests and the simulator's CLI command check this.
+ */
 export const EXPECTED_COVERAGE = [
   'epochs',
   'failovers',

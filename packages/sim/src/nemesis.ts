@@ -1,5 +1,5 @@
-// The nemesis injects faults at random times, undoes each after a while, and heals everything at the end. It preserves
-// what the protocol needs: one intact store of the active epoch, and enough hosts.
+// The nemesis injects faults at random times, undoes each fault after a while, and heals everything at the end. It
+// never destroys what the protocol needs to recover: one intact store of the active epoch, and enough hosts.
 import type { Cluster } from './cluster.js'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import type { ConfigServerEntry } from '@coppice/protocol'
@@ -235,7 +235,8 @@ export class Nemesis {
     if (host === undefined || !host.alive || this.#healed) return
     host.leave(this.#cluster.random.between(200, 1_500))
     this.#cluster.crashes++
-    // This also runs after the healing. The server may exit only then, and nothing else would restart it.
+    // The restart is also scheduled after the healing, because the server may not exit until then, and nothing else
+    // would restart it.
     this.#cluster.kernel.after(this.#duration(1_500, 3_500), () => {
       if (!host.retired) host.start()
     })
@@ -319,8 +320,8 @@ export class Nemesis {
   }
 
   /**
-   * Destroys one disk, if enough members of the active epoch keep theirs for the group to recover automatically. This
-   * never happens during a reconfiguration, whose outcome could make another set of disks essential.
+   * Destroys one disk, if enough members of the active epoch keep their disks for the group to recover automatically.
+   * This never happens during a reconfiguration, because the new epoch could depend on a different set of disks.
    */
   #wipe(host: ReplicaHost): void {
     const c = this.#cluster

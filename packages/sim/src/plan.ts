@@ -69,16 +69,16 @@ export interface Plan {
   readonly diskMs: number
   readonly snapshotEveryBytes: number
   readonly minLogBytesKept: number
-  /** Faults happen from here on, … */
+  /** The time at which faults start. */
   readonly faultsFromMs: number
-  /** … and until here, when everything heals. */
+  /** The time at which all faults are healed. */
   readonly healMs: number
   /** Mean time between faults. */
   readonly faultEveryMs: number
   readonly faults: readonly Fault[]
   /**
-   * If true, the config service notices at once when a replica's process has exited. Sometimes it gets the same signal
-   * for a process that is only paused, as it would from a proxy in front of it.
+   * If true, the config service notices immediately when a replica's process has exited. Sometimes it gets the same
+   * signal for a process that is only paused, as it would if a proxy in front of the process refused connections.
    */
   readonly endsHeard: boolean
   /**
@@ -90,7 +90,10 @@ export interface Plan {
   readonly idles: boolean
   /** Pause between the calls of one client, ms. */
   readonly thinkMs: number
-  /** The probability of a long silence instead of a pause. Client sessions expire only when they are unused. */
+  /**
+   * The probability that a client stays idle for a long time instead of pausing briefly. This is needed because client
+   * sessions expire only when they are unused.
+   */
   readonly silences: number
   readonly keys: number
   readonly bank: boolean
@@ -124,8 +127,8 @@ export interface Plan {
    */
   readonly zoned: boolean
   /**
-   * The program versions that run. `newest`: only the newest. `mixed`: each start draws a protocol version, never older
-   * than before. `oldAtFirst`: each server's first process is old.
+   * The program versions that run. `newest`: only the newest. `mixed`: each start chooses a protocol version at random,
+   * but never an older one than before. `oldAtFirst`: each server's first process runs an old version.
    */
   readonly programs: 'newest' | 'mixed' | 'oldAtFirst'
   /**
@@ -135,7 +138,7 @@ export interface Plan {
   readonly sleeps: 'none' | 'clients' | 'all' | 'untold'
   /** The bound on the error of wall clocks. Replicas know it, and clients ask them for the time. */
   readonly clockErrorMs?: number | undefined
-  /** Client connections use the production framing with this fragment size; undefined: they carry whole messages. */
+  /** Client connections use the production framing with this fragment size. If undefined, they carry whole messages. */
   readonly fragmentBytes?: number | undefined
   /** A client begins bursts of writes of every kind and size, and checks their order. */
   readonly orderedWrites?: boolean | undefined
@@ -178,7 +181,8 @@ export function planOf(random: Prng): Plan {
     locks: random.chance(0.08),
     cache: random.chance(0.1),
   }
-  // Derived from values that were already drawn, so that existing seeds keep their runs.
+  // Derive this from a value that was already drawn. Drawing another random number would change the runs of existing
+  // seeds.
   const endsHeard = plan.healMs % 1 < 0.6
   const zoned = random.chance(0.2)
   const txns = random.chance(0.15)
@@ -213,7 +217,7 @@ export function planOf(random: Prng): Plan {
     txns,
     merges,
     past,
-    // Derived from other choices, so that the seeds without it keep their runs.
+    // Derive this from other choices, so that the runs of seeds without etcd clients do not change.
     etcd: past && programs === 'newest' && !merges,
     counts,
     watchers,

@@ -19,7 +19,10 @@ import type { Workload } from './workload/workload.js'
 export interface RecoveryResult {
   readonly violation: RunResult['violation']
   readonly standing: SurvivorClaim['standing'] | undefined
-  /** Whether the survivor's claim covered every epoch that ran, so that no acknowledged write may be missing. */
+  /**
+   * Whether the survivor's claim covered every epoch that ran. If so, the recovered cluster must have every
+   * acknowledged write.
+   */
   readonly lossless: boolean
 }
 
@@ -33,12 +36,12 @@ interface Disaster {
   readonly history: readonly Operation[]
 }
 
-/** The seeds take turns in preferring each kind of survivor. */
+/** The kind of survivor that a seed prefers. Consecutive seeds take these kinds in turn. */
 const STANDINGS = ['member', 'former', 'member', 'spare'] as const
 const RECOVERED_AT_MS = 1_800_000_000_000
 
 /**
- * Runs one seed. A violation is a result, as in `runSeed`.
+ * Runs one seed. As with `runSeed`, a violated invariant is returned in the result and does not reject the promise.
  * @internal
  */
 export async function runRecovery(seed: number, ports: SimPorts): Promise<RecoveryResult> {
@@ -52,7 +55,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     plan: { healMs: atMs + 1, spares: 1 },
     scenario: (cluster, nemesis, workload) => {
       nemesis.start()
-      // Random faults alone seldom keep a member out of its group for long.
+      // Force a member out of its group, because random faults alone seldom keep one out for long.
       if (prefer === 'former') cluster.kernel.at(atMs - 2_000, () => cluster.primary?.crash())
       cluster.kernel.at(atMs, () => (disaster = survivorOf(cluster, workload, random, prefer)))
     },
@@ -69,7 +72,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     if (lossless) await checkNothingLost(script, disaster!)
   }
   const { plan, play } = scripted('recovery', verify, { configServers: 1, params: NEW_GROUP_PARAMS, healMs: 20_000 })
-  // Another seed, so that new clients do not draw the nonces of the old ones.
+  // Use another seed, so that the new clients do not generate the same nonces as the old ones.
   const after = await runSeed(random.int(2 ** 31), {
     ports,
     quick: true,

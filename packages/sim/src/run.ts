@@ -18,15 +18,17 @@ import { Workload } from './workload/workload.js'
 export interface RunOptions {
   readonly ports: SimPorts
   /**
-   * Keep the transcript of the whole run; without it a violation is replayed for its last few
-   * thousand lines.
+   * If true, the transcript of the whole run is kept. Otherwise a run with a violation is replayed, to get the last few
+   * thousand lines of its transcript.
    */
   readonly trace?: boolean
   /** If true, a violation is not replayed to get its transcript. */
   readonly quick?: boolean
   /** Overrides parts of what the seed planned. */
   readonly plan?: Partial<Plan>
-  /** A directed scenario: called when the cluster is about to start, instead of the nemesis. */
+  /**
+   * A directed scenario, which replaces the nemesis's random faults. It is called when the cluster is about to start.
+   */
   readonly scenario?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
   /** @deprecated Use `scenario`. */
   readonly story?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
@@ -164,7 +166,10 @@ async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, opti
   check(checked.verdict !== 'illegal', 'history', () => (checked.verdict === 'illegal' ? checked.message : ''))
 }
 
-/** Gives up on a search that takes too long. The versions have been compared in any case. */
+/**
+ * Returns a budget that ends a linearizability search that takes too long. Little is lost, because the history has
+ * already checked the versions that the calls saw.
+ */
 function budget(): () => boolean {
   let left = 400
   return () => left-- > 0

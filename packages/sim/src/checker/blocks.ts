@@ -1,13 +1,14 @@
 // The polynomial check for histories in which the source of every observed value is known (Gibbons and Korach, "Testing
-// shared memories", 1997). A mutation, the operations that observed its value and the mutation that built on it must be
-// contiguous, and form a block. Block A must precede block B if an operation of A returned before an operation of B was
-// invoked. This relation has a cycle only if two blocks precede each other, which two sorted lists reveal.
+// shared memories", 1997). A mutation, the operations that observed its value, and the next mutation that built on that
+// value must be contiguous in any linearization. Together they form a block. Block A must precede block B if an
+// operation of A returned before an operation of B was invoked. This relation has a cycle only if some two blocks must
+// each precede the other, and such a pair can be found with two sorted lists.
 import { APPEND, INITIAL, NONE, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Sources } from './sources.js'
 
 /**
- * A block, with its operation that returned first and the one that was invoked last. INITIAL stands for the state
+ * A block, with the operation in it that returned first and the one that was invoked last. INITIAL stands for the state
  * before the first write.
  */
 export interface Block {
@@ -28,7 +29,10 @@ export interface Following {
 export type BlockResult =
   { readonly blocks: readonly Block[]; readonly following: Following } | { readonly offending: readonly number[] }
 
-/** Ignores failed comparisons. If the history has any, ordered blocks only mean that it is not refuted. */
+/**
+ * Orders the blocks, ignoring failed comparisons. If the history has failed comparisons, a successful result means only
+ * that the history is not refuted, not that it is linearizable.
+ */
 export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
   const readers = new Map<number, number[]>()
   const builder = new Map<number, number>()
@@ -51,7 +55,7 @@ export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
     const offending = fill(h, following, block, placed)
     if (offending !== undefined) return { offending: withSources(sources, offending) }
   }
-  // These mutations build only on each other, so none of them can be the first.
+  // Mutations that are in no block build only on each other, in a cycle, so none of them can be the first.
   for (const op of builder.values()) if (placed[op] === 0) return { offending: withSources(sources, [op]) }
   const pair = conflict(blocks)
   if (pair === undefined) return { blocks, following }
@@ -96,8 +100,8 @@ function fill(h: Encoded, following: Following, block: Block, placed: Uint8Array
 }
 
 /**
- * The blocks in which one operation returned before another was invoked. Such a block occupies the time in between,
- * which is called its zone.
+ * Returns the blocks in which one operation returned before another was invoked. Such a block must span the time
+ * between that response and that invocation. This interval is called the block's zone.
  */
 export function forwardBlocks(blocks: readonly Block[]): Block[] {
   return blocks.filter((x) => x.firstReturn < x.lastCall).sort((x, y) => x.firstReturn - y.firstReturn)

@@ -16,7 +16,7 @@ export type KeyResult =
       readonly verdict: 'illegal'
       /** Operations that contradict each other; empty when the search gives no such hint. */
       readonly among: readonly Operation[]
-      /** No contradiction lies entirely before this line. */
+      /** A lower bound for the end of the contradiction: the history up to this line is consistent. */
       readonly notBefore: number
     }
 

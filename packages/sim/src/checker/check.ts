@@ -23,7 +23,7 @@ export type CheckResult =
       readonly verdict: 'illegal'
       /** Canonical text of the key. */
       readonly key: string
-      /** The smallest part found that has no linearization. */
+      /** The smallest part of the history that was found to have no linearization. */
       readonly part: readonly Operation[]
       /** A description of that part for people, in several lines. */
       readonly message: string
@@ -39,7 +39,7 @@ export function checkHistory(operations: readonly Operation[], options: CheckOpt
     else list.push(operation)
   }
   const undecided: string[] = []
-  // Check short histories first, because one of them may already refute the whole.
+  // Check the keys with short histories first, because one of them may already refute the whole history.
   for (const [key, own] of [...byKey].sort((x, y) => x[1].length - y[1].length)) {
     const result = checkKey(own, budget)
     if (result.verdict === 'illegal') return { verdict: 'illegal', key, ...explain(own, result, budget) }

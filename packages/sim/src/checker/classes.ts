@@ -1,5 +1,6 @@
-// Mutations with the same effect are interchangeable and form a class. Open mutations, which may take effect at any
-// later time or never, are only counted per class, so a thousand of them cost nothing until one is needed.
+// Groups mutations into classes. Mutations with the same effect are interchangeable and form one class. Open mutations,
+// which may take effect at any later time or never, are only counted per class, so even a thousand of them cost nothing
+// until the search needs one.
 import { APPEND, CAS, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
@@ -12,7 +13,7 @@ export class Classes {
   /** Two random 32-bit words for each class. */
   readonly high: Int32Array
   readonly low: Int32Array
-  /** One operation of each class that has open ones; -1 for the others. */
+  /** For each class that has open operations, one of those operations; -1 for the other classes. */
   readonly openSample: Int32Array
   /** The classes that have open operations, indexed by their effect. */
   readonly openWriteTo = new Map<number, number>()

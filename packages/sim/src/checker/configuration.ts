@@ -1,5 +1,6 @@
 // One configuration of the search: the position in the events, the state, and the operations that were invoked but have
-// not taken effect. Every change is recorded on a trail, so backtracking costs as much as the forward steps did.
+// not taken effect. Every change is recorded in an undo log, called the trail, so backtracking costs only as much as
+// the forward steps did.
 import { ABSENT, APPEND, CAS, DIFFERS, READ, WRITE, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Classes } from './classes.js'
@@ -15,8 +16,8 @@ const OPENED = 6
 const OPEN_USED = 7
 
 /**
- * The phases: nothing has taken effect yet for the current response; the last mutation was observed; or it was not
- * observed.
+ * The phases of a configuration. FRESH: nothing has taken effect yet for the current response. SEEN: the last mutation
+ * was observed. UNSEEN: the last mutation was not observed.
  */
 export const FRESH = 0
 export const SEEN = 1
@@ -28,8 +29,8 @@ export class Configuration {
   state = ABSENT
   phase = FRESH
   /**
-   * Pending operations that may be dropped at their response, because at some moment their effect would have been
-   * invisible.
+   * Marks the pending operations that may be dropped when their response is reached, because they could have taken
+   * effect at some earlier moment without being observed.
    */
   readonly discharged: Uint8Array
   /** The number of open mutations in each class that were invoked and are still unused. */
@@ -40,7 +41,8 @@ export class Configuration {
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #trail: number[] = []
-  // The sum of two random words over the used open mutations. It represents that multiset in the key.
+  // A hash of the multiset of open mutations that were used, for the configuration's key. It is the sum of their
+  // classes' two random words.
   #usedHigh = 0
   #usedLow = 0
   readonly #h: Encoded
@@ -121,7 +123,7 @@ export class Configuration {
     }
   }
 
-  /** The key is equal for configurations that have the same continuations. */
+  /** Returns the memoization key. Two configurations have the same key if they allow the same continuations. */
   key(): string {
     let key = `${this.position} ${this.state} ${this.phase} ${this.#usedHigh} ${this.#usedLow}`
     for (let op = this.#next[this.#h.n]!; op !== this.#h.n; op = this.#next[op]!)
@@ -247,15 +249,16 @@ export class Configuration {
       if (other === op) continue
       const kind = h.kind[other]
       if (kind === APPEND) return true
-      // A failed comparison that is still pending waits for any other state.
+      // A pending failed comparison would observe any change of the state.
       if (kind === DIFFERS ? to !== this.state : kind !== WRITE && h.a[other] === to) return true
     }
     return this.#classes.openSees(this.openLeft, h.returns[op] === Infinity ? this.#classes.of[op]! : -1, to)
   }
 
   /**
-   * Whether a write of the current state, which changes nothing, could still hide another pending write before it. If
-   * no cas or append follows, only the waiting write can.
+   * Whether applying `op`, a write that does not change the current state, is still useful because another pending
+   * write could be hidden before it. If the history has no cas or append, this is considered only for the write whose
+   * response is being explained (`waiting`).
    */
   wouldHide(op: number, waiting: boolean): boolean {
     const h = this.#h
@@ -265,7 +268,7 @@ export class Configuration {
     return false
   }
 
-  /** Whether a pending read asks for this state. */
+  /** Whether a pending read requires this state. */
   isRead(state: number): boolean {
     const h = this.#h
     for (let op = this.#next[h.n]!; op !== h.n; op = this.#next[op]!)
@@ -295,7 +298,7 @@ export class Configuration {
     return earliest
   }
 
-  /** Whether a pending read or cas asks for this state. */
+  /** Whether a pending read or cas requires this state. */
   isAskedNow(state: number): boolean {
     const h = this.#h
     for (let op = this.#next[h.n]!; op !== h.n; op = this.#next[op]!)

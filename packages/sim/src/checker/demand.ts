@@ -1,6 +1,6 @@
-// Tracks which operations will require a state, and which can still produce it. The search must not leave a state, or
-// drop a write, while an operation requires its value and nothing can produce it in time. This condition is necessary,
-// so it prunes no solution.
+// Tracks which operations will require a state, and which operations can still produce it. The search must not leave a
+// state, or drop a write, if an operation requires that value and nothing can produce the value again in time. Every
+// linearization satisfies this condition, so pruning by it loses no solution.
 import { CAS, DEAD, DIFFERS, READ, WRITE, makes } from './encode.js'
 import { Windows, firstAbove } from './windows.js'
 import type { Encoded } from './encode.js'
@@ -8,7 +8,10 @@ import type { Classes } from './classes.js'
 import type { Configuration } from './configuration.js'
 
 interface Askers {
-  /** The invocation lines in ascending order, and the earliest response from each of them on. */
+  /**
+   * The invocation lines in ascending order and, for each of them, the earliest response among the operations that were
+   * invoked at or after that line.
+   */
   readonly calls: number[]
   readonly returns: number[]
   readonly earliestFrom: number[]
@@ -17,8 +20,8 @@ interface Askers {
 export class Demand {
   readonly #askers = new Map<number, Askers>()
   /**
-   * For each state, the invocation lines of the open cas operations that compare with it. They may observe it, but need
-   * not.
+   * For each state, the invocation lines of the open cas operations that expect this state. Those operations may
+   * observe the state, but need not.
    */
   readonly #openComparerCalls = new Map<number, number[]>()
   readonly #makerCalls = new Map<number, number[]>()
@@ -30,7 +33,10 @@ export class Demand {
   readonly #h: Encoded
   readonly #classes: Classes
 
-  /** With `strict`, open operations are not relied on, and the condition is stronger than necessary. */
+  /**
+   * With `strict`, open operations are not counted as producers of a state. The condition is then stronger than
+   * necessary, and may prune solutions.
+   */
   constructor(h: Encoded, classes: Classes, strict = false) {
     this.#h = h
     this.#classes = classes
@@ -64,7 +70,10 @@ export class Demand {
     }
   }
 
-  /** Returns a test for a mutation `op` that would change the current state to `to`, at the response on line `now`. */
+  /**
+   * Returns a predicate that tells whether a mutation `op` may change the current state to `to`, at the response on
+   * line `now`.
+   */
   leaving(c: Configuration, now: number): (op: number, to: number) => boolean {
     const h = this.#h
     const { state } = c
@@ -76,7 +85,7 @@ export class Demand {
     }
     const { needed, made } = this.#tokens(c, state, now, -1)
     if (made >= needed) return () => true
-    // A cas that moves on from this state no longer needs it.
+    // A cas may still leave this state, because the cas is itself one of the operations that require the state.
     return (op) => h.kind[op] === CAS && made >= this.#tokens(c, state, now, op).needed
   }
 
@@ -89,9 +98,10 @@ export class Demand {
   }
 
   /**
-   * Counts how often the state must be produced again for the operations that require it and return before a later
-   * operation can produce it, and how often the pending and open operations other than `without` can produce it. Each
-   * cas needs its own occurrence of the state, while reads can share one.
+   * Compares the demand for a state with its supply. `needed` is how often the state must be produced again for the
+   * operations that require it and that return before any later operation can produce it. `made` is how often the
+   * pending and open operations other than `without` can produce the state. Each cas needs its own occurrence of the
+   * state, while reads can share one.
    */
   #tokens(c: Configuration, state: number, now: number, without: number): { needed: number; made: number } {
     const h = this.#h
@@ -110,8 +120,8 @@ export class Demand {
   }
 
   /**
-   * Whether the pending write `op` could be useful later to an operation that it would not serve now: a cas, or an
-   * operation that is invoked after `now` while the value can still be current.
+   * Whether the pending write `op` could be needed later by an operation that would not observe it now. Such an
+   * operation is either a cas, or is invoked after `now` at a time when the written value can still be current.
    */
   isWorthKeeping(c: Configuration, op: number, now: number): boolean {
     const h = this.#h
@@ -125,8 +135,8 @@ export class Demand {
   }
 
   /**
-   * The line until which the state must stay if it is produced at `now`, because later operations return before
-   * anything could produce it again.
+   * Returns the line until which the state must remain current if it is produced at `now`. The state must remain
+   * because later operations that require it return before anything could produce it again.
    */
   holdUntil(c: Configuration, state: number, now: number, maker: number): number {
     const h = this.#h
@@ -141,7 +151,7 @@ export class Demand {
     return until
   }
 
-  /** Whether a pending or open cas finds its old value in this state. */
+  /** Whether a pending or open cas expects this state. */
   comparesFrom(c: Configuration, state: number): boolean {
     const h = this.#h
     for (let op = c.after(c.end); op !== c.end; op = c.after(op))

@@ -1,5 +1,5 @@
-// The operations of one key in the form the searches work on: five kinds over small-integer states,
-// in typed arrays.
+// Encodes the operations of one key for the searches. There are five kinds of operations, states are small integers,
+// and the data is stored in typed arrays.
 import { ABSENT, DEAD, DEAD_OTHER, States, wantedValues } from './states.js'
 import type { Operation } from './history.js'
 import type { Json } from './json.js'
@@ -39,7 +39,10 @@ export interface Encoded {
   readonly returns: Float64Array
   /** Calls and returns in order: operation i as 2i (call) and 2i + 1 (return). */
   readonly events: Int32Array
-  /** Whether some comparison must fail: then leaving a state matters, not only reaching one. */
+  /**
+   * Whether the history has a failed comparison. If so, the search must also consider when a state is left, and not
+   * only when it is reached.
+   */
   readonly hasDiffers: boolean
 }
 

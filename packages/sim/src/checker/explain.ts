@@ -1,6 +1,5 @@
 // Finds and describes the smallest offending part of a history that is not linearizable. Operations are removed as long
-// as the rest is still contradictory. An operation is removed only if its absence cannot cause a contradiction of its
-// own.
+// as the rest is still contradictory. An operation is removed only if removing it cannot create a new contradiction.
 import { canonical } from './json.js'
 import { checkKey } from './check-key.js'
 import type { KeyResult } from './check-key.js'
@@ -10,7 +9,10 @@ import type { Json } from './json.js'
 
 /** The total number of operations that may be checked, over all attempts to find a smaller part. */
 const MAX_WORK = 1_500_000
-/** The budget slices for one such check. A longer part gets more, because walking it takes longer. */
+/**
+ * The base budget of one such check, in calls of the budget function. A longer part gets more, because traversing it
+ * takes longer.
+ */
 const SLICES = 64
 const OPERATIONS_PER_SLICE = 128
 /** The maximum number of operations that are listed individually. */
@@ -84,8 +86,9 @@ function shrink(all: readonly Operation[], contradicts: Contradicts, mayGoOn: ()
   return part
 }
 
-// Reads and failed comparisons only constrain, so they can always be removed. A mutation can be removed if no remaining
-// operation needs its value; then any linearization of the whole also explains the rest.
+// Whether these operations can be removed without creating a contradiction. Reads and failed comparisons only add
+// constraints, so they can always be removed. A mutation can be removed if no remaining operation needs its value,
+// because any linearization of the whole history then also explains the rest.
 function removable(gone: readonly Operation[], rest: readonly Operation[]): boolean {
   const mutations = gone.filter(isMutation)
   if (mutations.length === 0) return true
@@ -106,7 +109,7 @@ function isMutation({ f, outcome }: Operation): boolean {
 
 function words(own: readonly Operation[], part: readonly Operation[]): string {
   const ordered = [...part].sort((x, y) => x.invoked - y.invoked)
-  // A long part was consistent until its last responses, so list those.
+  // List only the last operations of a long part, because the part was consistent until its last responses.
   const lines = ordered.slice(-MAX_LISTED).map((operation) => `  ${describe(operation)}`)
   if (ordered.length > MAX_LISTED) lines.unshift(`  … ${ordered.length - MAX_LISTED} earlier ones, and then`)
   const key = own[0]!.key

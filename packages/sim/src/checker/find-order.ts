@@ -1,6 +1,7 @@
-// A randomized search for a linearization. It advances until it is stuck, backtracks some way, and continues with other
-// random choices, backtracking further after each failure. It can find an order but never refute a history. If
-// thousands of operations overlap, it finds one long before an exhaustive search has left its first dead end.
+// A randomized search for a linearization. The search advances until it is stuck, backtracks some distance, and
+// continues with other random choices. It backtracks further after each failure. It can find an order but can never
+// refute a history. If thousands of operations overlap, it finds an order long before an exhaustive search has left its
+// first dead end.
 import { CAS, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { Classes } from './classes.js'
@@ -11,13 +12,16 @@ import type { Noise } from './moves.js'
 import type { Budget } from './search.js'
 
 /**
- * The number of events to backtrack: initially, its growth after each failure, and its maximum, after which the search
- * restarts.
+ * The initial number of events to backtrack. The next constants give its growth after each failure and its maximum, at
+ * which the search restarts.
  */
 const FIRST_BACK = 40
 const BACK_GROWTH = 1.04
 const MAX_BACK = 800
-/** The attempts at one position, and the steps that each may take beyond the events that it has to walk. */
+/**
+ * The maximum number of attempts at one position. The next constant limits the steps that each attempt may take in
+ * addition to the events that it must traverse.
+ */
 const MAX_ATTEMPTS = 1_500
 const EXTRA_STEPS = 600
 /** The weight of randomness relative to the ranks of moves. */
@@ -73,7 +77,8 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
       weight === 0
         ? undefined
         : (op, to) => random() * weight - Math.min(urgencyOf(h, c, urgency, op, to) * URGENCY, MAX_URGENCY)
-    // The usual best move can be wrong if comparisons failed, or if open operations are needed.
+    // Sometimes try other moves too. The move that is usually best can be wrong if the history has failed comparisons,
+    // or if open operations are needed.
     const commit = weight === 0 || random() < COMMIT
     const forced = commit ? forcedMove(h, c, strict, waiting) : -1
     const moves = forced >= 0 ? [forced] : movesOf(h, c, strict, classes, waiting, commit, noise)

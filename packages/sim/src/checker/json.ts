@@ -1,6 +1,6 @@
-// Canonical text of JSON values, so that two values are equal exactly when their texts are: object
-// keys sorted, numbers by their mathematical value. Numbers that a double cannot hold keep their
-// digits: 9007199254740993 is not 9007199254740992.
+// Converts JSON values to a canonical text, so that two values are equal exactly when their texts are equal. Object
+// keys are sorted, and numbers are written by their mathematical value. Numbers that a double cannot hold keep their
+// digits, so 9007199254740993 differs from 9007199254740992.
 
 /** A JSON value, or an ExactNumber inside one. */
 export type Json = unknown
@@ -32,7 +32,7 @@ export function canonical(value: Json): string {
   return `{${parts.join(',')}}`
 }
 
-// A number token that may not survive as a double: 16 digits or more, or an exponent.
+// Matches a number that may lose precision as a double: one with 16 digits or more, or with an exponent.
 const RISKY = /\d[\d.]{15}|\d[eE]/
 // A number so small that its double may be 0.
 const VANISHING = /\d[eE]-\d{3}/

@@ -1,9 +1,9 @@
 // Chooses the operations that may take effect next in a configuration, so that the current response is eventually
 // explained. These rules prune the search tree without losing a solution:
-// - An unobserved write is placed directly before another write. It may therefore be dropped once some write has taken
-// effect while it was pending.
-// - Among equal mutations, the one that returns first goes first, and open ones go last.
-// - A write or an open mutation takes effect only if something observes it.
+// - An unobserved write can be placed directly before another write, which hides it. It may therefore be dropped once
+// some write has taken effect while it was pending.
+// - Among equal mutations, the one that returns first is applied first, and open mutations are applied last.
+// - A write or an open mutation takes effect only if some operation observes it.
 // - A state is not left while an operation requires it and nothing can produce it again in time.
 import { CAS, DIFFERS, READ, WRITE, after, makes } from './encode.js'
 import type { Encoded } from './encode.js'
@@ -22,8 +22,8 @@ export const DROP = -1
 export type Noise = (op: number, to: number) => number
 
 /**
- * Returns a write that can safely take effect now, or -1 if there is none. Its readers are waiting, no other operation
- * can use its value, and the next mutation is a write anyway.
+ * Returns a write that can safely take effect now, or -1 if there is none. A write is safe if the reads of its value
+ * are pending, no other operation can use that value, and the next mutation is a write anyway.
  */
 export function forcedMove(h: Encoded, c: Configuration, demand: Demand, waiting: number): number {
   if (h.states.appends || c.phase === UNSEEN || c.discharged[waiting] === 1) return -1
@@ -59,8 +59,8 @@ export function movesOf(
     if (other === undefined || h.returns[op]! < h.returns[other]!) firstOfClass.set(classes.of[op]!, op)
   }
   const ranked: [op: number, rank: number][] = []
-  // Between two moves for the same response, only a mutation that changes nothing is dropped. Any other could have been
-  // dropped before those moves.
+  // If moves were already made for this response, drop the waiting mutation only if it changes nothing. Any other
+  // mutation could have been dropped before those moves, and that case is explored separately.
   const droppable = c.discharged[waiting] === 1 && (c.phase === FRESH || after(h, waiting, c.state) === c.state)
   if (droppable && demand.canDrop(c, waiting)) {
     // If no operation requires its value, now or later, the mutation need not be observed.
@@ -71,7 +71,8 @@ export function movesOf(
   const until = holdOf(h, c, demand, waiting)
   for (const op of firstOfClass.values()) {
     const to = after(h, op, c.state)
-    // A write after an unobserved write makes the first one droppable, so this order is already covered.
+    // Skip a write that would follow an unobserved write. It would only make the unobserved write droppable, and that
+    // case is explored separately.
     if (to < 0 || (c.phase === UNSEEN && h.kind[op] === WRITE)) continue
     if (to === c.state ? !c.wouldHide(op, op === waiting) : !mayLeave(op, to)) continue
     if (op !== waiting && h.kind[op] === WRITE && !c.wouldBeSeen(op, to)) continue
@@ -89,8 +90,9 @@ function isUseless(h: Encoded, c: Configuration, demand: Demand, waiting: number
   return !c.isRead(made) && !demand.isWorthKeeping(c, waiting, h.returns[waiting]!)
 }
 
-// Ranks first the operation that the current response requires, preceded by whatever must happen while its state has to
-// stay. Other operations may be more useful later.
+// Ranks a move; lower ranks are tried first. First come the operations whose value is required before line `until`,
+// then the operation that explains the current response. Other operations come last, because they may be more useful
+// later.
 function rankOf(h: Encoded, c: Configuration, waiting: number, op: number, to: number, until: number): number {
   const kind = h.kind[waiting]
   if ((kind === READ || kind === CAS) && h.a[waiting] === to) return 1.5

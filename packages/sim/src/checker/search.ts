@@ -1,7 +1,7 @@
 // The general check: Wing and Gong's search with Lowe's memoization of configurations and just-in-time linearization
 // (Lowe, "Testing for linearizability", 2017; Horn and Kroening's P-compositionality). Events are processed in order. A
-// read takes effect as soon as the state satisfies it, and a mutation only when the current response demands it
-// (moves.ts).
+// read takes effect as soon as the state satisfies it. A mutation takes effect only when that is needed to explain the
+// current response (moves.ts).
 import type { Encoded } from './encode.js'
 import { Classes } from './classes.js'
 import { Configuration } from './configuration.js'
@@ -21,7 +21,10 @@ export type Budget = () => boolean
 
 /** The maximum number of memoized configurations. Beyond it the search continues without memoizing more. */
 const MAX_REMEMBERED = 2_000_000
-/** The steps of the exhaustive search before the randomized one is tried, and their growth in each round. */
+/**
+ * The number of steps that the exhaustive search takes before the randomized search is tried. The next constant is the
+ * factor by which this number grows in each round.
+ */
 const FIRST_STEPS = 100_000
 const STEPS_GROWTH = 4
 
@@ -44,7 +47,8 @@ export function search(h: Encoded, budget: Budget): SearchResult {
 }
 
 /**
- * With `commit`, the move that is almost always best is never varied. If comparisons failed, that would lose solutions.
+ * With `commit`, no alternative to the move that is almost always best is tried. If the history has failed comparisons,
+ * this can lose solutions.
  */
 function exhaust(h: Encoded, budget: Budget, commit: boolean, maxSteps: number): SearchResult {
   const classes = new Classes(h)

@@ -1,6 +1,6 @@
 // Determines which operation produced the value that each operation observed. If every required value can come from
-// only one operation, this needs no search. The source of a read or a comparison is the writer of its value, and the
-// source of an append is its predecessor in a string that was read.
+// only one operation, this needs no search. The source of a read or a comparison is the operation that wrote its value.
+// The source of an append is the operation that precedes it in a string that was read.
 import { ABSENT, CAS, DEAD, DEAD_OTHER, INITIAL, NONE, READ, makes } from './encode.js'
 import type { Encoded } from './encode.js'
 import { TextChains } from './text-chains.js'
@@ -37,8 +37,8 @@ export function uniqueSources(h: Encoded): Sources | { readonly offending: reado
     const wants = h.a[op]!
     const source = wants === ABSENT ? INITIAL : writerOf.get(wants)
     if (source !== undefined) of[op] = source
-    // An open cas whose expected value was never written did not take effect. For a completed operation this is a
-    // contradiction.
+    // If an operation's expected value was never written, an open cas simply did not take effect, but a completed
+    // operation contradicts the history.
     else if (h.returns[op] !== Infinity) return h.states.appends ? undefined : { offending: [op] }
   }
   return { of, required: requiredOps(h, of) }

@@ -1,5 +1,6 @@
-// Maps the states of a register to small integers. Values that no read or comparison ever requires behave alike and
-// share the state DEAD. With appends, a string is kept only while it is a prefix of some required string.
+// Maps the states of a register to small integers. Values that no read or comparison ever requires are
+// indistinguishable, so they share the state DEAD. In a history with appends, a string has its own state only if it is
+// a prefix of some required string.
 import { canonical } from './json.js'
 import type { Json } from './json.js'
 import type { Operation } from './history.js'

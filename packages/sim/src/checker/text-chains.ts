@@ -1,5 +1,5 @@
-// Determines which appends produced the strings that were read, by taking each string apart from its end. If only one
-// operation fits each step, the order of all appends in the string is known.
+// Determines which appends produced the strings that were read, by splitting each string into appended parts, starting
+// at its end. If only one operation fits each part, the order of all appends in the string is known.
 import { ABSENT, APPEND, CAS, INITIAL, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
@@ -88,7 +88,8 @@ export class TextChains {
     return known
   }
 
-  // Takes `text` apart, down to a position that is known from the previous string, or to its first write.
+  // Splits `text` into appended parts from its end, until it reaches the first write or a position that is known from
+  // the previous string.
   #followOne(
     text: string,
     shared: number,

@@ -6,7 +6,10 @@ import { Windows, firstAbove } from './windows.js'
 import type { Encoded } from './encode.js'
 
 interface Makers {
-  /** The invocation lines in ascending order, and the latest response up to each of them. */
+  /**
+   * The invocation lines in ascending order and, for each of them, the latest response among the operations that were
+   * invoked up to that line.
+   */
   readonly calls: number[]
   readonly latestTo: number[]
 }

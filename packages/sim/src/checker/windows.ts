@@ -1,12 +1,13 @@
-// Computes how long a value can stay current at most. It is gone after any operation that writes or observes another
-// value and lies entirely after the moment at which the value was current.
+// Computes the latest time until which a value can stay current. Suppose that the value is current at some moment. It
+// has certainly been replaced once an operation has returned that was invoked after that moment and that writes or
+// observes another value.
 import { APPEND, DIFFERS, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
 export class Windows {
   readonly #calls: number[] = []
-  // For the operations from each one on, in order of invocation: the earliest response, its value, and the earliest
-  // response with any other value.
+  // For each operation in order of invocation, three facts about that operation and all later ones: the earliest
+  // response, the value of the operation with that response, and the earliest response with any other value.
   readonly #ends: Float64Array
   readonly #values: Int32Array
   readonly #otherEnds: Float64Array
@@ -25,7 +26,7 @@ export class Windows {
     for (let i = ops.length - 1; i >= 0; i--) this.#fold(i, valueOf(h, ops[i]!), h.returns[ops[i]!]!)
   }
 
-  /** Line on which `value` has certainly been replaced, if it was there at `moment`. */
+  /** Returns the line by which `value` has certainly been replaced, if it was current at `moment`. */
   endOf(value: number, moment: number): number {
     const at = firstAbove(this.#calls, moment)
     return this.#values[at] === value ? this.#otherEnds[at]! : this.#ends[at]!

@@ -1,5 +1,5 @@
 // Builds a linearization from ordered blocks, inserts the failed comparisons where they fit, and replays the result. An
-// order that replays correctly is a proof, however it was found.
+// order that replays correctly proves that the history is linearizable, no matter how the order was found.
 import { ABSENT, DIFFERS, INITIAL, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { forwardBlocks, membersOf, zoneBefore } from './blocks.js'
@@ -67,8 +67,9 @@ class Schedule {
   }
 }
 
-// Puts each failed comparison into the last gap between its lines in which the state differs, where it delays nothing
-// else. `homeless` lists those for which there is no such gap.
+// Inserts the failed comparisons into the order. Each goes into the last gap between its invocation and its response in
+// which the state differs from its expected value; there it delays no other operation. `homeless` lists the comparisons
+// for which there is no such gap.
 function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; homeless: number[] } {
   const n = order.length
   // Gap i follows the first i operations. It starts no earlier than `from[i]` and ends no later than `to[i]`.
@@ -104,7 +105,7 @@ function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; h
   return { whole, homeless }
 }
 
-// Last gap that is open before `answer`.
+// Returns the last gap that starts before line `answer`.
 function lastGap(from: Float64Array, answer: number): number {
   let low = 0
   let high = from.length - 1

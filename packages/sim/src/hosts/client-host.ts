@@ -10,7 +10,10 @@ import type { Network } from '../kernel/network.js'
 import type { Prng } from '../kernel/prng.js'
 import type { Trace } from '../kernel/trace.js'
 
-/** A real timer takes at least this long. A timer without any delay would never let the clock advance. */
+/**
+ * The minimum delay of a timer, as with real timers. A timer without any delay would never let the simulated clock
+ * advance.
+ */
 const SHORTEST_TIMER_MS = 0.001
 
 /** The longest ttl of a lock, a session or a cache in a workload. */
@@ -81,7 +84,9 @@ export class ClientHost implements LinkClient {
     }
   }
 
-  /** Runs an event of this client now, after its pause, or never. */
+  /**
+   * Runs an event of this client. The event is delayed if the client is paused, and dropped if the client has crashed.
+   */
   run(event: () => void): void {
     if (!this.alive) return
     const { now } = this.#kernel
@@ -120,7 +125,7 @@ export class ClientHost implements LinkClient {
     this.#pausedUntil = this.#kernel.now + ms
   }
 
-  /** The process dies: its promises never settle, its connections close. */
+  /** Kills the process. Its promises never settle, and its connections close. */
   crash(): void {
     this.note('client crash')
     for (const link of this.#links) link.close()

@@ -46,7 +46,10 @@ export class ConfigHost extends Host {
     return this.alive ? this.#node?.view : undefined
   }
 
-  /** SIGTERM. A leader first hands leadership to another server, and exits when that is done or after `withinMs`. */
+  /**
+   * Simulates SIGTERM. A leader first hands leadership to another server, and exits when the handover is done or after
+   * `withinMs`.
+   */
   leave(withinMs: number): void {
     if (!this.alive || this.paused) return
     const { incarnation } = this

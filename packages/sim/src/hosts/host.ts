@@ -1,5 +1,6 @@
 // One simulated server host: the life cycle of its process (start, crash, pause), the core's timers, the end of a turn,
-// and message delivery. It does with simulated clocks and sockets what the runtime's driver does with real ones.
+// and message delivery. This class is the counterpart of the runtime's driver, with simulated clocks and sockets
+// instead of real ones.
 import { InvariantError, PROTOCOL_VERSION } from '@coppice/protocol'
 import type { Caller, ConnectionId, Core, Message, NodeId, Sender } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
@@ -20,15 +21,18 @@ export interface Surroundings {
   readonly network: Network
   readonly trace: Trace
   readonly random: Prng
-  /** Draws the highest protocol version of a program at each of its starts. */
+  /** Chooses at random the highest protocol version of a program, at each of its starts. */
   readonly versionOfStart: (isFirst: boolean) => number
-  /** Creates the state machine of a starting program. If undefined, hosts run the key-value store with witnesses. */
+  /**
+   * Creates the state machine of a starting program. If undefined, hosts run the key-value store, instrumented for the
+   * oracle.
+   */
   readonly makeMachine: ((id: string) => StateMachine) | undefined
   /** If true, programs with the newest protocol version also have a second version of the state machine. */
   readonly hasTwoVersions: boolean
   /** The duration of a granted lease. */
   readonly leaseMs: number
-  /** Borrowed bytes of data messages are overwritten after the step they were lent for. */
+  /** If true, the bytes of a data message are overwritten after the step during which they were valid. */
   readonly poison: boolean
   /** Called when a process has exited, or appears to have. */
   readonly onEnd: (host: Host) => void
@@ -37,7 +41,7 @@ export interface Surroundings {
   readonly onEvent: (node: NodeId, name: string, fields: Readonly<Record<string, unknown>>) => void
 }
 
-/** Effects all hosts execute alike. */
+/** The effects that all hosts execute in the same way. */
 type CommonEffects =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
   | { readonly kind: 'reply'; readonly connection: ConnectionId; readonly message: Message }
@@ -51,9 +55,11 @@ interface DrivenCore extends Core<never, unknown> {
   readonly wantsApply?: boolean
 }
 
-/** This share of paused processes appears to have exited, because a proxy refuses connections in their place. */
+/**
+ * The fraction of paused processes that appear to have exited, because a proxy in front of them refuses connections.
+ */
 const PROXIES = 0.3
-/** The limit on consecutive ticks without progress. Together they take 10 ms. */
+/** The maximum number of consecutive ticks without progress. This many ticks take 10 ms of simulated time. */
 const MAX_TICKS_IN_VAIN = 200
 
 export abstract class Host implements LinkServer {
@@ -208,14 +214,17 @@ export abstract class Host implements LinkServer {
   /** Called after every step, so that the oracle can inspect the core. */
   protected abstract observed(): void
 
-  /** Runs now or after the pause, but never in another incarnation. */
+  /**
+   * Runs the callback now, or after the process's pause has ended. The callback is dropped if the process restarts
+   * first.
+   */
   protected post(run: () => void): void {
     if (!this.alive) return
     if (this.paused) this.#backlog.push(run)
     else run()
   }
 
-  /** Runs after a delay in this incarnation. */
+  /** Runs the callback after a delay, unless the process has restarted by then. */
   protected later(delayMs: number, run: () => void): void {
     const { incarnation } = this
     this.around.kernel.after(delayMs, () => {
@@ -309,7 +318,7 @@ export abstract class Host implements LinkServer {
     }
     if (!this.#applySet && core.wantsApply === true) {
       this.#applySet = true
-      // This usually happens soon, but a slow process may receive many other inputs first.
+      // The `apply` input usually follows soon, but a slow process may receive many other inputs first.
       const { random } = this.around
       this.later(random.chance(0.1) ? random.between(1, 20) : random.between(0.01, 0.3), () => this.#apply())
     }

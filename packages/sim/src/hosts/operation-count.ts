@@ -1,5 +1,5 @@
-// Besides merges, the second version of the simulated store counts operations. A replica that applies an entry with the
-// wrong version therefore ends up in a different state (I9).
+// The second version of the simulated store supports merges, and also counts operations. A replica that applies an
+// entry with the wrong version therefore ends up in a different state, which the oracle detects (I9).
 import { readU53, writeU53 } from '@coppice/protocol'
 import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 

@@ -29,7 +29,7 @@ export function restoreInto(cluster: Cluster, { store }: ReplicaHost, state: Sto
   cluster.oracle.commits.beginAt(index)
 }
 
-/** Makes the first config server and the first replica a rebuilt cluster, before either has started (P8). */
+/** Sets up the first config server and the first replica as a rebuilt cluster, before either has started (P8). */
 export function found(cluster: Cluster, state: StoredState, start: Index, epoch: Epoch): void {
   const [config, replica] = [cluster.configs[0]!, cluster.replicas[0]!]
   restoreInto(cluster, replica, state, start)

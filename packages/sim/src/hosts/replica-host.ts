@@ -1,5 +1,5 @@
-// Runs the production ReplicaNode over KvMachine on a simulated machine: recovery through
-// ReplicaLoader, disk, reloads, health.
+// Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
+// disk, reloads and health reports.
 import { NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { BytesPort, Epoch, Message, NodeId } from '@coppice/protocol'
 import { ReplicaLoader } from '@coppice/replica'
@@ -42,7 +42,7 @@ export class ReplicaHost extends Host {
   onLeft: (() => void) | undefined
   #node: ReplicaNode | undefined
   #stores = 0
-  /** The note of the log's time that outlives the process, and the incarnation that wrote it. */
+  /** The record of the log's time that survives a restart, and the incarnation that wrote it. */
   #noted: { readonly epoch: Epoch; readonly elapsedMs: number; readonly at: number; readonly by: number } | undefined
 
   constructor(
@@ -74,7 +74,10 @@ export class ReplicaHost extends Host {
     return this.alive ? this.#node?.view : undefined
   }
 
-  /** SIGTERM. The replica asks the group to continue without it, and exits when that is done or after `withinMs`. */
+  /**
+   * Simulates SIGTERM. The replica asks the group to continue without it, and exits when the group has done so or after
+   * `withinMs`.
+   */
   leave(withinMs: number): void {
     if (!this.alive || this.paused) return
     const { incarnation } = this
@@ -98,14 +101,14 @@ export class ReplicaHost extends Host {
     this.#noted = undefined
   }
 
-  /** Stops only this group, as a fault in one of several groups does. The process keeps running. */
+  /** Stops only this group, as happens when one of several groups in a process fails. The process keeps running. */
   endAlone(): void {
     this.note('ends alone')
     this.core = undefined
     this.#node = undefined
   }
 
-  /** Discards the replica's note of the log's time. */
+  /** Discards the replica's record of the log's time. */
   forgetTime(): void {
     this.#noted = undefined
   }

@@ -1,5 +1,5 @@
-// The durable content of one replica store, observed by the oracle. Writes against the contract of
-// io.ts are violations of invariant `disk`.
+// The durable content of one replica store, which the oracle observes. A write that breaks the contract of io.ts is
+// reported as a violation of the invariant `disk`.
 import { InvariantError } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
 import { formatMeta, StoreContent } from '@coppice/replica'
@@ -28,13 +28,16 @@ export class ReplicaStore extends StoreContent {
     this.#observe = observe
   }
 
-  /** A copy of the content, as a backup of the disk would be. */
+  /** Returns a copy of the content, like an image of the disk. */
   save(): StoreImage {
     const chunks = [...this.chunksBySnapshot].map(([id, list]) => [id, list.slice()] as const)
     return { meta: this.meta, records: this.records.slice(), snapshot: this.snapshot, chunks }
   }
 
-  /** Resets the disk to the image. Its acknowledgements since then are forgotten and no longer count. */
+  /**
+   * Resets the disk to the image. The acknowledgements that the store has given since the image was taken no longer
+   * count.
+   */
   restore(image: StoreImage): void {
     this.meta = image.meta
     this.records = image.records.slice()

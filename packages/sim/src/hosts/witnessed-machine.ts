@@ -1,5 +1,6 @@
-// The key-value state machine with a witness. The oracle is notified of every operation that is really applied, so that
-// it can check exactly-once execution on the committed log, and of every change that the state machine emits.
+// The key-value state machine, instrumented for the oracle. The oracle is notified of every operation that is actually
+// applied, so that it can check exactly-once execution on the committed log. It is also notified of every change that
+// the state machine emits.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type {
   Allowed,
@@ -65,7 +66,7 @@ export class WitnessedMachine implements StateMachine {
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.validateOperation(buffer, start, end)
   }
-  /** Every run in which the programs can switch versions does so, whatever its clients call. */
+  /** Always switch versions in a run whose programs support that, regardless of which operations the clients call. */
   readonly switchesEagerly = true
   needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
     return this.#machine.needsNewer(buffer, start, end)

@@ -1,15 +1,13 @@
-// Messages are passed by value. Data messages are copied when they are sent, as encoding would do. Control messages are
-// shared, and frozen in some seeds, which catches code that changes one after sending it. In other seeds every message
-// goes through the real codec.
+// Passes messages by value. Data messages are copied when they are sent, as they would be by encoding. Control messages
+// are shared between sender and receiver. In some seeds they are frozen, which catches code that changes a message
+// after sending it. In other seeds every message goes through the real codec.
 import { asKnownBy, decodeMessage, encodeMessage } from '@coppice/protocol'
 import type { LinkKind, Message, Ops, TextPort } from '@coppice/protocol'
 
 /** How a message crosses the simulated network: as the same object, as the same object frozen, or encoded as bytes. */
 export type PassMode = 'share' | 'freeze' | 'codec'
 
-/**
- * A message in flight, to be delivered `copies` times: `open` gives each delivery its own value.
- */
+/** A message in flight, which is delivered `copies` times. `open` returns a separate value for each delivery. */
 export interface Parcel {
   open(): Message
 }
@@ -72,8 +70,8 @@ function copyData(message: Message): Message | undefined {
 }
 
 /**
- * Overwrites the borrowed bytes of a message after the step for which they were lent, which exposes code that keeps a
- * view of them.
+ * Overwrites the bytes of a message after the step during which they were valid. This exposes code that keeps a view of
+ * them.
  */
 export function poison(message: Message): void {
   if (message.kind === 'requests' || message.kind === 'reads') message.ops.buffer.fill(0xaa)

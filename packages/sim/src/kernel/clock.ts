@@ -1,6 +1,6 @@
-// The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs up to ρ too fast or too slow, and stops while the
-// host is suspended unless a third clock counts that time. The wall clock may jump, which is how the host detects that
-// time may have passed.
+// The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs up to ρ too fast or too slow. It stops while the
+// host is suspended, unless a third clock counts that time. The wall clock may jump; a jump is how the host detects
+// that more time may have passed than the monotonic clock shows.
 import type { Kernel } from './kernel.js'
 
 /** True time when a run begins, ms since 1970. */
@@ -13,7 +13,7 @@ export class NodeClock {
   #baseLocal: number
   /** The offset of this process's clock from the host's clock, which keeps running between processes. */
   #processMs = 0
-  /** How much more time than `now` shows may have passed, according to a comparison of the host's clocks. */
+  /** The amount by which the real elapsed time may exceed `now`, according to a comparison of the host's clocks. */
   doubtMs: number
   /** Added to true time for the wall clock. */
   wallOffsetMs: number
@@ -31,11 +31,11 @@ export class NodeClock {
     this.#baseTrue = kernel.now
     this.#baseLocal = offsetMs
     this.wallOffsetMs = wallOffsetMs
-    // The wall clock was once set to this offset.
+    // The initial offset counts as an earlier jump of the wall clock.
     this.doubtMs = Math.abs(wallOffsetMs)
   }
 
-  /** H_p now. */
+  /** The current reading of the process's monotonic clock. */
   now(): number {
     return this.#baseLocal + (this.#kernel.now - this.#baseTrue) * this.#rate
   }
@@ -67,8 +67,8 @@ export class NodeClock {
 
   /**
    * Wakes the host after a sleep of `ms`, during which its monotonic clock was stopped. If `told` is true, the wall
-   * clock reveals the sleep. Otherwise, anything that lasts `beliefMs` from its confirmation may be relied on for that
-   * long after it has expired.
+   * clock reveals the sleep. Otherwise the host may keep relying on an expired grant, such as a lease, for up to
+   * `beliefMs`, which is the duration of such a grant.
    */
   wake(ms: number, told: boolean, beliefMs: number): void {
     this.sleeps++

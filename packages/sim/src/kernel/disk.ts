@@ -14,7 +14,7 @@ export class WriteQueue<W> {
   latencyMs: number
   /** A factor on the latency, with which the nemesis slows disks down. */
   slowness = 1
-  /** While true nothing completes: an fdatasync that never returns. */
+  /** While this is true, no write completes. It simulates an fdatasync that never returns. */
   hanging = false
   commits = 0
   readonly #kernel: Kernel
@@ -46,7 +46,7 @@ export class WriteQueue<W> {
 
   /**
    * Simulates a crash: an arbitrary prefix of the pending writes is durable, and the rest is lost. `divisible` selects
-   * the effects of which a crash may keep a part.
+   * the effects that may become durable only in part.
    */
   crash(divisible: (writes: readonly W[]) => boolean = () => false): void {
     const pending = [...this.#running, ...this.#queue]
@@ -61,7 +61,7 @@ export class WriteQueue<W> {
     this.#due = false
   }
 
-  /** A hanging disk works again. */
+  /** Makes a hanging disk work again. */
   release(): void {
     this.hanging = false
     if (this.#due) this.#complete(this.#commit)

@@ -1,7 +1,7 @@
-// The queue of future events: a binary heap ordered by time and then by scheduling order, so that the order of
-// simultaneous events never depends on the heap.
+// The queue of future events. It is a binary heap ordered by time and then by scheduling order, so that the order of
+// simultaneous events never depends on the layout of the heap.
 
-/** One scheduled event. `cancelled` ones are dropped when they come up. */
+/** One scheduled event. A `cancelled` event is dropped when it reaches the front of the queue. */
 export interface Scheduled {
   readonly time: number
   readonly seq: number

@@ -89,7 +89,10 @@ export class FramedWay {
   }
 }
 
-/** Derived from the decoded message, and so independent of the production code that looks at its bytes. */
+/**
+ * Returns the message's stream. It is derived from the decoded message, so that the check is independent of the
+ * production code, which reads the stream from the bytes.
+ */
 function streamName(message: Message): string | undefined {
   if ('watchId' in message) return `watch ${message.watchId}`
   const isOfSession = 'clerkId' in message && message.clerkId !== 0 && message.kind !== 'registered'

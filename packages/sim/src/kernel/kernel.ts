@@ -1,16 +1,17 @@
 // The main loop of a run: simulated time, the event queue, and the draining of client promises between events.
 //
-// Clients are async code. A whole run happens inside one macrotask. After an event that involved a client, the loop
-// awaits a fixed number of microtask hops. A continuation that needs more hops runs at the next drain, which is just as
-// deterministic. Nothing else in the process (timers, the test runner) can run in between, so Date.now and Math.random
-// can be made to throw during the run.
+// Clients are async code, and a whole run happens inside one macrotask. After an event that involved a client, the loop
+// drains the clients' promises by awaiting a fixed number of microtasks, called hops. A continuation that needs more
+// hops runs at the next drain, which is still deterministic. No other code in the process (timers, the test runner) can
+// run in between, so Date.now and Math.random can safely be made to throw during the run.
 import { EventQueue } from './event-queue.js'
 import type { Scheduled } from './event-queue.js'
 import { check } from './violation.js'
 
 /**
- * Enough for the longest await chain of the clients (measured: 22, for the page of a range after a pause). A longer
- * chain would hang until its client's next event. A higher number only costs time.
+ * The number of hops per drain. It is enough for the clients' longest await chain, which was measured as 22, for
+ * reading a page of a range after a pause. A longer chain would stall until its client's next event. A higher number
+ * only costs time.
  */
 const HOPS = 32
 /** Limits on the steps of a run and on the drains after one event. Exceeding them indicates a livelock (I10). */
@@ -18,9 +19,9 @@ const MAX_STEPS = 500_000
 const MAX_DRAINS = 1_000
 
 export class Kernel {
-  /** True time, ms since the run began. No node sees it. */
+  /** The true time, in ms since the run began. No simulated process can read it. */
   now = 0
-  /** Events executed so far: the "step" of reports. */
+  /** The number of events executed so far. Reports call this the "step". */
   steps = 0
   readonly #queue = new EventQueue()
   #clientsTouched = false

@@ -1,6 +1,6 @@
-// Client connections, which are ordered and reliable while they last, like TCP. A partition stalls them and after a
-// while breaks them at both ends. A dead process refuses or resets them. The nemesis may reset any connection, which
-// loses everything in flight.
+// Client connections, which like TCP are ordered and reliable as long as they are open. A partition stalls a
+// connection, and after a while breaks it at both ends. A dead process refuses new connections and resets existing
+// ones. The nemesis may reset any connection, which loses everything in flight.
 import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
 import { pack, type Parcel } from './by-value.js'
@@ -18,7 +18,7 @@ export interface LinkServer extends NetworkNode {
   readonly connections: Map<ConnectionId, Link>
 }
 
-/** Client code as the network sees it; `run` suppresses what a crashed client would do. */
+/** Client code as the network sees it. `run` drops the callbacks of a crashed client. */
 export interface LinkClient {
   readonly id: string
   readonly alive: boolean

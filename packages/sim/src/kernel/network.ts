@@ -34,7 +34,7 @@ export interface NetworkOptions {
   readonly fifo: boolean
   /** Whether a message may reach a later incarnation of the process it was sent to. */
   readonly acrossRestarts: boolean
-  /** Client connections cut messages into fragments of this size; undefined: they carry whole messages. */
+  /** Client connections split messages into fragments of this size. If undefined, they carry whole messages. */
   readonly fragmentBytes?: number | undefined
 }
 

@@ -1,5 +1,5 @@
-// The transcript of a run, with one line per event: time, node, input and effects. It is recorded only on request. A
-// violation is replayed from its seed with tracing on, so an untraced run pays nothing.
+// The transcript of a run, with one line per event: time, node, input and effects. It is recorded only on request, so
+// an untraced run has no overhead. After a violation, the run is replayed from its seed with tracing on.
 
 const RING = 4_000
 

@@ -3,8 +3,8 @@
 export class Violation extends Error {
   override readonly name = 'Violation'
   /**
-   * `I1` … `I15`, `core` (an InvariantError or halt inside a core), `disk` (a write against the
-   * disk's contract), `history`.
+   * The violated invariant: `I1` to `I15`, `core` (an InvariantError or a halt inside a core), `disk` (a write that
+   * breaks the disk's contract), or `history`.
    */
   readonly invariant: string
 
@@ -14,7 +14,7 @@ export class Violation extends Error {
   }
 }
 
-/** Throws unless `condition`; `what` is only built when it fails. */
+/** Throws a Violation unless `condition` holds. `what` builds the message, and is called only on a failure. */
 export function check(condition: boolean, invariant: string, what: () => string): void {
   if (!condition) throw new Violation(invariant, what())
 }

@@ -34,7 +34,7 @@ export const CACHE_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // Locks and sessions measure time in the same way.
+    // This mutant also affects locks and sessions, which measure time in the same way as the cache.
     name: 'only the monotonic clock is asked',
     rule: 'PROTOCOL 9',
     edits: [

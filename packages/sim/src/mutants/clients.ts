@@ -31,8 +31,8 @@ export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // An update computes on the value that the previous one was going to write, and writes regardless of that update's
-    // outcome.
+    // An update starts from the value that the previous update was going to write, and then writes its result whether
+    // or not the previous update succeeded.
     name: 'update that compares nothing',
     rule: 'PROTOCOL 9 update',
     edits: [
@@ -72,7 +72,8 @@ export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // A waiter both leaves the queue and loses its place with its session. Either mechanism alone would be enough.
+    // On close, a waiter normally leaves the lock's queue and also loses its place when its session ends. Either
+    // mechanism alone would be enough, so the mutant disables both.
     name: 'place kept by a closed connection',
     rule: 'PROTOCOL 9 close',
     edits: [

@@ -102,7 +102,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // Neither the member nor the controller objects that the member has forgotten the epoch that it belonged to.
+    // A member has forgotten the epoch that it belonged to, and neither the member nor the controller rejects it as a
+    // source.
     name: 'amnesia as source',
     rule: 'PROTOCOL 2.3',
     edits: [
@@ -161,8 +162,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // A server is added as soon as it responds, and its vote counts as much as that of a server that holds the chosen
-    // value.
+    // A server is added as soon as it responds, so its vote counts although it does not hold the chosen value yet.
     name: 'added before it holds what is chosen',
     rule: 'P6',
     edits: [{ file: `${CORE}/config-server-changes.js`, find: '!holdsAll || ', replace: '' }],

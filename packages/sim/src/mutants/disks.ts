@@ -30,7 +30,7 @@ export const DISK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // The only way to recover is then a larger disk.
+    // Deletes are rejected on a full disk, so the only way to recover is a larger disk.
     name: 'deletes need room',
     rule: 'PROTOCOL 5 R4',
     edits: [

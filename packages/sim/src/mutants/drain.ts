@@ -65,8 +65,8 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The primary replied before its seal was durable, and forgets the seal, so only its claim remains. It also does
-    // not report that it cannot lead.
+    // The primary replied before its seal was durable, and has lost the seal in a restart. Only its claim now keeps it
+    // from leading again, and this mutant ignores the claim. It also does not report that it cannot lead.
     name: 'drained primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [

@@ -18,7 +18,7 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The learner builds on the state that it discarded for a snapshot that never arrives.
+    // The learner discarded its state for a snapshot that never arrives, and then continues from that incomplete state.
     name: 'learner goes on with half a state',
     rule: 'PROTOCOL 5',
     edits: [

@@ -2,7 +2,7 @@
 import type { MutantDefinition } from './mutant.js'
 
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
-/** A held lock whose clock ignores every sleep from now on. */
+/** The patch that makes a held lock's clock ignore every later sleep of the host. */
 const SLEEPLESS = {
   find: 'new Hold(clerk,',
   replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
@@ -73,7 +73,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
         find: 'if (!decodeDone(await this.#clerk.submit(renewal, options)))',
         replace: 'if (renewal.length === 0)',
       },
-      // The holder would otherwise confirm the lock with its first renewal.
+      // This second edit is needed because the holder would otherwise confirm the lock with its first renewal.
       {
         file: 'vkv/dist/client/locks/held-lock.js',
         find: 'this.#renewIn(firstMs);',

@@ -1,6 +1,6 @@
-// A mutant disables one rule of the protocol by a textual patch of the built packages, and names a directed scenario in
-// which that does damage. Catching the mutant proves that the simulator checks the rule. Production code has no
-// switches for this.
+// A mutant disables one rule of the protocol by a textual patch of the built packages. It names a directed scenario in
+// which the missing rule causes a violation. If that scenario fails on the mutant, the simulator is proven to check the
+// rule. Production code contains no switches for mutants.
 
 /** A patch that disables one rule of the protocol. */
 export interface Mutant {
@@ -13,8 +13,8 @@ export interface Mutant {
   /** @deprecated Use `scenario`. */
   readonly story: string
   /**
-   * The scenario runs with seeds from 1 to this number, which differ in their delays. One failing seed catches the
-   * mutant.
+   * The scenario runs with seeds from 1 to this number, which differ in their delays. The mutant counts as caught if
+   * any seed fails.
    */
   readonly seeds: number
 }

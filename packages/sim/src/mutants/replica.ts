@@ -252,7 +252,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A backup acknowledges a record before it has applied it. A read in between must not be able to tell.
+    // A backup acknowledges a record before it has applied the record. A read that arrives in between must still see
+    // the record's effects.
     name: 'reads before what is due',
     rule: 'PROTOCOL 4 (b)',
     edits: [

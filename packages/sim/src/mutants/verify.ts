@@ -1,5 +1,5 @@
-// A mutant of the index at which the state hash that operators compare is taken (I9). The hash's content under
-// concurrent changes is tested on the tables themselves.
+// A mutant that takes the state hash, which operators compare, at the wrong index (I9). Separate tests of the tables
+// check that the hash is correct under concurrent changes.
 import type { MutantDefinition } from './mutant.js'
 
 const SCENARIO = 'verified-while-written'

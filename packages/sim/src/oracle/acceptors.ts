@@ -67,7 +67,10 @@ export class Acceptors {
     this.#supported.set(disk.storeId, message.ballot)
   }
 
-  /** The first proposal of a ballot names the voters that must have elected its leader. */
+  /**
+   * Checks that the leader of a ballot was elected. The ballot's first proposal names the voters, a majority of which
+   * must have promised the ballot.
+   */
   #checkElected(ballot: Ballot, voters: readonly { readonly storeId: StoreId }[]): void {
     const name = nameOf(ballot)
     if (this.#begun.has(name)) return

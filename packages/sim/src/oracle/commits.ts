@@ -1,5 +1,6 @@
-// Determines from the disks alone what is committed: an entry that every member of the epoch has (I8). The committed
-// records form one chain, which is kept here. Every later epoch must contain it (I3), and the ledger reads it once.
+// Determines from the disks alone which entries are committed: those that every member of the epoch has (I8). The
+// committed records form one chain, which is kept here. The log of every later epoch must contain this chain (I3). Each
+// committed record is passed to the ledger once.
 import { epochAt, GENESIS_LINEAGE, readRecordHeader } from '@coppice/protocol'
 import type { BytesPort, ConfigState, Epoch, Index, LineageEntry } from '@coppice/protocol'
 import { claimOf } from '@coppice/replica'
@@ -41,7 +42,10 @@ export class Commits {
     this.#isRestored = true
   }
 
-  /** I12: if this store were the only survivor, it would hold every committed entry that `coppice recover` claims. */
+  /**
+   * Checks I12: if this store were the only survivor, it would hold every committed entry that `coppice recover` claims
+   * it holds.
+   */
   checkClaim({ meta, end }: ReplicaStore): void {
     const { completeThrough } = claimOf(meta, 0)
     for (const [epoch, top] of this.#tops) {
@@ -111,8 +115,8 @@ export class Commits {
   }
 
   /**
-   * Whether everything below `index`, whose last entry is of `entryEpoch`, is committed, in
-   * whatever epoch.
+   * Whether all entries below `index` are committed, in any epoch. `entryEpoch` is the epoch of the entry at `index` −
+   * 1.
    */
   isCommitted(index: Index, entryEpoch: Epoch): boolean {
     return index <= this.chainEnd && this.#epochBefore(index) === entryEpoch

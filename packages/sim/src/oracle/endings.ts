@@ -1,8 +1,12 @@
-// Checks expiry by the log's time, at one state machine that has seen every entry. A key must expire in the first tick
-// at or after its time, and in no other entry. A session must expire in one entry together with everything bound to it,
-// and watchers must be notified of each expiry once. The tick must not be late: no operation may find something that
-// was due one tick earlier by the log's time, which stops while there is no primary. State machines that were loaded
-// from a snapshot are not checked here; their state is compared with that of the others (I9).
+// Checks expiry by the log's time, at a state machine that has seen every entry:
+// - A key must expire in the first tick at or after its expiry time, and in no other entry.
+// - A session must expire in one entry, together with everything that is bound to it.
+// - Watchers must be notified of each expiry once.
+// - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
+// stops while there is no primary.
+//
+// State machines that were loaded from a snapshot are not checked here; their state is compared with that of the others
+// (I9).
 import { MAX_SESSION_KEYS, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '@coppice/vkv/core'
 import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN } from '@coppice/vkv/etcd'
@@ -70,7 +74,7 @@ export class Endings {
     const known = op.parse(b, start, end) === undefined
     const now = Math.floor(elapsedMs)
     this.#findsNothingLate(index, now)
-    // An etcd operation ends either a session or nothing.
+    // The only thing that an etcd operation can cause to expire is a session.
     const etcd = known && op.etcd.kind === op.kind ? op.etcd : undefined
     const revoked = etcd?.kind === OP_ETCD_REVOKE ? this.#leases.get(etcd.id) : undefined
     const ended = [known && op.kind === OP_END_SESSION ? op.session : (revoked ?? 0)].filter((id) =>

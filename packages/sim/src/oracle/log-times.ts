@@ -1,10 +1,14 @@
-// Checks the log's time against true time (PROTOCOL 6). Measured from the newest entry that it has of the previous
-// epoch, a new primary must start no earlier than its own clock allows, and never later than true time.
+// Checks the log's time against true time (PROTOCOL 6). Consider the newest entry that a new primary has from the
+// previous epoch. The time that the primary adds since that entry must be at least what its own clock can prove, and at
+// most the true time that has passed.
 import type { Epoch, Index, Millis, NodeId, RecordHeader } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 
-/** The number of records remembered per epoch. Only the last ones can lie after the next epoch's start. */
+/**
+ * The number of records that are remembered per epoch. Only an epoch's last records can lie after the next epoch's
+ * start, so older ones are not needed.
+ */
 const RECORDS_KEPT = 4_000
 /** Allows for rounding to whole milliseconds at both ends. */
 const ROUNDING_MS = 2
@@ -16,7 +20,7 @@ interface Stamped {
   readonly elapsedMs: Millis
   /** True time. */
   readonly at: Millis
-  /** The time at which the record could first be sent. No other replica can know its timestamp earlier. */
+  /** The time at which the record could first be sent. No other replica can know the record's timestamp before then. */
   readonly closedAt: Millis
 }
 
@@ -37,7 +41,7 @@ export class LogTimes {
   /** The number of new primaries whose own clock had run since the previous epoch. */
   wentOn = 0
 
-  /** A primary closes a record, which it stamped with the log's time when it opened it. */
+  /** Called when a primary closes a record. The record carries the log's time from when it was opened. */
   stamped(host: ReplicaHost, { epoch, firstIndex, elapsedMs }: RecordHeader): void {
     const { view, clock } = host
     if (view?.isPrimary !== true || view.meta.epoch !== epoch) return
@@ -72,7 +76,7 @@ export class LogTimes {
     check(counted <= passed * (1 + drift) + ROUNDING_MS, 'time', () => {
       return `${host.id} begins epoch ${epoch} with ${ms(counted)} since the newest entry, which is ${ms(passed)} old`
     })
-    // The new primary has received nothing from the primary that stamped the entry.
+    // Skip the lower bound if the new primary has received nothing from the primary that wrote the entry.
     if (part?.incarnation !== host.incarnation || part.epoch !== this.#newest || part.since > last.at) return
     if (!this.isHandedOn && (this.#followed.get(host.id) ?? 0) < wrote) return
     this.wentOn++

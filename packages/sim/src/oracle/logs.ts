@@ -1,6 +1,6 @@
-// One history per epoch (I2): one proposing incarnation, one checkpoint, and records that are equal
-// wherever (epoch, index) is equal. Each record is compared once, with the first one seen at its
-// place; its predecessor too, so equality reaches back by induction.
+// Checks that each epoch has one history (I2): one proposing incarnation, one checkpoint, and equal records wherever
+// (epoch, index) is equal. Each record is compared once, with the first record that was seen at the same (epoch,
+// index). The epoch of the preceding entry is compared too, so by induction the logs are equal up to that record.
 import { readRecordHeader, readU32 } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
@@ -47,7 +47,7 @@ export class Logs {
     this.#proposers.set(epoch, incarnation)
   }
 
-  /** The incarnation that proposed in `epoch`; undefined: none has. */
+  /** Returns the incarnation that proposed in `epoch`, or undefined if none has. */
   proposer(epoch: Epoch): string | undefined {
     return this.#proposers.get(epoch)
   }

@@ -79,7 +79,8 @@ export class Oracle {
   durable(store: ReplicaStore, write: DiskWrite): void {
     if (write.kind !== 'meta') return
     this.#meta(store, write.meta)
-    // Every write that shortens a log is followed by the metadata, in the same transaction.
+    // Check the claim when the metadata is written. This covers every write that shortens a log, because such a write
+    // is followed by the metadata in the same transaction.
     if (!store.destroyed) this.commits.checkClaim(store)
   }
 
@@ -103,7 +104,10 @@ export class Oracle {
     this.ledger.applied(index, operation)
   }
 
-  /** A replica of `epoch` applied a change. A deposed primary still applies its own entries, which nobody commits. */
+  /**
+   * A replica of `epoch` applied a change. A deposed primary still applies its own entries, although they are never
+   * committed.
+   */
   changed(told: Told, epoch: Epoch): void {
     if (epoch >= this.registers.epoch) this.onChange?.(told)
   }
@@ -153,7 +157,8 @@ export class Oracle {
         // PROTOCOL 2.3: the only incarnation that proposes in an epoch may reply before its seal is durable, if
         // everything that it proposed is committed.
         if (store.meta.sealedFor < message.epoch) this.#drains(host, message)
-        // ENTER may have truncated the log in the same commit, but the sealed entries must have existed.
+        // Compare with the highest end that the log has ever had. An ENTER may have truncated the log in the same
+        // commit, but the sealed entries must have existed at some time.
         check(
           message.nextIndex <= store.highestEnd,
           'I2',
@@ -255,8 +260,8 @@ export class Oracle {
     if (commit !== this.#seenCommit.get(host.id)) {
       this.#seenCommit.set(host.id, commit)
       check(commit <= view.nextIndex, 'I7', () => `${host.id} knows ${commit} committed, has ${view.nextIndex}`)
-      // A learner knows of commits in an epoch that it does not belong to. Anything on the chain is committed,
-      // whichever replica reports it.
+      // A learner can know of commits in an epoch that it does not belong to. Entries that are already on the committed
+      // chain therefore need no check, whichever replica reports them.
       if (!this.commits.isCommitted(commit, view.epochAt(commit - 1)))
         this.commits.committed(host.id, view.meta.epoch, commit)
     }
@@ -270,8 +275,8 @@ export class Oracle {
   /** I4: no live lease for an epoch older than the chosen one. */
   #lease(host: ReplicaHost): void {
     const { view } = host
-    // If no clock reveals a sleep, a replica cannot know that its lease has expired. Reads must not rely on leases on
-    // such hosts.
+    // Skip a host whose sleep no clock revealed, because its replica cannot know that its lease has expired. Reads must
+    // not rely on leases on such hosts.
     if (view === undefined || view.meta.epoch >= this.registers.epoch || host.clock.deceived) return
     check(!view.leaseValid(host.clock.now()), 'I4', () => {
       return `${host.id} holds a lease for epoch ${view.meta.epoch}; chosen is ${this.registers.epoch}`

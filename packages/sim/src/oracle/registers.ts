@@ -28,7 +28,7 @@ export class Registers {
   changes = 0
   /** First chosen value of each epoch that became active. */
   readonly activations = new Map<Epoch, ConfigState>()
-  /** prev of each attempt's ENTER, by epoch and checkpointId. */
+  /** The field `prev` of each attempt's ENTER, by epoch and checkpointId. */
   readonly #prevByAttempt = new Map<string, Epoch>()
 
   get epoch(): Epoch {

@@ -1,10 +1,14 @@
 // Checks how servers treat access tokens (I11). No server may accept a request that reaches it after the token's
-// revocation has returned, whatever its role and knowledge. No request with a valid token may be rejected.
+// revocation has returned, whatever the server's role and whether or not it has learned of the revocation. No request
+// with a valid token may be rejected.
 import { readU32, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ConnectionId, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 
-/** The validity of a secret. It is `open` while its owner cannot know. */
+/**
+ * The validity of a secret: `good` if it is valid, `over` if it has been revoked, and `open` while its owner cannot
+ * know.
+ */
 export type Worth = 'open' | 'good' | 'over'
 
 /**
@@ -31,7 +35,7 @@ export class TokenWitness {
     this.#now = now
   }
 
-  /** The owner of a secret has learned its validity, or has started to change it. */
+  /** Records that the owner of a secret has learned the secret's validity, or has started to change it. */
   is(hash: string, worth: Worth): void {
     this.#secretByHash.set(hash, { worth, at: this.#now() })
   }
@@ -65,7 +69,7 @@ export class TokenWitness {
   }
 }
 
-/** Names the subjects of a request or a reply. A request and its reply get the same names. */
+/** Returns keys that identify what a request or a reply is about. A request and its reply get the same keys. */
 function namesIn(m: Message): string[] {
   switch (m.kind) {
     case 'requests':
@@ -100,7 +104,10 @@ function isDenial(m: Message): boolean {
   return m.kind === 'denied' || ((m.kind === 'refused' || m.kind === 'watchEnd') && m.reason === 'denied')
 }
 
-/** Recognizes the denial of something that a valid token does not allow: one query, or one operation among several. */
+/**
+ * Whether this message is a legitimate denial for a valid token: the denial of one query, or of one operation among
+ * several, that the token does not allow.
+ */
 function isRight(m: Message): boolean {
   return m.kind === 'denied' ? m.why === 'scope' || m.why === 'prefix' : m.kind === 'refused' && m.expected > 0
 }

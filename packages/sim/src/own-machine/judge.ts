@@ -1,6 +1,6 @@
-// Checks that clients received the answers of a single state machine that executes everything in the order of the
-// committed log. That order is known, so no search is needed: each command has its index, and each query sees the state
-// after some entry.
+// Checks that the answers that clients received are those of a single state machine that executes everything in the
+// order of the committed log. That order is known, so no search is needed: each command has its index, and each query
+// sees the state after some entry.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import { Writer as Output } from '@coppice/protocol'
 import type { ChangeSink, StateMachine, TimerRun } from '@coppice/replica'
@@ -14,7 +14,7 @@ interface Executed {
   readonly answer: string
 }
 
-/** The answers to one query. Each is valid from its index until the next one. */
+/** The answers to one query over time. Each answer is valid from its index until the index of the next answer. */
 type Answers = (readonly [from: Index, answer: string])[]
 
 /** Limits the timers that run after the end of the log, because a recurring timer would never stop. */
@@ -78,8 +78,8 @@ export class Truth {
   }
 
   /**
-   * Runs the timers for `ms` after the end of the log, with time jumping from each timer to the next. `told` receives
-   * each timer's run, and how long after the end it happened.
+   * Runs the timers for `ms` after the end of the log, with time jumping from each timer to the next. `told` is called
+   * for each timer that runs, with the time since the end of the log.
    */
   goOn(ms: Millis, told: (afterMs: Millis, run: TimerRun) => void): void {
     const { elapsedMs } = this.#end
@@ -93,7 +93,7 @@ export class Truth {
     }
   }
 
-  /** The first index, from `from` on, after which the query has the answer that it received. */
+  /** Returns the first index, from `from` on, after whose entry the state gives the answer that the query received. */
   whereAnswered(query: RecordedCall, from: Index): Index | undefined {
     const { answer } = query
     const answers = this.#answers.get(query) ?? []

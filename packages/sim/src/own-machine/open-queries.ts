@@ -1,6 +1,6 @@
-// Tracks the queries that may have seen the state after the newest log entry. For such a query, the log contains all
-// commands that completed before it started, and none that started after it completed. Each query is therefore
-// evaluated after a few entries instead of after all of them.
+// Tracks the queries that may have seen the state after the newest applied log entry. A query may have seen that state
+// if the log so far contains all commands that completed before the query started, and no command that started after
+// the query completed. Each query is therefore evaluated after only a few entries, instead of after all of them.
 import type { RecordedCall } from './recorded-clerk.js'
 
 export class OpenQueries {
@@ -33,8 +33,8 @@ export class OpenQueries {
   }
 
   /**
-   * `isFound` returns whether a query's answer has been matched. An unmatched query is evaluated until the end of the
-   * log, in case it saw a future state.
+   * `isFound` returns whether a query's answer has been matched to a state. An unmatched query is evaluated until the
+   * end of the log, in case it wrongly saw a later state.
    */
   look(isFound: (query: RecordedCall) => boolean): void {
     for (const query of this.#open) if (isFound(query) && query.ended < this.#latest) this.#open.delete(query)

@@ -31,7 +31,10 @@ export class Programs {
     return this.#byHost.get(id) ?? factoryOf(this.#previous ?? this.#machine)
   }
 
-  /** Restarts every replica with the new version during the first half of the faults, so that both versions meet them. */
+  /**
+   * Restarts every replica with the new version during the first half of the fault period, so that both versions run
+   * under faults.
+   */
   scheduleUpgrades({ kernel, plan, random, replicas }: Cluster): void {
     if (this.#previous === undefined) return
     for (const host of replicas) {

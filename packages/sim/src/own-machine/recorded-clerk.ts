@@ -5,7 +5,7 @@ import { CoppiceError, type BytesPort } from '@coppice/protocol'
 
 export interface RecordedCall {
   readonly kind: 'command' | 'query'
-  /** One character per byte, like all bytes in this file. */
+  /** The request, as a string with one character per byte. All bytes in this file are represented in this way. */
   readonly asked: string
   readonly client: string
   /** The position in the order of all starts and completions. */

@@ -21,7 +21,7 @@ export interface MachineToSimulate<Calls, State = unknown> {
   readonly stateType?: State
   /** The development variant without time limits, which would make runs unrepeatable. */
   readonly inSimulation?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
-  /** The simulation variant with only the newest version, as a server that joins after an upgrade has it. */
+  /** The simulation variant with only the newest version, which is what a server that joins after an upgrade has. */
   readonly onNewServer?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
   /** The development variant, which rejects nondeterministic commands. */
   readonly inDevelopment?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
@@ -59,7 +59,7 @@ export interface MachineRun<Calls> {
 
 export interface MachineResult {
   readonly plan: Plan
-  /** Undefined if the run found nothing. */
+  /** Undefined if the run found no violation. */
   readonly violation: Violation | undefined
   readonly transcript: readonly string[]
   readonly calls: number
@@ -68,7 +68,7 @@ export interface MachineResult {
 
 const STEP_MS = 1_500
 
-/** Reports the machine's faults in the result, and never rejects because of them. */
+/** Runs one seed. A bug in the state machine is reported in the result, and never rejects the promise. */
 export async function runMachine<Calls>(seed: number, run: MachineRun<Calls>, traced: boolean): Promise<MachineResult> {
   const random = new Prng(seed)
   const plan: Plan = { ...planOf(random.fork()), ...QUIET, ...run.plan }
@@ -217,7 +217,7 @@ function formatterFor<Calls>({ machine, ports }: MachineRun<Calls>) {
   }
 }
 
-/** A failed call only ends the client's round. Any other error is a finding. */
+/** A failed call only ends the client's round. Any other error fails the run. */
 function ignoreFailedCall(error: unknown): void {
   if (!(error instanceof CoppiceError) && (error as { outcome?: unknown }).outcome === undefined) throw error
 }

@@ -8,8 +8,8 @@ import { runMachine, type ClientContext, type MachineResult, type MachineToSimul
 /** The options of `simulate`. */
 export interface SimulateOptions<Calls, State = unknown> {
   /**
-   * One round of a client's calls and assertions. Several clients run it repeatedly. A failed call ends the round, and
-   * any other error is a finding.
+   * One round of a client's calls and assertions. Several clients run it repeatedly. A failed call only ends the round;
+   * any other error fails the simulation.
    */
   readonly workload: (calls: Calls, context: ClientContext) => Promise<void>
   /** The number of seeds, starting at 1, or a list of seeds. Default: 100. */
@@ -18,7 +18,10 @@ export interface SimulateOptions<Calls, State = unknown> {
   readonly faults?: readonly Fault[]
   /** The number of concurrent clients. Default: 3 to 5, depending on the seed. */
   readonly clients?: number
-  /** Inspects the state after each log entry. An error is a finding. It can also declare the state's type itself. */
+  /**
+   * Inspects the state after each log entry. If the function throws, the simulation fails. The function may declare the
+   * type of its `state` parameter itself.
+   */
   readonly check?: ((state: State, index: Index) => void) | CallableFunction
   /** The version that runs first. The replicas are upgraded one by one, and then a new server joins. */
   readonly upgradeFrom?: MachineToSimulate<unknown>
@@ -40,7 +43,9 @@ export interface Simulated {
   readonly simulatedMs: number
 }
 
-/** A seed has found a fault. The message includes the transcript of the smallest failing run that was found. */
+/**
+ * Thrown when a seed has found a bug. The message includes the transcript of the smallest failing run that was found.
+ */
 export class SimulationError extends Error {
   override readonly name = 'SimulationError'
   readonly seed: number
@@ -64,7 +69,7 @@ const MAX_LINES = 60
 /** A group needs this long to form. */
 const MIN_RUN_MS = 1_000
 
-/** Rejects with a SimulationError for the first seed that finds a fault. */
+/** Rejects with a SimulationError for the first seed that finds a bug. */
 export async function simulateWith<Calls, State = unknown>(
   machine: MachineToSimulate<Calls, State>,
   options: SimulateOptions<Calls, NoInfer<State>>,

@@ -81,10 +81,10 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
     },
     { fifo: false, acrossRestarts: true, spares: 2 },
   ),
-  // Found by seed 90. An attempt made one member enter a new epoch, and was abandoned because another member lost its
-  // disk. The primary was partitioned and learned nothing of this. The member that entered can acknowledge nothing in
-  // the running epoch. That is a reason to start a new epoch, not to avoid one, because the group can continue with
-  // that member.
+  // Found by seed 90. An attempt made one member enter a new epoch, and was then abandoned because another member lost
+  // its disk. The primary was partitioned and learned nothing of this. The member that entered the new epoch can no
+  // longer acknowledge entries of the running epoch. The leader must start a new epoch that includes this member
+  // instead of blaming it, because the group can continue with it.
   scenario(
     'half-entered-attempt-and-a-lost-disk',
     (c) => {
@@ -105,9 +105,9 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 0 },
   ),
-  // Found by seed 2736. An attempt asked the primary, whose log was the longest, to truncate it, and then the attempt's
-  // leader died. The truncation became durable only after the next leader had seen the longer log, so that leader took
-  // it for data loss. Since a disk is lost elsewhere, the group needs this member.
+  // Found by seed 2736. An attempt asked the primary, whose log was the longest, to truncate its log, and then the
+  // attempt's leader died. The truncation became durable only after the next leader had seen the longer log, so that
+  // leader mistook the truncation for data loss. The group needs this member, because another member has lost its disk.
   scenario(
     'ordered-cut-outlives-its-leader',
     (c) => {
@@ -125,7 +125,8 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
         if (primary === undefined || near === undefined || gone === undefined) return
         c.network.block(primary.id, near.id)
         gone.wipe()
-        // The primary's reply to SEAL is too late for it to be the source, and its truncation is later still.
+        // The primary's reply to SEAL arrives too late for the primary to be the source, and its truncation becomes
+        // durable even later.
         c.kernel.after(400, () => (primary.disk.hanging = true))
         c.kernel.after(5_000, () => primary.disk.release())
         c.kernel.after(6_000, () => c.network.healAll())

@@ -17,8 +17,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     n.crash(c.leader)
     c.kernel.after(4_000, () => c.network.healAll())
   }),
-  // The old leader reaches only one member, and does not learn that it was deposed. Its own clock would reveal that
-  // only much later.
+  // The old leader reaches only one member, and does not learn that it was deposed. By its own clock, it would time out
+  // and step down only much later.
   at(
     'leaseholder-served-by-a-deposed-leader',
     (c) => {
@@ -30,8 +30,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     },
     { election: { heartbeatMs: 100, stepDownMs: 6_000, timeoutMs: 700 } },
   ),
-  // A new leader is elected within one lease period, and an operator immediately requests a change of which the
-  // leaseholder cannot be notified.
+  // A new leader is elected within one lease period, and an operator immediately requests a change. The member that
+  // holds a lease cannot be notified of that change.
   at(
     'leaseholder-cut-off-while-an-operator-moves-on',
     (c) => {
@@ -73,8 +73,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
       if (backup !== undefined) cutOff(c, [backup.id])
     })
   }),
-  // Two members enter an epoch whose leader dies. They reach only each other and the clients, while the rest continues
-  // without them.
+  // Two members enter an epoch, and then the config leader that started it dies. Those two members can reach only each
+  // other and the clients, while the rest of the cluster continues without them.
   scenario(
     'island-in-an-epoch-that-never-ran',
     (c) => {

@@ -58,7 +58,7 @@ export const MACHINE_SCENARIOS: readonly Scenario[] = [
     },
     { snapshotEveryBytes: 1_500, minLogBytesKept: 0, healMs: 10_000, spares: 0 },
   ),
-  // A disk is restored from an old copy with its old storeId, and is then the only one that responds.
+  // A member's disk is restored from an old copy, with its old storeId. That member is then the only one that responds.
   scenario(
     'store-restored-from-an-old-copy',
     (c) => {

@@ -66,6 +66,6 @@ async function read(s: Script, cache: Cache, withinMs: number): Promise<void> {
   try {
     s.w.tasks.history.end(call, 'ok', (await cache.get(KEY, { timeout: withinMs })) ?? null)
   } catch {
-    // A failed read has no answer, so it cannot have a wrong one.
+    // Ignore the error. A failed read has no answer, so it cannot have a wrong answer.
   }
 }

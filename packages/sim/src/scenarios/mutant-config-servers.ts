@@ -19,9 +19,9 @@ function followers(s: Script): ConfigHost[] {
 const count = (s: Script): number => s.c.oracle.registers.newest!.configServers.length
 
 export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
-  // The leader of four servers adds a fifth, which no other server learns of, and is partitioned together with it. The
-  // next leader is immediately asked to remove the first one, before a majority has its recommit. Then the fourth
-  // server is reconnected with the two partitioned ones.
+  // The leader of four config servers adds a fifth without the other servers learning of it, and the leader and the
+  // fifth server are then partitioned from the rest. The next leader is immediately asked to remove the first leader,
+  // before a majority has accepted its recommit. Then the fourth server is reconnected with the two partitioned ones.
   scripted(
     'next-leader-changes-servers-at-once',
     async (s) => {
@@ -56,8 +56,8 @@ export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
     },
     { configServers: 4, healMs: 16_000 },
   ),
-  // The leader and one other server choose a value. That server loses its disk and returns under its name. It can elect
-  // a leader only together with the third server, which has not seen the value.
+  // The leader and one other server choose a value. That other server loses its disk and returns under its old name. It
+  // could then form a majority only with the third server, which has not seen the value.
   scripted(
     'lost-store-is-asked-for-its-vote',
     async (s) => {
@@ -105,8 +105,9 @@ export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // Two servers join one after the other, and neither is among the other's peers. The second one never learns that
-  // anything was chosen, and the first one is down meanwhile. Then these two form the only majority.
+  // Two servers join one after the other, and neither is in the other's list of peers. The second server never learns
+  // that any value was chosen, and the first server is down meanwhile. Afterwards, these two are the only majority that
+  // is available.
   scripted(
     'new-servers-must-find-each-other',
     async (s) => {

@@ -26,7 +26,7 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     const led = await s.until(() => s.running(2) && s.members[0] !== full, 3_000)
     check(led, 'disk', () => `${full!.id} leads with a full disk, and no write is taken`)
     await writer.puts('x', 2)
-    // The full replica stays a member, because it has all data and there is no better candidate.
+    // The full replica stays a member, because it has all data and no spare can replace it.
     check(s.members.includes(full!), 'disk', () => `${full!.id} is left out without need`)
     await s.sleep(500)
     check(s.c.oracle.registers.newest!.epoch === 2, 'disk', () => 'the lead went on and on')
@@ -53,8 +53,8 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     await s.sleep(1_000)
     await client.puts('x', 2)
   }),
-  // A member's disk fills up, and there is no spare. The group continues without it before the member exits, and takes
-  // it back when it has free space.
+  // A member's disk fills up, and there is no spare. The group removes the member before the member exits, and adds it
+  // again when it has free space.
   scripted('disk-of-a-backup-runs-full', async (s) => {
     const writer = s.client('writer')
     const full = s.members[2]!
@@ -80,7 +80,7 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 30_000 },
   ),
-  // A member has little free space, and a spare has plenty. The spare replaces it before any write is rejected.
+  // A member has little free space, and a spare has plenty. The spare replaces the member before any write is rejected.
   scripted(
     'disk-runs-full-beside-a-spare',
     async (s) => {

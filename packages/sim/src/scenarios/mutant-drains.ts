@@ -42,8 +42,8 @@ export const DRAIN_SCENARIOS: readonly Scenario[] = [
       check((writePauseMs ?? 0) < 100, 'drain', () => `the hand-over to epoch ${epoch} took ${writePauseMs} ms`)
     }
   }),
-  // The drained primary is sealed, its backups learn of that late, and a clerk that is unaware of all this writes to it
-  // again.
+  // The drained primary is sealed, and its backups learn of that late. A clerk that knows nothing of the change sends
+  // another write to that primary.
   scripted('drained-and-sealed-and-asked-again', async (s) => {
     const [primary, target, other] = s.members
     const ignorant = s.client('ignorant')
@@ -55,16 +55,17 @@ export const DRAIN_SCENARIOS: readonly Scenario[] = [
     check(other!.store.meta.sealedFor === 1, 'scenario', () => 'a backup has heard of the new epoch')
     await s.sleep(290)
     await ignorant.put('y', 120)
-    // After this crash, no server remembers what the backups did not receive.
+    // After this crash, any entry that the backups did not receive is lost.
     s.crash(primary!)
     primary!.start()
-    // This one reply is enough for the next epoch to start where the old one ends.
+    // Stop dropping messages. The primary's one reply is enough for the next epoch to start where the old one ends.
     found()
     await s.until(() => s.running(2))
     await ignorant.puts('y', 2)
   }),
   // The drained primary replies, crashes before its seal is durable, and returns before any replica learns of the next
-  // epoch. A write in flight at the crash may have become durable anyway, so the scenario repeats until it has not.
+  // epoch. A disk write that was in flight at the crash may become durable anyway, so the scenario repeats until the
+  // seal is really lost.
   scripted('drained-and-restarted-and-asked-again', async (s) => {
     const ignorant = s.client('ignorant')
     let forgot = false

@@ -122,7 +122,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
     }
   }),
   // The log's time advances while the primary's host sleeps, and the next epoch starts with that time. Keys that are
-  // due by then must expire before anything else happens, although the last tick was a moment ago.
+  // due by then must expire before anything else happens, even though by the primary's own clock the last tick was only
+  // a moment ago.
   scripted('primary-sleeps-past-a-ttl-and-leads-on', async (s) => {
     const writer = s.client('writer')
     const db = connect(s, writer)
@@ -141,8 +142,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
     await waiting
     await s.until(() => s.w.endings.expired === lasting.length)
   }),
-  // A session lasts many times its ttl, survives the death of the primary, and expires with its keys when its process
-  // dies.
+  // A session stays alive for many times its ttl and survives the death of the primary. When the process that owns the
+  // session dies, the session expires together with its keys.
   scripted(
     'session-outlives-its-ttl-and-a-primary',
     async (s) => {
@@ -256,7 +257,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
     await besideOldRecord(s, () => lock.extend())
     await lastsAsBelieved(s, lock, client)
   }),
-  // The cache is sent the key's remaining ttl and must rely on that alone, because it is paused meanwhile.
+  // The cache is sent the key's remaining ttl. It must expire the key by that ttl alone, because the client is paused
+  // meanwhile.
   scripted('key-that-ends-is-cached-in-a-record-begun-earlier', async (s) => {
     const { db, client } = await registered(s, 'reader')
     const cache = db.cached({ lease: 10_000 })

@@ -28,8 +28,8 @@ function imageOf(s: Script, host: ReplicaHost): () => void {
 }
 
 export const EPOCH_SCENARIOS: readonly Scenario[] = [
-  // Both backups have acknowledged an operation, but not learned of its commit, when the ENTER of their epoch arrives
-  // again.
+  // Both backups have acknowledged an operation, but have not learned that it is committed. Then a duplicate of their
+  // epoch's ENTER arrives.
   scripted('enter-comes-again', async (s) => {
     const client = s.client('writer')
     await client.puts('x', 2)
@@ -117,7 +117,8 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       await s.until(() => s.c.oracle.registers.epoch > 2)
       await client.puts('x', 2)
     },
-    // One member is enough, so that it need not wait for others that know how long the outage lasted.
+    // Allow an epoch with one member, so that the leader does not wait for other members to estimate how long the
+    // outage lasted.
     { params: { ...NEW_GROUP_PARAMS, minReplicas: 1 }, spares: 1, healMs: 12_000 },
   ),
 ]

@@ -1,6 +1,6 @@
 // The toolkit for directed scenarios: a script that waits for states of the simulated cluster, drops chosen messages,
-// and sends requests to chosen replicas. A scenario is one sequential async function in simulated time. Every delay in
-// it comes from the protocol, and none is a guess.
+// and sends requests to chosen replicas. A scenario is one sequential async function in simulated time. Its delays are
+// derived from the protocol's timing parameters, and are never guessed.
 import type { Clerk } from '@coppice/clerk/core'
 import { CoppiceError, NEW_GROUP_PARAMS, readU32 } from '@coppice/protocol'
 import type { Epoch, Message, NodeId } from '@coppice/protocol'
@@ -183,9 +183,9 @@ export class Script {
   }
 
   /**
-   * Elects another config server at once, while the old leader still leads. A server that is partitioned from the
-   * leader becomes a candidate, and the third one, whose vote it needs, has just restarted and knows of no leader.
-   * `atOnce` runs immediately before the election succeeds.
+   * Makes another config server the leader immediately, while the old leader still believes that it leads. To achieve
+   * this, one server is partitioned from the leader and becomes a candidate. The third server, whose vote the candidate
+   * needs, has just restarted and knows of no leader. `atOnce` runs immediately before the election succeeds.
    */
   async coup(atOnce: (newLeader: ConfigHost) => void): Promise<ConfigHost> {
     const old = this.leader

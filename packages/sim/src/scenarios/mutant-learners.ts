@@ -58,7 +58,7 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 30_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // The same, but all members have a newer snapshot when the spare returns, so it starts over.
+  // Like the previous scenario, but all members have a newer snapshot when the spare returns, so the spare starts over.
   scripted(
     'killed-learner-finds-another-snapshot',
     async (s) => {
@@ -74,8 +74,9 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 60_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // One member has compacted its log, and another has all of it. The first sends half its snapshot and dies. The spare
-  // then becomes a member by applying the other's log to the state that it had before.
+  // One member has compacted its log, and another still has its whole log. The first member sends half of its snapshot
+  // to a spare and dies. The spare must then become a member by applying the second member's log to the state that the
+  // spare had before the transfer.
   scripted(
     'snapshot-ends-halfway',
     async (s) => {
@@ -95,7 +96,7 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
       s.c.requestReconfiguration([...whole, spare])
       const joined = await s.until(() => s.members.includes(spare) && s.running(3), 6_000)
       check(joined, 'I10', () => 'the spare never joins')
-      // Until the spare has written a snapshot of its own.
+      // Keep writing until the spare has written a snapshot of its own.
       while (spare.view!.base === 1) await client.puts('x', 10)
     },
     { spares: 1, healMs: 12_000, snapshotEveryBytes: 6_000, minLogBytesKept: 0 },

@@ -15,8 +15,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     s.c.requestReconfiguration([primary!, backup!])
     await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
   }),
-  // A member that holds a lease is paused, and a proxy refuses connections in its place. The change to the next epoch
-  // starts at once, but must still wait for that lease.
+  // A member that holds a lease is paused, and a proxy in front of it refuses connections. The change to the next epoch
+  // starts immediately, but must still wait until that lease has expired.
   scripted(
     'holder-seems-to-have-ended',
     async (s) => {
@@ -40,8 +40,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     },
     { endsHeard: true },
   ),
-  // A leader is quickly deposed without knowing it. One member reaches no other config server, and keeps asking it for
-  // leases.
+  // A leader is quickly deposed without knowing it. One member can reach no other config server, and keeps asking the
+  // deposed leader for leases.
   scripted('deposed-leader-is-asked-for-leases', async (s) => {
     const old = s.leader
     const lonely = s.members[2]!

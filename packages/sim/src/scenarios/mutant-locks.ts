@@ -49,7 +49,7 @@ async function holdsWithin(s: Script, waiter: Waiter, ms: number, when: string):
   return waiter.lock!
 }
 
-/** Creates a holder with a ttl of one second, which no message of the store reaches afterwards. */
+/** Creates a lock holder with a ttl of one second. From then on, no message from the store reaches the holder. */
 async function cutOffHolder(s: Script) {
   const { host, clerk } = s.client('away')
   const db = new Db(clerk, { text: s.c.text })
@@ -79,7 +79,7 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
       return 'a holder whose lock another has has written'
     })
   }),
-  // The lock is released, and a message later its first waiter has it.
+  // The lock is released, and its first waiter holds it one message later.
   scripted('waiter-is-woken', async (s) => {
     const holder = await open(s, 'holder').lock(LOCK, { ttl: 5_000 })
     const first = wait(s, 'first', 5_000)
@@ -97,7 +97,8 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     const lock = await holdsWithin(s, waiter, 600 + WOKEN_MS, 'its holder was heard last')
     check(lock.taken === 'expired', 'lock', () => 'a holder died, and the next one is not told so')
   }),
-  // A waiter's session expires in the entry before the one that releases the lock, with no sweep in between.
+  // A waiter's session expires in the entry just before the one that releases the lock, and the lock's queue is not
+  // cleaned up in between.
   scripted('waiter-lapses-just-before-the-release', async (s) => {
     const { clerk } = s.client('all')
     const { text } = s.c
@@ -139,8 +140,8 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 16_000 },
   ),
-  // A waiter does not own a granted lock until it confirms the grant. Until then the lock can soon pass to the next
-  // waiter.
+  // A waiter does not own a granted lock until it confirms the grant. If it does not confirm, the lock soon passes to
+  // the next waiter.
   scripted(
     'grant-is-held-for-long',
     async (s) => {
@@ -157,8 +158,8 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 9_000 },
   ),
-  // No timer of a process runs while it computes. The process holds two locks, because the first check ends one of
-  // them.
+  // A process computes for a long time, so none of its timers run. It holds two locks, because checking the first lock
+  // makes the client notice that lock's expiry.
   scripted('holder-computes-for-long', async (s) => {
     const { host, lock, other, session } = await cutOffHolder(s)
     host.pause(3_000)

@@ -15,8 +15,9 @@ async function remove(s: Script, lost: readonly NodeId[]): Promise<void> {
 }
 
 export const LOST_HOST_SCENARIOS: readonly Scenario[] = [
-  // Two of three members are lost, the primary possibly among them. Without them the group serves again, with every
-  // acknowledged write. When they return after all, they register as spares and the group grows back to three.
+  // Two of three members are lost, possibly including the primary. After they are removed, the group serves again and
+  // has every acknowledged write. When the lost replicas return after all, they register as spares and the group grows
+  // back to three members.
   scripted(
     'lost-members-are-removed-and-return',
     async (s) => {

@@ -52,7 +52,7 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
       ['a put of another key', kv.put('other', 'new')],
     ])
   }),
-  // The lease request is in the log, but not applied yet, when the write arrives.
+  // The write arrives when the lease request is in the log but has not been applied yet.
   scripted('write-follows-a-lease-request', async (s) => {
     const db = dbOf(s, s.client('writer'))
     const cache = db.cached()
@@ -67,7 +67,8 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     ])
     await read
   }),
-  // The reply that says "blocked" is committed but lost, so the next primary does not know of the barrier.
+  // The entry with the reply "blocked" is committed, but the reply is lost in a failover. The next primary does not
+  // know about the barrier.
   scripted(
     'primary-dies-after-a-blocked-write',
     async (s) => {
@@ -110,7 +111,7 @@ async function allInOrder(writes: readonly Begun[]): Promise<void> {
   check((await checkOrder(writes)) === writes.length, 'I10', () => 'a write of the scenario has failed')
 }
 
-/** A registered client, while another one has the key `o` in its cache. */
+/** Creates a registered client, and another client that has the key `o` in its cache. */
 async function writerOfCachedKey(s: Script): Promise<{ readonly kv: Db['kv']; readonly id: string }> {
   const writer = s.client('writer')
   const { kv } = dbOf(s, writer)

@@ -9,8 +9,8 @@ import type { Scenario } from './scenarios.js'
 const LONG = { healMs: 14_000 }
 
 export const PAXOS_SCENARIOS: readonly Scenario[] = [
-  // Two values are chosen, and then the proposals and their acknowledgements arrive once more, while the
-  // next proposal reaches nobody.
+  // Two values are chosen. Then their proposals and acknowledgements arrive a second time, while the next proposal
+  // reaches no server.
   scripted('old-proposals-arrive-again', async (s) => {
     const replay = record(s, 'propose', 'accepted')
     await change(s)
@@ -40,7 +40,8 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
     },
     LONG,
   ),
-  // The promises for one ballot arrive when their candidate already stands with the next, which nobody has heard of.
+  // The promises for one ballot arrive after their candidate has already moved on to a higher ballot, which no other
+  // server has received.
   scripted(
     'promises-arrive-one-ballot-late',
     async (s) => {
@@ -74,8 +75,8 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
     },
     LONG,
   ),
-  // A leader that is cut off accepts a value alone. The next leader has another value chosen under the same
-  // version. The first one hears that this version is chosen, and then becomes leader again.
+  // A partitioned leader is the only server that accepts its value. The next leader gets another value chosen under the
+  // same version. The first leader learns that this version is chosen, and then becomes the leader again.
   scripted(
     'two-values-under-one-version',
     async (s) => {
@@ -124,7 +125,7 @@ async function elected(s: Script, candidates: readonly ConfigHost[]): Promise<Co
   return leader()!
 }
 
-/** Asks a leader for a change of the register that takes one version and begins no epoch. */
+/** Asks a leader for a change of the register that creates one new version and starts no epoch. */
 function ask(s: Script, leader: ConfigHost): void {
   const adminId = s.fresh()
   const affinity = s.c.oracle.registers.newest!.params.affinity?.mode === 'auto' ? 'off' : 'auto'

@@ -93,7 +93,7 @@ export const READ_SCENARIOS: readonly Scenario[] = [
     const answer = await s.reader(backup).read('x', 200)
     check(answer !== undefined, 'C2', () => `${backup.id} does not answer a read of what its epoch began with`)
   }),
-  // The only read that waits for the next epoch loses its caller, so nothing remains for which to wake the member.
+  // The client of the only read that waits for the next epoch disconnects, so the member has no reason left to wake up.
   scripted('reader-leaves-between-two-epochs', async (s) => {
     const [, next, member] = s.members
     const reader = s.reader(member!)

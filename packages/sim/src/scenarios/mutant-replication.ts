@@ -59,7 +59,8 @@ export const REPLICATION_SCENARIOS: readonly Scenario[] = [
     await put
     await client.puts('x', 2)
   }),
-  // A client abandons a put that is in the log but not committed. The same clerk's next put must not take its place.
+  // A client abandons a put that is in the log but not committed. The same clerk's next put must not reuse that put's
+  // request id.
   scripted('given-up-and-another', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')

@@ -9,7 +9,10 @@ import { scenario, when } from './scenario.js'
 
 const RESTORED_AT = INDEXES_OF_A_LIFE + 77
 
-/** The restored replica registers and goes down, all config servers restart, and only then the empty replicas appear. */
+/**
+ * The restored replica registers and goes down. All config servers then restart, and only after that do the empty
+ * replicas start.
+ */
 function restoredReplicaGoesDown(name: string, then: (c: Cluster) => void): Scenario {
   const play = (c: Cluster): void => {
     const [restored, ...empty] = [c.replicas.at(-1)!, ...c.replicas.slice(0, -1)]
@@ -40,8 +43,8 @@ export const RESTORE_SCENARIOS: readonly Scenario[] = [
       () => c.requestReconfiguration(c.replicas.slice(0, -1)),
     ),
   ),
-  // The old primary has an entry that nobody else got. After a restart it no longer knows the commit index, so it cuts
-  // its whole last epoch before it learns the log again.
+  // The old primary has an entry that no other replica received. After a restart it no longer knows the commit index,
+  // so it truncates its whole last epoch before it copies the log again.
   scripted('former-primary-cuts-committed-entries-to-catch-up', async (s) => {
     const old = s.members[0]!
     const client = s.client('writer')

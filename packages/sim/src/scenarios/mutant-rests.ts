@@ -27,8 +27,8 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     },
     { rests: true },
   ),
-  // The group stops on one server whose process keeps running and reports that. A writer must not have to wait for
-  // long.
+  // The group stops on one server, while that server's process keeps running and keeps reporting that it is alive. A
+  // writer must not have to wait for long.
   scripted(
     'primary-of-a-group-that-rests-ends-alone',
     async (s) => {

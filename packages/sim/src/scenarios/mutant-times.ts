@@ -1,5 +1,5 @@
-// Directed scenarios about the log's time while there is no primary (PROTOCOL 6), which advances by clocks that ran
-// meanwhile and never runs ahead. Also about true time (PROTOCOL 3), which never goes backwards.
+// Directed scenarios about two kinds of time. The log's time (PROTOCOL 6) must advance while there is no primary, by
+// the clocks that ran meanwhile, and must never run ahead. True time (PROTOCOL 3) must never go backwards.
 import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -9,7 +9,10 @@ import type { Scenario } from './scenarios.js'
 
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND
-/** The time that an outage may lose besides clock drift, because notes and heartbeats can be this old. */
+/**
+ * The time in ms that the log may fail to count in an outage, in addition to clock drift. The last recorded time and
+ * the last heartbeat can be this old.
+ */
 const SLACK_MS = 300
 /** Allows for rounding to whole milliseconds at both ends. */
 const ROUNDING_MS = 2
@@ -65,8 +68,8 @@ export const TIME_SCENARIOS: readonly Scenario[] = [
     const over = await reader.read('over', 50)
     check(over === undefined, 'time', () => `${backup!.id} shows a key that is over`)
   }),
-  // All members die, and the clock of one host claims that an hour has passed. The time on which two of the three agree
-  // counts.
+  // All members die, and the clock of one host claims that an hour has passed. The log must use the time on which two
+  // of the three hosts agree.
   scripted('time-goes-on-in-an-outage-of-all', async (s) => {
     await s.client('writer').puts('x', 3)
     await s.sleep(1_200)
@@ -77,7 +80,7 @@ export const TIME_SCENARIOS: readonly Scenario[] = [
     check(counted >= least, 'time', () => `an outage of ${passed} ms counts only ${counted} ms`)
   }),
   // The log's time stops during an outage that no clock can measure. A server that was down throughout knows only the
-  // earlier time, and becomes the next primary.
+  // time from before the outage, and becomes the next primary.
   scripted('who-was-away-knows-nothing-of-time', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 1)
@@ -94,7 +97,7 @@ export const TIME_SCENARIOS: readonly Scenario[] = [
     })
     check(counted < passed / 2, 'time', () => `${counted} ms of ${passed} count, which nobody vouches for`)
     await writer.puts('x', 1)
-    // No primary sends it the time before it becomes the primary itself.
+    // Make sure that no primary sends the time to this server before it becomes the primary itself.
     s.lose((_from, to, message) => to === away.id && (message.kind === 'commit' || message.kind === 'append'))
     s.join(
       away.id,

@@ -20,8 +20,8 @@ import type { Scenario } from './scenarios.js'
 const TRIED_MS = 700
 
 export const TOKEN_SCENARIOS: readonly Scenario[] = [
-  // A member and a config server reach only each other and the clients. The group continues without the member, and
-  // both still know the token.
+  // A member and a config server can reach only each other and the clients. The group continues without the member, and
+  // both partitioned servers still consider the token valid.
   scripted('token-is-revoked-behind-those-cut-off', async (s) => {
     const owner = s.w.tokens.owner('owner')
     const life = (await s.w.tokens.begin(owner))!
@@ -34,8 +34,8 @@ export const TOKEN_SCENARIOS: readonly Scenario[] = [
     await s.sleep(TRIED_MS)
     life.forgotten = true
   }),
-  // A backup holds its lease, and does not receive the record with the revocation for a while. Then another client
-  // writes keys that the token's holder is watching.
+  // A backup holds its lease, but for a while does not receive the record that revokes a token. Meanwhile another
+  // client writes keys that the token's holder is watching.
   scripted('token-is-revoked-and-a-backup-hears-late', async (s) => {
     const owner = s.w.tokens.owner('owner')
     const life = (await s.w.tokens.begin(owner))!

@@ -39,8 +39,8 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
       await Promise.all([own.close(), other.close()])
     }
   }),
-  // The primary executes the process's writes, but none of its messages arrive, neither replies nor changes for
-  // watchers. Another member, which is asked later, would start after those entries.
+  // The primary executes the process's writes, but none of the primary's messages arrive, neither replies nor changes
+  // for watchers. If the watch moved to another member, that member would start it after those entries.
   scripted('primary-is-heard-late', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -54,8 +54,8 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
     await Promise.all(rounds)
     await Promise.all([...askers, other].map((db) => db.close()))
   }),
-  // A member that reaches only clients has been removed and does not know it yet. A watch from now on that it serves
-  // must not report past changes.
+  // A member that can reach only clients has been removed from the group and does not know it yet. If that member
+  // serves a watch that starts "now", the watch must not report past changes.
   scripted('asked-at-a-member-that-is-cut-off', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -146,8 +146,8 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
     },
     { changeLogBytes: 1_000_000 },
   ),
-  // The index that the watcher saw last was compacted long ago. So was the start of the log, for a watcher that has
-  // seen no index.
+  // The index that one watcher saw last was compacted long ago. For another watcher, which has seen no index, the start
+  // of the log was compacted too.
   scripted(
     'idle-client-watches-again',
     async (s) => {

@@ -20,7 +20,8 @@ export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // No clock reveals how long the reply waited for a sleeping host. Only the fencing token stops this holder.
+  // The reply that grants a lock waits while the client's host sleeps, and no clock reveals the sleep. Only the fencing
+  // token stops this holder.
   scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
     const { host, clerk } = s.client('sleeper')
     const db = new Db(clerk, { text: s.c.text })

@@ -8,7 +8,10 @@ import { QUICK_AFFINITY, ZONES } from '../zones.js'
 import { START_MS, scenario } from './scenario.js'
 import type { Scenario } from './scenario.js'
 
-/** Long enough for a window, the pause and the change. */
+/**
+ * The time for the primary to follow the load. It covers one affinity window, the minimum time between two handovers,
+ * and the handover itself.
+ */
 const FOLLOW_MS = 4_000
 /**
  * The clients must keep up their load all the time. If the busy zone paused, the primary would follow the other zones.

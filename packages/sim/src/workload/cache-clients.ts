@@ -32,7 +32,7 @@ export class CacheClients {
     this.#tasks.run(host, async () => {
       while (!this.#tasks.stopping) {
         await this.#one(db, cache, host)
-        // Occasionally the client crashes, or sleeps past its lease.
+        // Occasionally the client crashes, or sleeps until its lease has expired.
         if (host.random.chance(0.01)) return this.#replace(host)
         if (host.random.chance(0.02)) host.pause(host.random.between(50, 800))
         await host.sleep(host.random.exponential(15))
@@ -55,7 +55,8 @@ export class CacheClients {
       const { hits } = cache
       try {
         const value = await cache.get(key, { timeout: 4_000 })
-        // A cached value may be stale after a sleep that no clock reveals. Nothing is promised for such a read.
+        // Do not record a cache hit after a sleep that no clock revealed. The cached value may be stale, and nothing is
+        // guaranteed for such a read.
         if (cache.hits === hits || !this.#tasks.cluster.deceives(host)) history.end(call, 'ok', value ?? null)
       } catch (error) {
         outcomeOf(error)

@@ -94,7 +94,7 @@ export class Calls {
   }
 }
 
-/** Outcome of a typed failure; anything else is a defect of the client and ends the run. */
+/** Returns the outcome of a CoppiceError. Any other error is a bug in the client and ends the run. */
 export function outcomeOf(error: unknown): Outcome {
   if (error instanceof CoppiceError) return error.outcome
   throw error

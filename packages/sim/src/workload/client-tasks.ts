@@ -64,7 +64,10 @@ export class ClientTasks {
   }
 }
 
-/** Only work that runs after the healing lets an error of the store escape, and there such an error violates I10. */
+/**
+ * Converts an error that escaped from client code into a violation. Only the work that runs after the healing lets a
+ * CoppiceError escape, so such an error violates I10.
+ */
 function clientDefect(error: unknown): Violation {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   return error instanceof CoppiceError

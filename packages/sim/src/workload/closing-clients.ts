@@ -1,6 +1,6 @@
 // Processes that close their connection while they hold a lock, wait for one, or have a session, a cache and a watch.
-// All of these must end for the process at once, and no other client may have to wait for a ttl if the store could be
-// notified.
+// For the closing process, all of these must end immediately. If the process could still reach the store, no other
+// client may have to wait for a ttl to expire.
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
@@ -69,7 +69,8 @@ export class ClosingClients {
     const { kernel } = this.#tasks.cluster
     const begun = kernel.now
     const holdings = [held.lock, held.session].filter((one) => one !== undefined)
-    // A resource that was given up earlier, because the host slept, is no longer held here and expires by its ttl.
+    // If the client gave up a resource earlier because its host slept, closing does not release that resource, and it
+    // expires by its ttl.
     const isLost = holdings.some(({ valid }) => !valid)
     const closing = own.close()
     for (const { signal } of holdings)

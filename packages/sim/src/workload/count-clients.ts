@@ -1,7 +1,7 @@
 // Processes that increment a few numbers concurrently. Each increment has its own idempotency key, and is repeated
-// until it is answered. At the end, every number must be the sum of the answered increments plus at most those with an
-// unknown outcome. Counters with a ttl must expire on time however often they are incremented, and a value that
-// overwrites one keeps its expiry (oracle/endings.ts checks that at each entry).
+// until it is answered. At the end, every number must equal the sum of the answered increments, plus at most the
+// increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented, and
+// must keep its expiry when a put overwrites it (oracle/endings.ts checks this at each entry).
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'

@@ -1,6 +1,10 @@
-// Processes whose keys expire, by a ttl or with their session. Nothing may expire early by the requester's clock. When
-// a session expires, its process must already regard it as lost. A write that a second process repeats under the first
-// one's idempotency key must take effect once. Transactions are checked in the same ways.
+// Processes whose keys expire, either by a ttl or with their session. The checks are:
+// - Nothing may expire early by the clock of the process that requested it.
+// - When a session expires, its process must already regard the session as lost.
+// - If a second process repeats a write under the first process's idempotency key, the write must take effect only
+// once.
+//
+// Transactions are checked in the same ways.
 import { CHANGE_EXPIRE, Db, type Session, STREAM_KEYS } from '@coppice/vkv/core'
 import { CHANGE_SESSION_END, STREAM_SESSIONS } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -71,7 +75,7 @@ export class EndingClients {
     const owned = this.#sessions.get(id)
     if (owned === undefined || this.#gone.has(id)) return
     const { session, host } = owned
-    // Inspect the session without calling it, because a call would make it notice the expiry.
+    // Read the session's state directly, because calling one of its methods would make it notice the expiry.
     const believed =
       host.alive &&
       !this.#tasks.cluster.deceives(host) &&
@@ -186,7 +190,7 @@ export class EndingClients {
         const options = { idempotencyKey: `${host.id}/${++this.#values}`, timeout: 4_000 }
         const byTxn = host.random.chance(0.5)
         const answers = new Set<string>()
-        // Several processes make the same write, and one of them does not know the others' replies.
+        // Several processes make the same write, and none of them knows the others' replies.
         for (let i = 0; i < 3; i++) {
           const { host: asker, db: other } = this.#connect('asker')
           this.#tasks.run(asker, async () => {
@@ -211,7 +215,10 @@ export class EndingClients {
     return `${version}`
   }
 
-  /** The values that the transaction read are part of its reply, and a second execution would read different ones. */
+  /**
+   * Runs a transaction whose reply contains the values that it read. A second execution would read different values,
+   * and so would be detected.
+   */
   async #transactOnce(db: Db, options: Named): Promise<string> {
     const txn = db.kv.txn().get('once').put('once', options.idempotencyKey)
     const { version, results } = await txn.put('once-too', '', { ttl: 300 }).commit(options)

@@ -13,7 +13,7 @@ import { EtcdModel, type ModelWrite, shownKey } from './etcd-model.js'
 const CLIENTS = 3
 const KEYS = 4
 const TIMEOUT_MS = 4_000
-/** A lease with this TTL outlasts every run. The oracle of endings checks those that expire. */
+/** A lease with this TTL lasts longer than any run. Leases that expire are checked in oracle/endings.ts. */
 const LONG_TTL_S = 100_000
 
 const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (char) => char.charCodeAt(0))
@@ -67,7 +67,7 @@ export class EtcdClients {
     }
   }
 
-  /** Writes some keys if the version of one is as guessed, and lists the prefix in the same transaction. */
+  /** In one transaction, writes some keys if one key has the guessed version, and lists the prefix. */
   async #transact(client: Client, model: EtcdModel): Promise<void> {
     const { random } = client.host
     const first = random.int(KEYS)
@@ -129,7 +129,7 @@ export class EtcdClients {
     if (page.skip === 0) this.#compare(found.join(), model.eventsIn(from, page.next).join(), `the events from ${from}`)
   }
 
-  /** Puts a key and reads the oldest one in one transaction. The client that finds its own key has the lock. */
+  /** In one transaction, puts a key and reads the oldest key. The client that reads its own key holds the lock. */
   async #tryLock(client: Client): Promise<void> {
     const key = `etcd-lock/${++this.#names}`
     const oldest = { requestRange: { ...below('etcd-lock'), sortTarget: etcd.SortTarget.CREATE, limit: 1 } }

@@ -1,6 +1,7 @@
 // The recorded history of a run: every call on a key, with its position in real time, its outcome and the version that
-// it saw. Versions are log indexes, so most wrong reads are detected at once (I5). A read that started after any client
-// knew version v of its key must return v or a later version, and each version has one value.
+// it saw. Versions are log indexes, so two simple checks detect most wrong reads immediately (I5). A read that started
+// after any client knew version v of its key must return v or a later version, and each version must have exactly one
+// value.
 import type { Outcome } from '@coppice/protocol'
 import type { Operation } from '../checker/index.js'
 import { check } from '../kernel/violation.js'

@@ -1,6 +1,7 @@
-// Processes that share one lock, and a number that only its holder may increment. Fencing tokens reject every holder
-// whose lock has expired, so no increment is lost and the tokens of successful writes never decrease. No two processes
-// may believe that they hold the lock at the same time. A journal checks the changes that the lock's watchers receive.
+// Processes that share one lock, and a number that only the lock's holder may increment. The store uses fencing tokens
+// to reject every holder whose lock has expired, so no increment is lost and the tokens of successful writes never
+// decrease. No two processes may believe that they hold the lock at the same time. A `LockJournal` checks the changes
+// that the lock's watchers receive.
 import { CompactedError, CoppiceError, Writer } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
@@ -136,7 +137,8 @@ export class LockClients {
     // The host slept while the reply was in flight, so the client cannot know how old the reply is.
     if (host.deceived && lock.token < this.#token) return
     for (const [other, client] of this.#holders) {
-      // For such a client only the fencing token remains, which is checked through its writes.
+      // A client that cannot detect the expiry may still believe that it holds the lock. Only its fencing token
+      // protects the data then, which is checked through the client's writes.
       const deceived = this.#tasks.cluster.deceives(client)
       check(deceived || !other.valid, 'lock', () => {
         return `a holder with token ${other.token} believes in the lock while another got it with ${lock.token}`
@@ -151,7 +153,7 @@ export class LockClients {
   async #raise(db: Db, lock: HeldLock, host: ClientHost): Promise<void> {
     for (let i = 0; i < 3; i++) {
       const before = await db.kv.get(KEY, { timeout: 3_000 })
-      // A holder that sleeps past its lock finds that its writes are refused.
+      // A holder that sleeps until its lock has expired must find that its writes are refused.
       if (host.random.chance(0.1)) await host.sleep(1_200)
       const floor = this.#fence
       this.#unknown++

@@ -38,7 +38,7 @@ export class LockJournal {
     this.#queue.length = 0
   }
 
-  /** One change, in the order of the log. `owner` names one attempt. */
+  /** Checks the next change, in log order. `owner` identifies one attempt to acquire the lock. */
   add(index: number, kind: number, owner: string, payload: Uint8Array): void {
     switch (kind) {
       case CHANGE_LOCK_QUEUED:

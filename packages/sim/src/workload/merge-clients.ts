@@ -1,6 +1,7 @@
-// Processes that edit copies of one mergeable value independently and merge them into the store. Each saves a request
-// to its disk before sending it, and sends the same request again after a crash. At the end, every addition must count
-// once, no element may be lost or resurrected, and each producer's elements must be in their order.
+// Processes that edit copies of one mergeable value independently and merge them into the store. Each process saves a
+// request to its disk before sending it, and sends the same request again after a crash. At the end, every addition
+// must count exactly once, no element may be lost or reappear after its removal, and each producer's elements must be
+// in the order in which they were added.
 import { edit, counter, queue, record, set, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable/core'
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'

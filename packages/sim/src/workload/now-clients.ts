@@ -1,5 +1,6 @@
-// Processes that start a watch from now on. The watch must report the process's own writes after the call, and all
-// writes after the watch is ready. It must not report writes that were acknowledged before the call.
+// Processes that start a watch at the current position. The watch must report the writes that the process makes after
+// the `watch` call, and all writes that are made after the watch is ready. It must not report writes that were
+// acknowledged before the call.
 import { Clerk } from '@coppice/clerk/core'
 import type { Index } from '@coppice/protocol'
 import { Db, type Watch } from '@coppice/vkv/core'
@@ -52,9 +53,7 @@ export class NowClients {
     return new Db(clerk, { text: cluster.text })
   }
 
-  /**
-   * `own` watches and writes, `other` writes before the watch is asked for and after it has begun.
-   */
+  /** `own` watches and writes. `other` writes both before the watch is requested and after it has started. */
   async round(own: Db, other: Db): Promise<void> {
     const topic = `now/${++this.#topics}/`
     const before = await this.#put(other, `${topic}before`)

@@ -24,7 +24,10 @@ const OF_EVERY_VERSION: Readonly<Record<string, Write>> = {
   putMany: (kv, key, value, options) => kv.putMany([{ key, value }], options),
   deleteMany: (kv, key, _, options) => kv.deleteMany([key], options),
 }
-/** These wait for the group's version switch if they come early. */
+/**
+ * Writes that need a newer state machine version. If they arrive before the group has switched, they wait for the
+ * switch.
+ */
 const OF_NEWER_VERSIONS: Readonly<Record<string, Write>> = {
   increment: (kv, key, _, options) => kv.increment(`${key}#`, 1, options),
   deleteRange: (kv, key, _, options) => kv.deleteRange({ start: key, through: key, ...options }),
@@ -63,7 +66,7 @@ export class OrderClients {
   }
 
   start(): void {
-    // A released primary lets later writes overtake one that has to be repeated.
+    // The primary of an older release lets later writes overtake a write that has to be repeated.
     const isNewest = this.#tasks.cluster.plan.programs === 'newest'
     const kinds = Object.entries({ ...OF_EVERY_VERSION, ...(isNewest ? OF_NEWER_VERSIONS : {}) })
     this.#run('orderer', (db, host) => this.#burst(db.kv, host, kinds))

@@ -1,4 +1,4 @@
-// Processes that remember all their writes, and read the store as it was at any of those moments, both key by key and
+// Processes that remember all their writes, and read the store as it was after any of those writes, both key by key and
 // as a range. Each process has its own keys, so it alone determines their history. A process that cannot learn the
 // outcome of a write starts over with a new prefix.
 import { CoppiceError, type Index } from '@coppice/protocol'
@@ -42,7 +42,7 @@ class Life {
     this.newest = version
   }
 
-  /** Each key that was there right after entry `at`. */
+  /** Returns the keys that existed right after entry `at`. */
   at(at: Index): string {
     return [...this.#became]
       .map(([key, became]) => ({ key, was: became.findLast(({ version }) => version <= at) }))

@@ -1,10 +1,10 @@
-// Sends raw messages to chosen servers, as no client library would: a single operation in a frame, or a single request
-// with its reply.
+// Sends raw messages directly to chosen servers, which the client library never does: a single operation in a frame, or
+// a single request whose reply is returned.
 import { writeU32 } from '@coppice/protocol'
 import type { ClientToConfig, ClientToReplica, Message, Millis, Ops } from '@coppice/protocol'
 import type { ClientHost } from '../hosts/client-host.js'
 
-/** One operation or query in bytes of its own. */
+/** Encodes one operation or query into its own buffer. */
 export function opsOf(operation: Uint8Array): Ops {
   const buffer = new Uint8Array(4 + operation.length)
   writeU32(buffer, 0, operation.length)

@@ -8,7 +8,8 @@ import type { ClientTasks } from './client-tasks.js'
 
 const TIMEOUT_MS = 5_000
 /**
- * A clerk never returns less than it returned before, so only a clerk that asks rarely exposes the servers' behaviour.
+ * The pauses between two requests of a client. A clerk never returns an earlier time than it has returned before, which
+ * can hide a server's error. Only a clerk that asks rarely exposes such an error.
  */
 const PAUSES_MS = [30, 600]
 

@@ -1,5 +1,6 @@
-// Programs whose access tokens are revoked while they work (PROTOCOL 10). One uses a clerk, and a visitor sends every
-// kind of request to every server, including spares and config servers. The token witness checks the replies (I11).
+// Programs whose access tokens are revoked while they work (PROTOCOL 10). One program uses a clerk. Another, called the
+// visitor, sends every kind of request to every server, including spares and config servers. oracle/token-witness.ts
+// checks the replies (I11).
 import type { ClientToConfig, ClientToReplica, Message } from '@coppice/protocol'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import { encodeGet, encodePut, STREAM_KEYS } from '@coppice/vkv/core'

@@ -122,7 +122,7 @@ export class TxnClients {
     return KEYS.map((key) => byKey.get(key))
   }
 
-  /** Either all of the keys are there, with the right sum, or none. */
+  /** Checks that either all keys exist and have the right sum, or none of them exists. */
   #judge(host: ClientHost, found: readonly (Entry | undefined)[]): void {
     const there = found.filter((entry) => entry !== undefined)
     if (there.length === 0) return
@@ -154,7 +154,7 @@ export class TxnClients {
       }
     })
     const lifetime = host.random.chance(0.3) ? { ttl: 400 } : {}
-    // Last, so that the operation ends with its tag: the ledger finds it there.
+    // Add the else branch last, so that the encoded operation ends with its tag. The ledger looks for the tag there.
     txn.else((other) =>
       changes.reduce((branch, { key }) => branch.get(key) as never, other).put(REFUSED, tag, lifetime),
     )
@@ -181,7 +181,7 @@ export class TxnClients {
     await this.#checkRefused(db)
   }
 
-  /** The branch that was not taken left no trace. */
+  /** Checks that the branch that was not taken had no effect. */
   async #checkRefused(db: Db): Promise<void> {
     try {
       const tag = await db.kv.get(REFUSED, { timeout: TIMEOUT_MS })

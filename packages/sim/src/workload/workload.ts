@@ -1,6 +1,6 @@
-// The clients of a run: several processes with a clerk each, doing reads, writes, comparisons and
-// counter increments on few keys, in single calls and in bursts, with short and long timeouts; they
-// crash and pause, and come back as new processes.
+// The clients of a run: several processes with one clerk each. They make reads, writes, comparisons and counter
+// increments on a few keys, in single calls and in bursts, with short and long timeouts. They also pause, crash, and
+// return as new processes.
 import type { Clerk } from '@coppice/clerk/core'
 import type { Cluster } from '../cluster.js'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -217,7 +217,8 @@ export class Workload {
       counter.unknown++
       const ending = await client.calls.condPut(key, seen.value, next, this.#tag(), timeoutMs)
       this.#count('increment', ending)
-      // A resolved `applied` means that the comparison was made, not that it succeeded.
+      // An increment whose outcome was resolved as `applied` stays unknown. That outcome means only that the comparison
+      // was executed, not that it succeeded.
       if (ending !== 'unknown' && ending !== 'applied') counter.unknown--
       if (ending === 'ok') counter.acked++
       if (ending !== 'mismatch') return
@@ -225,8 +226,8 @@ export class Workload {
   }
 
   /**
-   * After everything healed: a new client writes and reads every key, which must work (I10), and
-   * counters are compared.
+   * Starts a new client after all faults have healed. The client writes and reads every key, which must succeed (I10),
+   * and then checks the counters.
    */
   spawnProbe(): void {
     const { host, clerk } = this.tasks.connect('probe')

@@ -1,4 +1,5 @@
-// The arrows of PROTOCOL 2: the messages that take a reconfiguration from one step to the next, and their replies.
+// Defines the arrows of PROTOCOL 2. An arrow is a message that takes a reconfiguration from one step to the next, as in
+// a sequence diagram, together with its reply.
 import type { ConfigState, Epoch, Message, NodeId } from '@coppice/protocol'
 
 /**
@@ -27,14 +28,14 @@ export class Arrows {
   source: NodeId | undefined
   /** Members of the next epoch, primary first, as soon as ENTER or DRAIN name them. */
   next: readonly NodeId[] = []
-  /** For each arrow that is a proposal, the version of the newest one. */
+  /** For each arrow that is a Paxos proposal, the version of the newest such proposal. */
   readonly #versions = new Map<Arrow, number>()
 
   constructor(prev: ConfigState) {
     this.prev = prev
   }
 
-  /** The arrow that this message is. */
+  /** Returns the arrow that this message belongs to, if any. */
   arrowOf(message: Message): Arrow | undefined {
     const { epoch, reservedEpoch } = this.prev
     switch (message.kind) {

@@ -1,6 +1,6 @@
-// The table of deaths. In each kind of reconfiguration, each participating host fails before and after each arrow. The
-// group must recover automatically, with that host down until all faults end. All invariants are checked, as in every
-// scenario.
+// The table of host failures during reconfigurations. In each kind of reconfiguration, each participating host fails
+// before and after each protocol message (each arrow, see arrows.ts). The group must recover automatically, while that
+// host stays down until all faults end. All invariants are checked, as in every scenario.
 import type { NodeId } from '@coppice/protocol'
 import type { Host } from '../../hosts/host.js'
 import { ReplicaHost } from '../../hosts/replica-host.js'
@@ -15,8 +15,8 @@ import type { Change, WatchedChange } from './watched-change.js'
 import type { Passing } from './wire.js'
 
 /**
- * The arrow is about to be sent; is in flight; has arrived, and its effect may or may not be durable; or is about to be
- * answered.
+ * The moments at which a host can fail. `unsent`: the message is about to be sent. `sent`: it is in flight. `arrived`:
+ * it has arrived, and its effect may or may not be durable. `done`: it is about to be answered.
  */
 const MOMENTS = ['unsent', 'sent', 'arrived', 'done'] as const
 /** The stage of the arrow at which the host fails. */
@@ -53,8 +53,8 @@ export const DEATHS: readonly Death[] = KINDS.flatMap((kind) =>
 )
 
 /**
- * A failover has already lost the one host that the group can spare. Its old primary is dead, and no further disk may
- * be lost.
+ * Whether this combination is tested. In a failover, the group has already lost the one host that it can spare: the old
+ * primary is dead, and no further disk may be lost.
  */
 function falls({ name }: Kind, victim: Victim, fall: Fall): boolean {
   if (name === 'failover' && victim === 'oldPrimary') return fall === 'returns'
@@ -81,8 +81,8 @@ function death(kind: Kind, victim: Victim, arrow: Arrow, moment: Moment, fall: F
 }
 
 /**
- * Whether this is the moment to fail. It uses the arrow that goes to the victim if there is one, and otherwise any such
- * arrow.
+ * Whether the victim must fail at this message. If the arrow is sent to the victim, only that copy counts; otherwise
+ * any copy does.
  */
 function isMoment(
   change: Change,

@@ -1,5 +1,6 @@
-// Other disturbances of a reconfiguration's arrows: they are lost, they arrive twice and late, or another operator
-// requests a different change meanwhile. Also, the log that a learner is reading is truncated.
+// Other disturbances of a reconfiguration's messages (its arrows, see arrows.ts): they are lost, they arrive twice and
+// late, or another operator requests a different change meanwhile. One more disturbance compacts the log that a learner
+// is reading.
 import type { NodeId } from '@coppice/protocol'
 import type { Plan } from '../../plan.js'
 import { ARROWS } from './arrows.js'
@@ -17,7 +18,7 @@ export interface Disturbance extends WatchedChange {
   readonly disturbance: string
 }
 
-/** Delays that end within the change, after it, and after the next one. */
+/** The delays of late messages, in ms. They end during the change, after the change, and after the next change. */
 const LATE_MS = [30, 300, 1_500]
 /** The times after the start of learning at which the source dies. */
 const SOURCE_DIES_MS = [0, 150, 400]
@@ -62,7 +63,7 @@ function logIsCutWhileLearned(kind: Kind, ms: number): Disturbance {
 
 /** Every message of every kind of change is lost, late or repeated. */
 export const DISTURBANCES: readonly Disturbance[] = [
-  // Loses the first copy to each host, and the first reply of each.
+  // Drops the first copy of the message to each host, and each host's first reply.
   ...each('is lost, and its answer', ({ arrows, happened }, arrow) => {
     const toldOf = new Set<NodeId>()
     const answers = new Set<NodeId>()
@@ -77,7 +78,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
       return 'lost'
     }
   }),
-  // Repeats each copy and each reply in any order, also to hosts that have restarted.
+  // Delivers each copy and each reply again, in any order, even to hosts that have restarted.
   ...each(
     'comes again, late',
     ({ arrows, happened }, arrow) =>

@@ -1,5 +1,5 @@
-// The kinds of reconfiguration whose arrows are observed: how each one starts, the roles of its hosts, and which hosts
-// its arrows reach.
+// The kinds of reconfiguration that these scenarios observe: how each one starts, the roles of its hosts, and which
+// hosts receive each of its messages (its arrows, see arrows.ts).
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
 import type { Arrow } from './arrows.js'
@@ -43,7 +43,7 @@ export const KINDS: readonly Kind[] = [
     next: (_c, prev) => prev.slice(1),
     begin: (c, { prev }) => c.replicas.find((r) => r.id === prev[0])!.crash(),
   },
-  // The primary leaves, a backup becomes primary, a spare comes in.
+  // The primary leaves the group, a backup becomes the primary, and a spare joins.
   {
     name: 'replace one',
     spares: 1,

@@ -1,5 +1,5 @@
-// One reconfiguration under load, observed arrow by arrow. The group must recover automatically before the faults end:
-// all members are present, no change is in progress, and writes are acknowledged.
+// One reconfiguration under load, observed message by message. The group must recover automatically before the faults
+// end. It has recovered when all members are present, no change is in progress, and writes are acknowledged.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
@@ -14,7 +14,7 @@ import { watchWire } from './wire.js'
 import type { Fate, Passing } from './wire.js'
 import { WriteGap } from './write-gap.js'
 
-/** The first epoch runs by then. */
+/** The time at which the change begins. The first epoch is running by then. */
 const BEGIN_MS = 1_500
 /** The latest end of the faults. In most runs the group recovers long before. */
 const HEAL_MS = 16_000
@@ -83,7 +83,7 @@ export function watchedChange(
     silences: 0,
     clients: 4,
     keys: 3,
-    // Undetected sleeps disable leases, and then no member would relinquish one.
+    // Disable sleeps. A run with undetected sleeps does not use leases, and then no member would relinquish one.
     sleeps: 'none',
     params: NEW_GROUP_PARAMS,
     ...plan,
