@@ -67,7 +67,7 @@ export function answerClient(
       const taken = k.leadership?.onAdmin(connection, message) ?? 'notYet'
       if (taken === 'taken') return undefined
       const refusal = { requestId: message.adminId, ok: false, message: `group ${message.group} is unknown`, epoch: 0 }
-      const result = taken === 'unknownGroup' ? refusal : null // P6: a null result makes the client follow the leader hint.
+      const result = taken === 'unknownGroup' ? refusal : null // P6: null means ask the leader
       return { kind: 'adminAnswer', requestId, leader, result }
     }
     case 'changeConfigServers': {

@@ -103,7 +103,7 @@ export class Leadership {
     // The first round starts before the recommits, which take a while with many groups.
     this.#beginRound()
     if (won.kind === 'adopt') {
-      for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: before anything else, propose each adopted value unchanged.
+      for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: recommit first
       this.#toBegin.sort((a, b) => Number(b.group === DEFAULT_GROUP) - Number(a.group === DEFAULT_GROUP))
       for (let i = 0; i < BEGUN_AT_ONCE; i++) this.#toBegin.shift()?.begin()
     } else {

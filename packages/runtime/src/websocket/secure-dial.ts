@@ -59,7 +59,7 @@ export function secureDialForCallers(credentials: Credentials): Dial {
   return (address, path) => dialWs(address, path, connect)
 }
 
-/** Opens the plain TLS connections on which `secureDialForCallers` is built. */
+/** Opens the same TLS connections as `secureDialForCallers`, but without a WebSocket on top. */
 export function secureConnectForCallers(credentials: Credentials): Connect {
   const belief = (): Belief => ({ ...beliefOf(credentials), context: credentials.callerContext })
   return (address) => secureSocket(address, belief)

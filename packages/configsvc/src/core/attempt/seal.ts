@@ -138,7 +138,7 @@ function ranked(env: AttemptEnv, prev: ConfigState, answers: ReadonlyMap<NodeId,
     if (a === undefined || !a.ok) return false // A member that refused the seal is never a source.
     if (a.ownEpoch < prev.epoch) return false // A member that has forgotten its epoch is never a source.
     if (a.nextIndex < committed) return false // The member has lost entries that another member knows to be committed.
-    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // The member has lost entries that were reported as committed or durable in this epoch.
+    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // The member has lost reported entries.
     return true
   })
   return fit.sort((x, y) => order(answers.get(y)!, answers.get(x)!)) // the greatest (last epoch, next) first

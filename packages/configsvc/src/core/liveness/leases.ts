@@ -18,10 +18,10 @@ export class Leases {
    * confirm round.
    */
   refusal(chosen: ConfigState, from: ServerStore, epoch: Epoch): string | undefined {
-    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2: leases are granted only for the chosen epoch.
-    if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2: leases are granted only to members.
+    if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2
+    if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2
     const entry = chosen.servers.find((s) => s.id === from.id)
-    if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2: the member must have its registered store.
+    if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2
     if (this.closed) return `epoch ${epoch} is being replaced` // L2: no attempt at or past RELINQUISH
     return undefined
   }
@@ -33,9 +33,9 @@ export class Leases {
 
   /** L4: the time at which every lease of `member` has expired, whether this leader or an earlier one granted it. */
   overAt(member: NodeId, params: Params): Millis {
-    const byOthers = this.#electedAt + params.leaseMs // L4: a full lease duration must have passed since this leader's election.
+    const byOthers = this.#electedAt + params.leaseMs // L4: one lease duration after this leader's election
     const granted = this.#grantedAtByMember.get(member)
-    const byThis = granted === undefined ? -Infinity : granted + params.leaseMs // L4: a full lease duration must have passed since the last grant to this member.
+    const byThis = granted === undefined ? -Infinity : granted + params.leaseMs // L4: after the last grant
     return Math.max(byOthers, byThis)
   }
 }

@@ -34,7 +34,7 @@ export class ConfirmRounds {
    * the caller must start one.
    */
   afterRound(run: () => void): boolean {
-    this.#waiting.push({ round: this.begun + 1, run }) // P4: wait for the next round, because a round that began before the request proves nothing for that request.
+    this.#waiting.push({ round: this.begun + 1, run }) // P4: only a round that begins after the request counts
     return this.begun === this.confirmed
   }
 

@@ -56,7 +56,7 @@ export class Drain {
     if (s.sealed && m.epoch === s.meta.sealedFor && s.primary === s.options.id)
       return this.#sealing.again(from, m.epoch)
     const leads = s.leading && s.running && m.prev === s.meta.epoch
-    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // This replica admits no writes anyway, so it can answer immediately.
+    if (target !== s.options.id && !leads) return this.#say(from, m.epoch) // This replica admits no writes anyway.
     const { failMs } = s.params
     // The next primary (the target) gets a longer timeout. It holds requests until it becomes the primary, which takes
     // several messages and disk writes. Each of those messages extends the deadline.

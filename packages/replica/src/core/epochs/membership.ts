@@ -92,7 +92,7 @@ export class Membership {
     // If the current process entered the epoch, its log is exactly what it acknowledged to the ENTER. If the process
     // has restarted since, the primary must first accept its log.
     s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
-    s.commitUpTo(configuration.start) // C2: the activation of an epoch implies that all entries before its start are committed.
+    s.commitUpTo(configuration.start) // C2: all entries before an active epoch's start are committed
     s.event('activated', { epoch, members: configuration.members, start: configuration.start })
     this.#backup.activated()
     if (s.primary === s.options.id && !s.sealed) this.#primary.begin()

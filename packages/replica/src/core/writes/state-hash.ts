@@ -108,7 +108,7 @@ export class StateHash {
 
   #choose(): void {
     const s = this.#s
-    this.#replication.close() // The index must be at the end of a record, because the other members apply whole records.
+    this.#replication.close() // The index must end a record, because the other members apply whole records.
     this.#want(s.log.nextIndex)
     const { group, epoch } = s.meta
     for (const id of s.members) {

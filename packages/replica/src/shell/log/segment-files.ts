@@ -26,8 +26,8 @@ const IDLE = /\.idle$/
 /** The interval at which a full disk is checked again. */
 const LOOK_AGAIN_MS = 500
 /**
- * A segment is prepared only if the free space is this multiple of its size, because other processes write to the disk
- * too.
+ * After the disk was full, preparing a segment is retried only once the free space is this multiple of the segment's
+ * size, because other processes write to the disk too.
  */
 const ROOMY_FACTOR = 2
 
