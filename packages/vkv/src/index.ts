@@ -1,5 +1,5 @@
-// @coppice/vkv: the key-value store over real sockets. Loads no server code and no lmdb.
-// The reference gives `Symbol.asyncDispose` to users whose own TypeScript settings do not name it.
+// @coppice/vkv: the client of the key-value store for Node. It loads no server code and no lmdb. The `reference`
+// directive below declares `Symbol.asyncDispose` for users whose own TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
 import { checkConnectOptions, connectClerk, openClerk, type ClusterUrl, type ConnectOptions } from '@coppice/clerk'
 import { holdProcess, nodeText, processName, type Dial } from '@coppice/runtime'
@@ -59,8 +59,8 @@ export type { LockOptions } from './client/locks/lock.js'
 export type { LockInfo } from './client/locks/list-locks.js'
 export type { ReleaseOptions } from './client/locks/take-over.js'
 
-// Node 20 before 20.16 has no Symbol.asyncDispose; compilers that lower `await using` look for this
-// one.
+// Node 20 before 20.16 has no Symbol.asyncDispose. Define it, because compilers that transpile `await using` look it up
+// on `Symbol`.
 if ((Symbol as { asyncDispose?: symbol }).asyncDispose === undefined) {
   Object.defineProperty(Symbol, 'asyncDispose', { value: Symbol('Symbol.asyncDispose') })
 }
@@ -70,7 +70,7 @@ export type DbOptions = ConnectOptions
 
 /** A held lock with the platform's signal; `await using` releases it. */
 export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
-  /** Aborted when the lock is lost, before anybody else can hold it, and when it is released. */
+  /** Aborted when the lock is released or lost. On a loss, this happens before any other client can hold the lock. */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
   readonly kv: Kv
@@ -79,7 +79,9 @@ export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
 
 /** A leadership, with Node's AbortSignal. `await using` resigns at the end of the block. */
 export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
-  /** Aborted when the leadership is lost, before anybody else can lead, and when it ends. */
+  /**
+   * Aborted when the leadership ends or is lost. On a loss, this happens before any other client can become the leader.
+   */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
   readonly kv: Kv
@@ -89,8 +91,8 @@ export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
 /** A session, with Node's AbortSignal. `await using` closes it at the end of the block. */
 export interface Session extends Omit<PortableSession, 'signal'> {
   /**
-   * Aborted when the session is lost, before anybody else can see its keys gone, and when it is
-   * closed.
+   * Aborted when the session is closed or lost. On a loss, this happens before any other client can see that the
+   * session's keys are gone.
    */
   readonly signal: AbortSignal
   [Symbol.asyncDispose](): Promise<void>
@@ -179,7 +181,8 @@ export function openOrUse(
   source?: DbSource,
   options?: DbOptions,
 ): { readonly db: Db; readonly close: () => Promise<void> } {
-  // An app may have installed this package twice.
+  // Check for a property instead of using `instanceof`, because an application may have two copies of this package,
+  // each with its own `Db` class.
   if (typeof source === 'object' && 'kv' in source) {
     // Adapters pass on every option that they do not know, so a misspelt `prefix` arrives here.
     checkConnectOptions(options ?? {})

@@ -1,7 +1,7 @@
 // The platform services that the clients of vKV need besides a clerk. Node and the simulator each supply their own.
 import type { AbortSignalLike, TextPort } from '@coppice/protocol'
 
-/** A signal and its trigger. */
+/** An abort signal, and the function that aborts it. */
 export interface AbortHandle {
   readonly signal: AbortSignalLike
   abort(reason: unknown): void
@@ -17,6 +17,9 @@ export interface KvPorts {
   readonly newAbort?: ((look: () => void) => AbortHandle) | undefined
   /** The default name of this process's sessions. */
   readonly processName?: string | undefined
-  /** Keeps the process alive while a call waits without an open request. Returns a function that ends this. */
+  /**
+   * Keeps the process alive while a call waits with no request in flight. Returns a function that lets the process exit
+   * again.
+   */
   readonly hold?: (() => () => void) | undefined
 }

@@ -99,7 +99,7 @@ function isUnchanged(b: Uint8Array, start: number, startEnd: number, keys: Table
   const endEnd = end + readU16(b, startEnd)
   const isBehind = b[endEnd] === 1
   const since = readU53(b, endEnd + 1)
-  // Count first, so that the count in the operation bounds the scan below.
+  // Compare the number of keys first. The scan below then visits no more keys than the operation states.
   if (keys.countKeys(b, start, startEnd, isBehind, end, endEnd) !== readU32(b, endEnd + 9)) return false
   let isOld = true
   keys.scan(b, start, startEnd, isBehind, (handle) => {
@@ -150,9 +150,9 @@ function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer
 }
 
 /**
- * Returns true if a put names a session that has ended or cannot hold all of its new keys, and then replaces the reply
- * from `start` on with the rejection. Keys that the same transaction removes from the session still count towards its
- * limit.
+ * Returns true if a put names a session that has ended, or a session that would exceed its limit of keys. In that case
+ * the reply, from offset `start` on, is replaced with the rejection. Keys that the same transaction removes from the
+ * session still count towards the limit.
  */
 function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: Writer, start: number): boolean {
   const { lifetimes, sessions } = store

@@ -49,9 +49,14 @@ const MAX_LEASES = 1_000_000
 export const MAX_LEASED_VALUE_BYTES = 32 * 1024
 /** A waiting writer prevents new leases for this long after its last attempt. */
 const MARK_MS = 5_000
-/** A holder is no longer renewed once writers have waited this multiple of its TTL for it to release a lease. */
+/**
+ * Once writers have waited for a holder's lease for this multiple of the holder's TTL, the holder is no longer renewed.
+ */
 const TIMEOUT = 1
-/** After this fraction of its TTL, a holder is asked to drop all leases, since it probably missed the watch event. */
+/**
+ * Once writers have waited for this fraction of a holder's TTL, the holder is asked to drop all its leases, because it
+ * probably missed the watch event.
+ */
 const REMINDER = 1 / 3
 /** The access to keys that cache leases need. */
 export interface LeasedKeys {

@@ -24,7 +24,10 @@ import type { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import type { LockTable } from './locks/lock-table.js'
 import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
 
-/** Maximum number of expirations per tick. The last session may exceed it, because its keys expire together. */
+/**
+ * Maximum number of expirations per tick. A tick can exceed the limit with its last session, because all keys of a
+ * session expire together.
+ */
 export const ENDS_PER_TICK = 1_000
 
 export interface Endable {

@@ -66,7 +66,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.tables = [...this.mergingTables, ...this.etcd.tables]
   }
 
-  /** The etcd API serves its watches from the history, so a group that uses it has a larger default and a minimum. */
+  /**
+   * The etcd API serves its watches from the history. In a group that uses that API, the history therefore has a larger
+   * default size and cannot be disabled.
+   */
   resizeHistory(): void {
     if (this.etcd.enabled) this.undo.growTo((this.#historyBytes ?? ETCD_HISTORY_BYTES) || MIN_ETCD_HISTORY_BYTES)
   }

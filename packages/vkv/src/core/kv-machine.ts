@@ -343,7 +343,7 @@ export class KvMachine implements StateMachine {
       case 'other':
         return out.u8(WRITE_REUSED)
       case 'new': {
-        // An answer that could not be kept would be no promise.
+        // Reject the operation if its reply cannot be stored, because a retry would then run it a second time.
         if (once.full) return refuseFull(out, FULL_IDEMPOTENCY_KEYS)
         const start = out.length
         let done: boolean
@@ -394,7 +394,7 @@ export class KvMachine implements StateMachine {
         return readRange(this.#tableOf(buffer[start + 1]!), buffer, start, out, this.#ttlMsAt(position))
       case QUERY_COUNT:
         readCount(this.#tableOf(buffer[start + 1]!), buffer, start, out)
-        // The count may reflect the most recent insertion or deletion.
+        // A count may depend on any insertion or deletion, up to the last applied entry.
         return this.#lastIndex
       default: {
         const here = position ?? { nextIndex: this.#lastIndex + 1, elapsedMs: store.elapsedMs }
@@ -406,7 +406,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Checks keys only. Lists of locks and sessions show the state as of the log. */
+  /** Checks only for expired keys. A list of locks or sessions shows them until a log entry has removed them. */
   readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return showsEnded(this.#store, buffer, start, end, elapsedMs)
   }
@@ -422,7 +422,10 @@ export class KvMachine implements StateMachine {
     return table === TABLE_KEYS ? keys : table === TABLE_LOCKS ? locks.table : sessions.table
   }
 
-  /** The tables in snapshots and hashes. They follow the version in use, since members may run different releases. */
+  /**
+   * The tables that snapshots and hashes include. They depend on the state machine version in force and not on this
+   * release, because members may run different releases.
+   */
   get #tables(): readonly Table[] {
     if (this.#registry.has(SINCE_ETCD)) return this.#store.tables
     return this.#registry.merges ? this.#store.mergingTables : this.#store.firstTables
@@ -444,7 +447,8 @@ export class KvMachine implements StateMachine {
   }
 
   addHistory(piece: Uint8Array): void {
-    // From vkv/7 on, the snapshot may be that of a group whose etcd watches need the history.
+    // From vkv/7 on, load the history even if it is disabled, because the snapshot may come from a group whose etcd
+    // watches need it.
     if (this.#historyBytes === 0 && !this.#registry.has(SINCE_ETCD)) return
     this.#memories ??= new MemoryLoader(this.#store.undo)
     this.#memories.add(piece)

@@ -61,8 +61,8 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
 }
 
 /**
- * Answers the count query at `start` with a u53. Counting visits leaves rather than keys, so the caller must supply the
- * version on which the result depends.
+ * Answers the count query at `start` with a u53. Counting visits the leaves of the tree and not the individual keys, so
+ * it learns no versions. The caller must supply the version on which the result depends.
  */
 export function readCount(table: Table, b: Uint8Array, start: number, out: Writer): void {
   const behindStart = (b[start + 2]! & RANGE_BEHIND_START) !== 0

@@ -27,14 +27,18 @@ class Looking extends AbortSignal {
 
   override addEventListener(...args: Parameters<AbortSignal['addEventListener']>): void {
     super.addEventListener(...args)
-    // Also notify a listener that never reads `aborted`, once the caller's synchronous code has finished.
+    // Check the deadline once the caller's synchronous code has finished, so that a listener is notified even if
+    // nothing reads `aborted`.
     queueMicrotask(() => look(this))
   }
 }
 // Some libraries recognize a signal by the name of its constructor.
 Reflect.deleteProperty(Looking.prototype, 'constructor')
 
-/** Returns a controller whose signal calls `isOver` whenever it is inspected. The callback aborts it if due. */
+/**
+ * Returns a controller whose signal calls `isOver` whenever it is inspected. `isOver` must abort the controller if the
+ * deadline has passed.
+ */
 export function deadlineAbortController(isOver: () => void): AbortController {
   const controller = new AbortController()
   looks.set(controller.signal, isOver)

@@ -9,7 +9,10 @@ export const ACCOUNT_PREFIX = 'bank/account/'
 export const INTENT_PREFIX = 'bank/intent/'
 export const LOCK_PREFIX = 'bank/'
 
-/** A transfer in progress, with the state before it, so that any client can determine its progress and undo it. */
+/**
+ * The record of a transfer in progress. It includes the state of both accounts before the transfer, so that any client
+ * can find out how far the transfer got and undo it.
+ */
 export interface Intent {
   readonly source: string
   readonly target: string

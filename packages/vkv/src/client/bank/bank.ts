@@ -1,6 +1,6 @@
-// Transfers between accounts with plain operations, locks and an intent (PROTOCOL 9; Grove §6.3).
-// If a client dies at any step, the next one that finds the expired lock finishes or undoes its
-// transfer. No money is made or lost.
+// Transfers money between accounts, using plain operations, locks and an intent record (PROTOCOL 9; Grove §6.3). If a
+// client crashes at any step, the next client that finds the expired lock finishes or undoes the transfer. No money is
+// created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { compareBytes } from '../../core/table/compare-bytes.js'
@@ -63,8 +63,8 @@ export class Bank {
   }
 
   /**
-   * The balance of an account, or undefined if there is none. During a transfer the amount may be
-   * on neither side.
+   * Returns the balance of an account, or undefined if the account does not exist. While a transfer is in progress, the
+   * transferred amount may be in neither account.
    */
   async balance(account: string, options?: Options): Promise<number | undefined> {
     const value = await this.#kv.get(ACCOUNT_PREFIX + account, options)
@@ -131,7 +131,7 @@ export class Bank {
       await kv.delete(INTENT_PREFIX + source, budget.rest('transfer'))
       begun = false
       await this.#reach('after intent delete')
-      // The money has moved: a release that fails leaves a lock to expire, not a failed transfer.
+      // The money has moved, so a failed release must not fail the transfer. A lock that could not be released expires.
       await this.#release([locks[1]!], budget).catch(() => undefined)
       await this.#reach('after first release')
       await this.#release([locks[0]!], budget).catch(() => undefined)
@@ -157,7 +157,7 @@ export class Bank {
   }
 
   /**
-   * The sum of all balances at one index. Waits for transfers that run and finishes interrupted
+   * Returns the sum of all balances at one index. Waits for transfers that are in progress, and finishes interrupted
    * ones.
    */
   async audit(options: Options = {}): Promise<Audit> {
@@ -186,9 +186,9 @@ export class Bank {
   }
 
   /**
-   * Takes the accounts' locks in byte order. An expired lock can indicate an interrupted transfer. All locks taken so
-   * far are then released, because that transfer's locks must be taken in byte order too; the transfer is recovered,
-   * and the loop starts again.
+   * Acquires the locks of the accounts in byte order. If one of the locks had expired, a transfer may have been
+   * interrupted. If there is such a transfer, this method releases all locks acquired so far (the locks of that
+   * transfer must also be acquired in byte order), recovers the transfer, and starts again.
    */
   async #lockAll(
     accounts: readonly string[],
@@ -199,7 +199,8 @@ export class Bank {
     for (let recovered = 0; ;) {
       const locks: HeldLock[] = []
       let stranded: Intent | undefined
-      // A lock found expired stays suspect until it is known that no intent names its account.
+      // A lock that was found expired. Its account may be part of an interrupted transfer, until a check shows that no
+      // intent names the account.
       let suspect: HeldLock | undefined
       try {
         for (const account of ordered) {
@@ -236,8 +237,8 @@ export class Bank {
       const found = (await this.#intents(budget)).filter(({ intent }) => pair.some((name) => names(intent, name)))
       const ours = found.find(({ intent }) => pair.every((name) => names(intent, name)))
       if (ours !== undefined) await this.#finish(ours.intent, ours.version, locks, budget)
-      // An intent with a third account means that another client has crashed meanwhile. The lock stays suspect, and its
-      // next holder recovers that transfer.
+      // An intent that names a third account means that another client has crashed meanwhile. In that case the locks
+      // are abandoned instead of released, so that their next holder recovers that transfer.
       clean = found.length === (ours === undefined ? 0 : 1)
       return ours !== undefined
     } finally {

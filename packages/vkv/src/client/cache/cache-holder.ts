@@ -1,6 +1,7 @@
-// The holder of a client cache's leases (PROTOCOL 9). It is opened on first use and kept alive while it is used, and a
-// watch notifies it of the leases that a writer waits for. Its time is measured on this process's clock from the
-// sending of each operation, so it expires here before it expires in the log's time.
+// The holder of a client cache's leases (PROTOCOL 9). The holder is opened in the store on first use, and kept alive
+// while the cache is used. A watch tells it which leases a writer is waiting for. The client measures the holder's ttl
+// on its own clock, from the moment at which it sent each operation, so the holder expires on the client before it
+// expires in the store.
 import {
   isPermanent,
   latestOf,
@@ -37,14 +38,17 @@ const MIN_IDLE_MS = 10_000
 /** The leases of evicted entries are returned in batches of this size, or with the next keep-alive. */
 const LAZY_FORGETS = 100
 
-/** A write of this connection may be waiting for these very leases, so their upkeep must not wait for it. */
+/**
+ * Operations on leases bypass the connection's write order. An earlier write of this connection may be waiting for the
+ * same leases, so an operation that waited for that write would be stuck.
+ */
 const UNORDERED = { ordered: false } as const
 
 /** The events that the holder reports to its cache. */
 export interface LeaseEvents {
   /** Entry `index` has revoked the lease on this key. Any lease that was granted before it is void. */
   revoked(key: Uint8Array, index: Index): void
-  /** The same for all keys. */
+  /** Entry `index` has revoked the leases on all keys. */
   allRevoked(index: Index): void
 }
 
@@ -106,7 +110,7 @@ export class CacheHolder {
     this.#id = id
     heldResourcesOf(this.#clerk).add(this.#giveBack)
     this.#deadline.prolong(sentAt, this.#safeMs(this.ttlMs))
-    // After the host has slept, the next keep-alive would come too late.
+    // Send a keep-alive as soon as the host wakes from sleep, because the scheduled one would come too late.
     this.#cancelJumps = this.#clerk.clock.onJump?.(() => this.#keepLater(id, 0))
     const filter = { stream: STREAM_CACHES, topic: topicOfHolder(id), exact: true, from: id + 1 }
     try {
@@ -127,7 +131,10 @@ export class CacheHolder {
     this.#usedAt = latest
   }
 
-  /** Shortens a duration on the log's clock so that it certainly elapses here first. */
+  /**
+   * Shortens a duration that is measured in the log's time, so that it is certain to elapse on this process's clock
+   * before it elapses in the log.
+   */
   #safeMs(ms: number): number {
     return safeTtlMs(ms, paramsOf(this.#clerk))
   }
@@ -207,14 +214,16 @@ export class CacheHolder {
       if (id !== this.#id) return
       if (status === KEEP_UNKNOWN) return this.lose(id)
       if (status === KEEP_REVOKED) {
-        // A revocation from the watch was lost or is late. Writers must not wait for it.
+        // The watch has lost a revocation or has not delivered it yet. Give up all leases, so that writers need not
+        // wait for the watch.
         this.#events.allRevoked(index)
         this.#clerk.submit(encodeCacheDrop(id, index), UNORDERED).catch(() => this.lose(id))
       }
       this.#deadline.prolong(sentAt, this.#safeMs(this.ttlMs))
       this.#keepLater(id, this.ttlMs / KEEPS)
     } catch (error) {
-      // The leases expire on time whatever happens here. A holder that expired long ago is given up.
+      // A failed keep-alive is safe, because the leases still expire on time. Retry it, unless the error is permanent
+      // or the holder expired more than a ttl ago.
       if (id !== this.#id) return
       if (isPermanent(error) || latestOf(this.#clerk.clock) - this.#deadline.until > this.ttlMs) this.lose(id)
       else this.#keepLater(id, this.ttlMs / 10)
@@ -232,7 +241,7 @@ export class CacheHolder {
     heldResourcesOf(this.#clerk)
       .track(this.#clerk.submit(encodeCacheClose(id), UNORDERED))
       .catch(() => {
-        // The holder expires in the log's time anyway.
+        // A failure is harmless, because the holder expires in the store anyway.
       })
   }
 

@@ -137,7 +137,8 @@ export class Cache<V = string> {
     const other = this.#flights.get(name)
     if (other !== undefined) {
       await budget.within(other.done, 'cached read')
-      // If the other request's lease is in force now, its value is current. Without the lease that is unknown.
+      // The concurrent request's value can be used only if its lease is in force now. Without the lease, the value may
+      // be out of date.
       const cached = this.#lookUp(name)
       if (cached !== undefined) return this.#valueOf(name, cached)
     }
@@ -153,7 +154,8 @@ export class Cache<V = string> {
         await this.#clerk.submit(encodeCacheLease(holder, keyBytes), { ...budget.next('cached read'), ordered: false }),
       )
       if (reply.status === LEASE_UNKNOWN) this.#holder.lose(holder)
-      // The reply omits a value that is too large to be leased, also if the holder has expired.
+      // The reply omits a value that is too large to be leased, even if its status says only that the holder has
+      // expired. In both cases, read the value without a lease.
       const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
       if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
       const bytes = reply.found?.value
@@ -173,7 +175,8 @@ export class Cache<V = string> {
   #lookUp(name: string): Cached | undefined {
     const cached = this.#entries.get(name)
     if (cached === undefined) return undefined
-    // The clock is read after the entry, so a pause between the two can only make the entry count as expired.
+    // Read the clock after the cache entry. If the process pauses between the two steps, the worst result is that the
+    // entry counts as expired.
     const latest = latestOf(this.#clerk.clock)
     if (!this.#holder.valid(latest)) return undefined
     this.#entries.delete(name)
@@ -198,7 +201,10 @@ export class Cache<V = string> {
     this.#holder.forget(this.#ports.text.encode(oldest[0]), oldest[1].index, true)
   }
 
-  /** Returns this cache's lease first, so that its own write does not wait for it. */
+  /**
+   * Gives this cache's lease on the key back to the store before a write, so that the write does not have to wait for
+   * that lease.
+   */
   #giveBack(key: string): void {
     const name = this.#kv.view.prefix + key
     const flight = this.#flights.get(name)
@@ -206,7 +212,8 @@ export class Cache<V = string> {
     const cached = this.#entries.get(name)
     if (cached === undefined) return
     this.#entries.delete(name)
-    // Return only the known lease, because a later one can be granted before this request arrives.
+    // Give back only the lease that this cache knows of. The store may grant a newer lease on the key before this
+    // request arrives, and that lease must stay in force.
     this.#holder.forget(this.#ports.text.encode(name), cached.index, true)
     this.#holder.flush(true)
   }

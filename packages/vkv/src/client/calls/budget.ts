@@ -30,7 +30,10 @@ export interface Tried {
 export class Budget {
   readonly signal: AbortSignalLike | undefined
   readonly deadline: Millis
-  /** The option of a write; undefined for a read, and for a write that leaves it to the connection. */
+  /**
+   * The `ordered` option that the caller gave for a write. It is undefined for a read, and for a write that uses the
+   * connection's default.
+   */
   readonly ordered: boolean | undefined
   readonly #clerk: ClerkLike
   readonly #hold: KvPorts['hold']
@@ -70,7 +73,7 @@ export class Budget {
     return { signal: this.signal, timeoutMs, ordered: this.ordered }
   }
 
-  /** The same for a call of this SDK. */
+  /** Like `next`, but returns the options for a nested call of this SDK's public API instead of a clerk call. */
   rest(what: string): Options {
     const { timeoutMs } = this.next(what)
     return { signal: this.signal, timeout: timeoutMs }
@@ -102,7 +105,7 @@ export class Budget {
     })
   }
 
-  /** Waits; ends early with ABORTED by the signal, or with TIMEOUT at the deadline. */
+  /** Waits for `ms`. Rejects early with ABORTED if the signal is aborted, or with TIMEOUT at the deadline. */
   pause(ms: number, what: string): Promise<void> {
     const left = this.deadline - this.#clerk.clock.now()
     return pause(this.#clerk, this.#hold, Math.min(ms, Math.max(left, 0)), this.signal, what, this.#calls).then(() => {
@@ -110,7 +113,7 @@ export class Budget {
     })
   }
 
-  /** The error of a call that times out before any of it can have been applied. */
+  /** Returns the error for a call that timed out before any part of it could have been applied. */
   timedOut(what: string): CoppiceError {
     const details = { code: 'TIMEOUT', outcome: 'not-applied', retryable: true, ...this.tried } as const
     return new CoppiceError(`${what}: the timeout has expired`, details)

@@ -1,5 +1,5 @@
-// The resources that a connection holds in the store and releases when it is closed: locks, places in queues, sessions
-// and cache leases. Their local users are notified before the store is.
+// The resources that a connection holds in the store and releases when it is closed: locks, places in lock queues,
+// sessions and cache leases. On close, the local code that uses a resource is notified first, and the store afterwards.
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 
@@ -36,8 +36,8 @@ export class HeldResources {
   }
 
   /**
-   * Tracks work that can leave a resource in the store. A graceful close waits until it has settled, and then releases
-   * that resource.
+   * Tracks work that may acquire a resource in the store. A graceful close waits until the work has settled, and then
+   * releases that resource.
    */
   async track<T>(work: Promise<T>): Promise<T> {
     const settled = (): Promise<unknown> => work
@@ -50,21 +50,21 @@ export class HeldResources {
   }
 
   /**
-   * Tracks a request that releases a resource. Once a graceful close has begun, such a request cannot fail, because its
-   * resource was released or will expire.
+   * Tracks a request that releases a resource. Once a graceful close has begun, errors of the request are ignored,
+   * because the resource either was released or will expire.
    */
   async returning(request: Promise<unknown>): Promise<void> {
     await this.track(this.closing ? request.catch(() => undefined) : request)
   }
 
   /**
-   * Ends all resources locally before it returns. The promise resolves when the store has been notified of all that it
-   * could be.
+   * Ends all resources locally, and does so synchronously. The returned promise resolves when every attempt to release
+   * a resource in the store has succeeded or failed.
    */
   giveAllBack(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed
-    // A second close, perhaps from the listener of a signal that was just aborted, waits for the same graceful close
-    // and does not cut it short.
+    // Set `#closed` before any resource is ended. A second call of close, for example from the listener of a signal
+    // that was just aborted, then waits for the same graceful close and does not cut it short.
     let follow!: (released: Promise<void>) => void
     this.#closed = new Promise((resolve) => (follow = resolve))
     follow(this.#giveAllBack())
@@ -72,7 +72,7 @@ export class HeldResources {
   }
 
   async #giveAllBack(): Promise<void> {
-    // Work that settles meanwhile can leave further resources.
+    // Tracked work that settles during the close can acquire more resources, so repeat until none is left.
     while (this.#all.size > 0) {
       const some = [...this.#all]
       this.#all.clear()

@@ -1,5 +1,5 @@
-// A lock or a session, which the store keeps while this process renews it. Reading its signal checks the clock, and a
-// timer notifies its listeners, also after the host has slept.
+// A hold is a lock or a session that the store keeps for as long as this process renews it. Reading the hold's signal
+// checks the clock for expiry. A timer notifies the signal's listeners of the expiry, even after the host has slept.
 import {
   latestOf,
   LeaseDeadline,

@@ -42,7 +42,7 @@ export async function askPast(
       case 'ahead':
         if (consistency !== 'stale')
           throw invalid(`cannot read the store ${wanted}: the newest entry of its log has index ${status.index}`)
-        // That replica may just be lagging.
+        // The replica that served the stale read may just be lagging, so repeat the read as a linearizable one.
         consistency = 'linearizable'
     }
   }

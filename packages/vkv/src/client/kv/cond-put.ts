@@ -1,5 +1,6 @@
-// Compare-and-swap by value. The store compares bytes. If they differ, the client checks whether its codec considers
-// them equal, and if so swaps the value on the condition of the version that it found.
+// Compare-and-swap by value. The store compares bytes. If the stored bytes differ from the expected ones, the client
+// checks whether its codec considers the two values equal. If it does, the client repeats the write, this time on the
+// condition that the key still has the version that the store reported.
 import { CoppiceError, copyOf, type Index } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
@@ -9,15 +10,18 @@ import type { PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
 import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
 
-/** The reply, and the value as it was written, because the caller can have changed its own bytes since. */
+/**
+ * The reply, and the bytes of the value that was written. The caller's own buffer cannot be used for the result,
+ * because the caller may have changed it since.
+ */
 export interface Exchanged {
   readonly reply: Written
   readonly written: Uint8Array | undefined
 }
 
 /**
- * An undefined `from` requires a missing key, and an undefined `to` deletes the key. `exact` means that bytes were
- * given, which equal only identical bytes.
+ * An undefined `from` requires that the key is missing, and an undefined `to` deletes the key. `exact` means that the
+ * caller gave the expected value as bytes, which match only identical bytes.
  */
 export interface Exchange {
   readonly key: Uint8Array

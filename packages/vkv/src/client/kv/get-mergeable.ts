@@ -42,7 +42,8 @@ export async function getChangesSince(
   )
   const cluster = clusterOf(writing)
   const stored = found && { ...storedValueOf(writing, found), stamp, cluster }
-  // Where the store cannot tell, a different cluster id is taken as the sign of a restore.
+  // If the store cannot tell whether it has the revision, a different cluster id is taken to mean that the store was
+  // restored.
   const isOtherCluster = since.cluster !== undefined && cluster !== undefined && since.cluster !== cluster
   if (lineage === 'lost' || (lineage === 'unknown' && isOtherCluster)) return { restored: stored }
   if (stored === undefined || changes === undefined) return stored

@@ -73,7 +73,10 @@ export class HotPath<K, V> {
   readonly #again: WriteAgain<K, V>
   readonly #decodePut: DecodePut<K, V>
 
-  /** `again` repeats a put that cache leases have blocked, and must take the put's place in the write order at once. */
+  /**
+   * `again` retries a put that cache leases have blocked. It must take over the put's place in the connection's write
+   * order synchronously.
+   */
   constructor(clerk: ClerkLike, view: View<K, V>, again: WriteAgain<K, V>) {
     const { text, keys, values, prefix } = view
     this.#again = again
@@ -86,8 +89,8 @@ export class HotPath<K, V> {
     this.#keys = placeCodec(keys)
     this.#values = placeCodec(values)
     this.#textKeys = this.#keys.toText !== undefined
-    // A user's key codec must decode the key when the reply arrives, and a byte key needs its prefix removed, so
-    // neither is plain.
+    // Two kinds of key are not plain: a key with a user's codec, which must decode it when the reply arrives, and a
+    // byte key under a prefix, from which the prefix must be removed.
     this.#plainKeys = this.#textKeys || (keys === (bytesCodec as unknown) && prefix === '')
     this.#byteValues = values === (bytesCodec as unknown)
     const codec = this.#values
@@ -128,7 +131,8 @@ export class HotPath<K, V> {
     if (value instanceof Uint8Array && (!this.#byteValues || value.length > HOT_VALUE_BYTES)) return undefined
     const space = this.#direct.operations
     const isText = typeof key === 'string' && this.#textKeys
-    // Bytes that are given for a string key would get the prefix, which the result's key must not have.
+    // Under a prefix, only string keys use the hot path. A key that is given as bytes would appear in the result with
+    // the prefix, which must stay hidden.
     if (!isText && this.#prefix !== '') return undefined
     const whole = typeof key === 'string' && this.#prefix !== '' ? this.#prefix + key : key
     let keyPart = typeof whole === 'string' && key !== '' && whole.length <= MAX_KEY_BYTES ? whole : this.#view.key(key)
@@ -150,7 +154,7 @@ export class HotPath<K, V> {
       version: 0,
       next: 0,
     }
-    // The codec is called only once, because on a retry the object can have changed and the caller's async context is
+    // Call the codec only once. By the time of a retry the object may have changed, and the caller's async context is
     // gone.
     const made = (typeof value === 'string' && !this.#view.isForeign) || this.#byteValues ? undefined : valuePart
     if (budget === undefined && made === undefined) return this.#direct.submit(end, this.#decodePut, written)

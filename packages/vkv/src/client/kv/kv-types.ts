@@ -93,12 +93,14 @@ export interface WriteOptions extends PutOptions {
    * condition held.
    */
   readonly ifVersion?: Index | undefined
-  /** Only if the key is missing: the same as `ifVersion: 0`. */
+  /** Writes only if the key is missing. This is the same as `ifVersion: 0`. */
   readonly ifAbsent?: boolean | undefined
 }
 /** Options with a condition. The result reports whether it held. */
 export type IfOptions<O> = O & ({ readonly ifVersion: Index } | { readonly ifAbsent: true })
-/** The same options without a condition. Its properties can be present if they are undefined. */
+/**
+ * The same options without a condition. `ifVersion` and `ifAbsent` may be present, as long as they set no condition.
+ */
 export type PlainOptions<O> = O & { readonly ifVersion?: undefined; readonly ifAbsent?: false | undefined }
 /** Selects keys. A key must satisfy all bounds that are given. */
 export interface SpanOptions<K> {
@@ -131,7 +133,7 @@ export interface RangeOptions<K> extends SpanOptions<K>, ReadOptions {
 }
 /** Options of `changed`. */
 export interface ChangedOptions<K> extends SpanOptions<K>, ReadOptions {
-  /** The store right after this entry is compared with the present one. */
+  /** The state of the store just after this log entry is compared with its present state. */
   readonly since: Index
 }
 /**

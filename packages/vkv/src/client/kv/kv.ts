@@ -101,8 +101,9 @@ export class Kv<K = string, V = string> {
     return this.#viewed(this.#view.keys, values)
   }
   /**
-   * The keys below a prefix, without it: `kv.prefix('user/').get('ada')` reads `user/ada`. Ranges
-   * and watches show nothing else. Views combine in any order: `kv.prefix('user/').json<User>()`.
+   * Returns a view of the keys that begin with a prefix, in which the prefix is left out:
+   * `kv.prefix('user/').get('ada')` reads `user/ada`. Ranges and watches of the view show only those keys. Views can be
+   * combined in any order: `kv.prefix('user/').json<User>()`.
    */
   prefix(prefix: string): Kv<K, V> {
     return this.#viewed(this.#view.keys, this.#view.values, prefix)
@@ -249,13 +250,13 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Several keys in one operation: compare, then write and read, all or nothing. Nothing is sent
-   * before its `commit`.
+   * Starts a transaction, which checks conditions and then reads and writes several keys in one atomic operation.
+   * Nothing is sent until `commit` is called.
    */
   txn(): Txn<K, V> {
     return new Txn(this.#ports, this.part)
   }
-  /** This view as `Txn.in` takes it. */
+  /** This view, in the form that `Txn.in` accepts. */
   get part(): TxnPart<K, V> {
     return { clerk: this.#clerk, view: this.#view, guards: this.#guards }
   }
@@ -323,7 +324,7 @@ export class Kv<K = string, V = string> {
   async deleteRange(span: SpanOptions<K> & Options & OrderOptions): Promise<DeletedRange> {
     checkOptions(span, KNOWN.deleteRange, 'deleteRange')
     const { prefix, start, after, end, through } = span ?? {}
-    // A misspelt variable must not empty the store.
+    // Require a bound, so that a misspelt or undefined variable cannot delete every key of the store.
     if ([prefix, start, after, end, through].every((bound) => bound === undefined))
       throw invalid("deleteRange: give prefix, start, after, end or through; to delete every key, use { prefix: '' }")
     return deleteRange(this.#writing, spanOf(this.#view, span), this.#budget(span))
@@ -400,8 +401,8 @@ export class Kv<K = string, V = string> {
    */
   getMergeable(key: K | KeyLike, options?: ReadOptions & { readonly since?: never }): Promise<StoredValue | undefined>
   /**
-   * Returns only the changes after the revision `since`, if the store still has them, and reports a store
-   * that was restored to a state without that revision. Working copies pull with it.
+   * Returns only the changes after the revision `since`, if the store still has them. The result also reports if the
+   * store was restored to a state without that revision. Working copies use this overload to pull changes.
    */
   getMergeable(key: K | KeyLike, options: ReadOptions & SinceOptions): Promise<ChangesSince>
   async getMergeable(key: K | KeyLike, options?: ReadOptions & Partial<SinceOptions>): Promise<ChangesSince> {

@@ -1,23 +1,27 @@
-// Moves a group to vkv/7 before a working copy's first merge. A group changes its version only when an
-// operation needs it, and that first merge does not: it must also work with servers of an older release.
-// Without this step, a group that has merged under vkv/6 would keep the old merge rules forever.
+// Upgrades a group to vkv/7 before a working copy's first merge. A group changes its version only when an operation
+// needs the newer version. The first merge does not need it, because that merge must also work with servers of an older
+// release. Without this explicit step, a group that has merged under vkv/6 would keep the old merge rules forever.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, EMPTY_BYTES } from '@coppice/protocol'
 import { encodeMerge, type MergeStep } from '../../core/wire/merge-operations.js'
 import type { Budget } from '../calls/budget.js'
 
-/** The primary checks the versions of its members once a second, so a change takes at most about two. */
+/** The primary checks the versions of its members once a second, so an upgrade takes at most about two seconds. */
 const ATTEMPTS = 15
 const RETRY_MS = 200
 
-/** `waited` means that the group did not change in time, so that later merges ask again without waiting. */
+/**
+ * The state of each clerk's group. `waited` means that the group did not upgrade in time. Later merges then request the
+ * upgrade once more, but do not wait for it.
+ */
 const groups = new WeakMap<ClerkLike, 'upgraded' | 'waited'>()
 
-/** Resolves when the group has vkv/7, or when it seems to have a member that cannot change to it. */
+/** Resolves when the group runs vkv/7, or when it appears to have a member that does not support that version. */
 export async function requestUpgrade(clerk: ClerkLike, { key, type }: MergeStep, budget: Budget): Promise<void> {
   const known = groups.get(clerk)
   if (known === 'upgraded') return
-  // The stamp needs vkv/7, and no key has this version, so the operation changes nothing.
+  // This probe triggers the upgrade, because the `stamp` field needs vkv/7. It changes no data, because no key has the
+  // version that it requires.
   const edit = { key, type, typeVersion: 0, rule: EMPTY_BYTES, ifVersion: Number.MAX_SAFE_INTEGER, stamp: 0 }
   const probe = encodeMerge([{ ...edit, lca: { version: 0 }, incoming: { value: EMPTY_BYTES } }])
   for (let attempt = known === 'waited' ? ATTEMPTS : 1; ; attempt++) {
@@ -26,7 +30,7 @@ export async function requestUpgrade(clerk: ClerkLike, { key, type }: MergeStep,
       return void groups.set(clerk, 'upgraded')
     } catch (error) {
       if (!(error instanceof CoppiceError) || error.unsupported !== true) throw error
-      // Most of a short timeout is left for the merge itself.
+      // If the timeout is short, stop waiting early, so that most of the time is left for the merge itself.
       const isLate = budget.deadline - clerk.clock.now() < 2 * RETRY_MS * attempt
       if (attempt >= ATTEMPTS || isLate) return void groups.set(clerk, 'waited')
       await budget.pause(RETRY_MS, 'merge')

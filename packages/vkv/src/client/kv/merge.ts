@@ -16,7 +16,7 @@ import { refusal, underKey } from './write-options.js'
 /** An edit whose key is bytes. */
 export type EncodedEdit = MergeEdit<Uint8Array>
 
-/** Answers in the order of the edits. */
+/** Returns one answer per edit, in the order of the edits. */
 export async function merge(
   writing: Writing,
   edits: readonly EncodedEdit[],
@@ -39,8 +39,9 @@ export async function merge(
 }
 
 /**
- * Completes an answer that has only a delta, or no value at all. A value that is read now is derived
- * from the merged one and serves as well. If the key was deleted since, the next merge reports that.
+ * Fills in the value of an answer that has only a delta, or no value at all. In the second case the value is read from
+ * the store. That value may be newer than the result of the merge, but it is derived from that result and can be used
+ * instead. If the key has been deleted since, the next merge reports the deletion.
  */
 async function completed(
   writing: Writing,
@@ -61,7 +62,10 @@ async function completed(
   return stored === undefined ? answer : { ok: true, version: stored.version, value: stored.value }
 }
 
-/** Answers a request that no store can accept because of its size. Returns undefined for any other. */
+/**
+ * Returns the answers for a request that is too large for any store to accept, or undefined if the request is within
+ * the limits.
+ */
 function tooLarge(steps: readonly MergeStep[], operation: Uint8Array): readonly MergeAnswer[] | undefined {
   const isAbove = ({ lca, incoming }: MergeStep): boolean =>
     [...Object.values(incoming), 'value' in lca ? lca.value : EMPTY_BYTES].some(

@@ -14,7 +14,7 @@ import { changedPage, checkIndex, pageAt, type KeyChange } from './past.js'
 import type { View } from '../values/view.js'
 
 const DEFAULT_PAGE = 1_000
-/** As many keys as a replica compares for one page. */
+/** The number of keys that a replica compares for one page of `changed`. */
 const CHANGED_PAGE = 4_096
 
 /** Entries that were read at one index. */
@@ -29,7 +29,7 @@ export interface Page<T> {
 }
 
 /**
- * The entries of a range. Each iteration reads them anew, page by page, and only as far as it goes.
+ * The entries of a range. Each iteration reads them from the store again, and fetches only the pages that it reaches.
  */
 export class Range<T> implements AsyncIterable<T> {
   readonly #pages: () => AsyncGenerator<Page<T>, void, undefined>
@@ -124,7 +124,7 @@ export function changedIn<K, V>(
   })
 }
 
-/** How many keys there are, at one index. */
+/** Returns the number of keys within the bounds, at one index. */
 export async function countOf<K>(
   clerk: ClerkLike,
   ports: KvPorts,

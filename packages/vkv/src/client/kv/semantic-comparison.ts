@@ -1,6 +1,6 @@
-// Evaluates conditions that the store cannot: it compares bytes, while {"a":1} and {"a": 1} are equal to a codec. The
-// client reads the keys and evaluates the conditions, and the transaction then requires that all keys still have the
-// versions that were read.
+// Evaluates conditions that the store cannot evaluate. The store compares bytes, whereas a codec considers {"a":1} and
+// {"a": 1} equal. The client therefore reads the keys and evaluates the conditions itself. The transaction then
+// requires that all keys still have the versions that were read.
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
@@ -20,13 +20,16 @@ import type { Budget } from '../calls/budget.js'
 import { byteName } from '../values/byte-name.js'
 import { readMany } from './read-many.js'
 
-/** Returns whether stored bytes that differ from the compared ones are an equal value. */
+/** Returns whether the stored bytes, which differ from the expected bytes, nevertheless decode to an equal value. */
 export type Equivalence = (stored: Uint8Array) => boolean
 
 export interface Judgement {
   /** The position of the first comparison that fails, or -1 if all hold. */
   readonly failed: number
-  /** The version comparisons under which this result stays valid. */
+  /**
+   * Comparisons which require that each key still has the version that was read. The result is valid as long as they
+   * hold.
+   */
   readonly asJudged: readonly Comparison[]
 }
 

@@ -20,8 +20,9 @@ export interface Writing {
 }
 
 /**
- * Submits a write before it returns its promise. Rejects with FENCED if a guard is broken. `wasBlocked`: a
- * first attempt was blocked by cache leases in this very tick.
+ * Submits a write synchronously, before the promise is returned. Rejects with FENCED if a guarding lock has been lost.
+ * `wasBlocked` means that the caller has made a first attempt, and has learned in the current event loop tick that
+ * cache leases blocked it.
  */
 export async function submitWrite(
   { clerk, text, guards }: Writing,
@@ -46,8 +47,9 @@ export async function submitWrite(
 }
 
 /**
- * Only the reply to a failed comparison can be too large to be stored, because it holds the current value.
- * Nothing was written, so the comparison is repeated under a new request (PROTOCOL 6).
+ * Ignores the error for a reply that was too large for the server to store. That can only be the reply to a failed
+ * comparison, which includes the current value. Nothing was written in that case, so the caller repeats the comparison
+ * as a new request (PROTOCOL 6).
  */
 function unlessForgotten(error: unknown): undefined {
   if (error instanceof CoppiceError && error.code === 'TOO_LARGE' && error.outcome === 'applied') return undefined
@@ -55,8 +57,8 @@ function unlessForgotten(error: unknown): undefined {
 }
 
 /**
- * The value as it was written, which is the operation's end: the caller may have written over its
- * own bytes since.
+ * Returns the value that was written, as a view of the last bytes of the encoded operation. The caller's own buffer
+ * cannot be used, because the caller may have overwritten it since.
  */
 export function writtenOf(operation: Uint8Array, value: Uint8Array): Uint8Array {
   // If the value is a Buffer, the result is one too.

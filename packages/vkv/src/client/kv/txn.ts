@@ -34,7 +34,7 @@ import type { View } from '../values/view.js'
 import { judge, type Equivalence } from './semantic-comparison.js'
 import { refusal, underKey } from './write-options.js'
 
-/** A condition on a key. All of its fields must hold. A missing key has version 0, and its value equals no value. */
+/** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
 export interface Condition<V> {
   readonly exists?: boolean | undefined
   readonly version?: Index | undefined
@@ -54,7 +54,7 @@ export type TxnResult<Then extends readonly unknown[], Else extends readonly unk
   | { readonly ok: true; readonly version: Index; readonly next: Index; readonly results: Then }
   /**
    * `failed` is the stored key of the first condition that did not hold, or the lower bound of a range that had
-   * changed. `results` belongs to the steps of `else`.
+   * changed. `results` holds the results of the steps of `else`.
    */
   | {
       readonly ok: false
@@ -127,14 +127,14 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     return this as never
   }
 
-  /** Only if the key has this version; 0: only if it is missing. */
+  /** Requires that the key has this version. Version 0 requires that the key is missing. */
   check(key: K | KeyLike, version: Index): this {
     this.#comparisons.push(this.#comparison(this.#view.key(key), 'version', version))
     this.#means.push(undefined)
     return this
   }
 
-  /** Only if the key meets all fields of the condition. */
+  /** Requires that the key meets all fields of the condition. */
   if(key: K | KeyLike, condition: Condition<V>): this {
     const bytes = this.#view.key(key)
     const before = this.#comparisons.length
@@ -150,11 +150,13 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Requires that no key within the bounds was written or deleted since entry `since`, which is a version, or the
-   * `index` of a page minus one. All ranges of a transaction together can have up to 16,384 keys. The replicas must
-   * still have the history of that entry (`--history`), or the commit fails with COMPACTED; under an idempotency key
-   * its outcome is then 'unknown', because it can have been applied before. A caller that has read the whole range can
-   * pass its number of `keys`, and the history is then not needed.
+   * Requires that no key within the bounds was written or deleted since log entry `since`. Pass a version, or the
+   * `index` of a page minus one. All ranges of a transaction together can have up to 16,384 keys.
+   *
+   * The replicas must still have the history back to that entry (`--history`), or the commit fails with COMPACTED. With
+   * an idempotency key, the outcome of that error is 'unknown', because an earlier commit may have applied the
+   * transaction. A caller that has read the whole range can pass the number of keys that it found as `keys`, and the
+   * history is then not needed.
    */
   unchanged(span: SpanOptions<K>, since: Index, keys?: number): this {
     checkOptions(span, KNOWN.span, 'unchanged')
@@ -204,7 +206,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
     const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
-    // Awaiting a value that is already there would let later writes overtake this one.
+    // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
     const ranges = Array.isArray(counted) ? counted : await counted
     const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) =>
       this.#submit(this.#encode(comparisons, success, failure, budget.tried), options, budget)
@@ -225,7 +227,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       const reply = await submit([...asJudged, ...ranges], this.#success.steps, [])
       if (reply.kind !== 'failure') return this.#answer(reply, all, budget)
       if (reply.failed < asJudged.length) continue
-      // A range has changed. Apply the failure branch if that is still true.
+      // The transaction failed because a range had changed. Apply the failure branch, on the condition that a range is
+      // still found changed.
       const last = await submit(ranges, [], other)
       if (last.kind === 'success') continue
       const isFailure = last.kind === 'failure'
@@ -234,8 +237,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Whether the store's byte comparison could take the wrong branch, because it treats equivalent encodings as
-   * different values. Under an idempotency key the steps identify the operation, so they are sent unchanged.
+   * Whether the client must evaluate the conditions itself. That is necessary if the store could take the wrong branch,
+   * because its byte comparison treats equivalent encodings as different values. A transaction with an idempotency key
+   * is always sent unchanged, because the store identifies it by its steps.
    */
   #mustJudge({ idempotencyKey }: OnceOptions): boolean {
     if (idempotencyKey !== undefined) return false

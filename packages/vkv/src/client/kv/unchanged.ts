@@ -1,6 +1,6 @@
 // The condition that nothing in a range has changed since an index. The store knows the versions of existing keys but
-// not of deleted ones, so the client finds out how many keys the range had then, and the store compares that number too
-// (PROTOCOL 9).
+// not of deleted ones, so versions alone would miss a deletion. The client therefore finds out how many keys the range
+// had at that index, and the store compares that number too (PROTOCOL 9).
 import { CompactedError, CoppiceError, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { boundsOf, type KeySpan } from '../../core/wire/queries.js'
@@ -21,8 +21,8 @@ export interface UnchangedRange {
 
 /**
  * Returns the conditions for all ranges of one transaction: directly if all key counts are known, and otherwise as a
- * promise. `isNamed` means that it has an idempotency key. Errors: those of any read, COMPACTED, and TOO_LARGE for too
- * many keys.
+ * promise. `isNamed` means that the transaction has an idempotency key. Errors: those of any read, COMPACTED, and
+ * TOO_LARGE for too many keys.
  */
 export function unchanged(
   clerk: ClerkLike,
@@ -83,8 +83,9 @@ function tooMany(budget: Budget): CoppiceError {
 }
 
 /**
- * An earlier commit under the same key can have been applied. The store cannot be asked, because it identifies the
- * operation by its bytes, which include the number of keys.
+ * Reports COMPACTED with the outcome 'unknown', because an earlier commit with the same idempotency key may have been
+ * applied. The client cannot ask the store about that commit: the store identifies the operation by its bytes, and
+ * these include the number of keys, which can no longer be read.
  */
 function maybeDone(error: CompactedError, budget: Budget): CoppiceError {
   const message = `txn: the transaction may already have run under its idempotency key; read the keys that it writes to find out. ${error.message}`

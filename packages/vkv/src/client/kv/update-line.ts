@@ -1,7 +1,7 @@
-// Queues one client's updates of one key, so that they do not make each other fail. Each update computes on the value
-// that the previous one has produced, and all are sent together, each as a compare-and-swap on the value that it used.
-// The queue then waits for the replies, which gives other clients a chance. Rejected updates compute again before any
-// that arrived later.
+// Queues one client's updates of one key, so that they do not make each other fail. Each update computes its result
+// from the value that the previous update has produced. All results are sent together, each as a compare-and-swap on
+// the value from which it was computed. The queue then waits for the replies, which gives other clients a chance to
+// write the key. Updates that were rejected are computed again, ahead of updates that arrived later.
 import type { Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../values/byte-name.js'
@@ -18,7 +18,9 @@ export interface Base {
   readonly value: Uint8Array | undefined
   /** 0 if the key is missing, and undefined if the value belongs to an update in flight. */
   readonly version: Index | undefined
-  /** The queue's logical time at which the state was requested. It was current at some time after that. */
+  /**
+   * The queue's logical time at which this state was requested. The key had this state at some moment after that time.
+   */
   readonly since: number
 }
 
@@ -65,7 +67,7 @@ export class UpdateLine {
     this.#onEmpty = onEmpty
   }
 
-  /** The state on which the present update computes. If it is undefined, the update must read the key. */
+  /** The state from which the current update computes its result. If it is undefined, the update must read the key. */
   get base(): Base | undefined {
     return this.#base
   }
@@ -81,9 +83,10 @@ export class UpdateLine {
   }
 
   /**
-   * Returns a promise for the end of an earlier update with this idempotency key, or undefined if there is none. A
-   * repetition writes nothing, so every update that is computed after it is rejected. If repetitions were sent together
-   * with their originals, each would cost a full round.
+   * Returns a promise that resolves when an earlier update with this idempotency key has ended, or undefined if there
+   * is no such update. A duplicate must wait for its original instead of being sent with it. The duplicate writes
+   * nothing, so all updates that were computed from its result would be rejected, and each duplicate would cost a full
+   * round of retries.
    */
   firstUnder(idempotencyKey: string | Uint8Array | undefined, place: Place): Promise<void> | undefined {
     if (idempotencyKey === undefined) return undefined
@@ -107,7 +110,7 @@ export class UpdateLine {
     if (--this.#members === 0) this.#onEmpty()
   }
 
-  /** Returns a promise for the update's turn, or undefined if it is its turn now. */
+  /** Returns a promise that resolves when the update may compute, or undefined if it may compute now. */
   turn(place: Place): Promise<void> | undefined {
     let at = this.#waiting.length
     // An update that computes again goes before all that arrived later.
@@ -119,13 +122,14 @@ export class UpdateLine {
   }
 
   /**
-   * Records a read of the key. The next update computes on it, unless a newer state is known or a write is in flight.
+   * Records a read of the key. The next update computes from this state, unless a newer state is known or a write is in
+   * flight.
    */
   read(base: Base): void {
     if (this.#underWay === 0 && base.since > (this.#base?.since ?? 0)) this.#base = base
   }
 
-  /** Records that the present update has sent a write of `value`, on which the next one computes. */
+  /** Records that the current update has sent a write of `value`. The next update computes from that value. */
   sent(place: Place, value: Uint8Array | undefined): void {
     this.#roundBytes += (this.#base?.value?.length ?? 0) + (value?.length ?? 0)
     this.#underWay++

@@ -105,8 +105,9 @@ class Update<K, V> {
   }
 
   /**
-   * Returns the reply to an earlier update that wrote under the same idempotency key. f can have rejected the very
-   * value that it produced then.
+   * Returns the reply to an earlier update that wrote under the same idempotency key, if there was one. This check is
+   * needed when f throws or writes nothing, because f may have been given the value that it produced in that earlier
+   * update.
    */
   async #earlier(): Promise<Done | undefined> {
     if (this.#options.idempotencyKey === undefined) return undefined
@@ -123,7 +124,7 @@ class Update<K, V> {
     }
   }
 
-  /** The result of an update that was applied earlier, with the value that f produced then. */
+  /** Returns the result of an update that was applied earlier, with the value that f produced in that earlier call. */
   #entryOf({ version, before }: Done): KvEntry<K, V> | undefined {
     return before?.value && this.#view.entry(this.#key, { version, value: before.value }, 'applied')
   }
@@ -139,8 +140,8 @@ class Update<K, V> {
   #make({ value }: Base): Made<V> {
     try {
       const next = this.#f(value === undefined ? undefined : this.#view.decode(this.#key, value))
-      // A promise is rejected as a value below. No other code has it, so its rejection would be unhandled and end the
-      // process.
+      // If f returned a promise, the code below rejects it as an invalid value. No other code holds that promise, so if
+      // it failed, the unhandled rejection would end the process.
       if (next instanceof Promise) next.catch(() => undefined)
       if (next === undefined)
         return value === undefined ? { kind: 'nothing' } : { kind: 'write', next, bytes: undefined }

@@ -10,8 +10,9 @@ import type { View } from '../values/view.js'
 /** Options of a watch. `timeout` applies only until the watch has started at a replica. */
 export interface WatchOptions extends Options {
   /**
-   * The first index to report: the `next` of an event, or the `index` of a page. By default the watch starts now, and
-   * reports every write that this client starts after the call and that any client starts after `ready`.
+   * The first index to report: the `next` of an event, or the `index` of a page. By default the watch starts now. It
+   * then reports every write that this client starts after the call, and every write that any client starts after
+   * `ready` has resolved.
    */
   readonly from?: Index | undefined
   /** Watches only this key, instead of all keys with this prefix. */

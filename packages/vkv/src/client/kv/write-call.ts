@@ -14,7 +14,7 @@ const FIRST_BLOCKED_MS = 2
 const MAX_BLOCKED_MS = 50
 /** The pause after an unsupported attempt. A new group learns within a second what its members support. */
 const UNSUPPORTED_MS = 200
-/** With this many writes waiting for a blocked one, their leases are revoked in advance. */
+/** When this many writes are queued after a blocked write, the cache leases on their keys are revoked in advance. */
 const MIN_BACKLOG = 16
 
 interface Blocked {
@@ -58,7 +58,7 @@ export class WriteCall {
     this.#slot = new WriteSlot(clerk, budget.ordered)
   }
 
-  /** Takes over a write whose first attempt was blocked in this very tick. */
+  /** Takes over a write whose first attempt was found to be blocked in the current event loop tick. */
   wasBlocked(): void {
     this.#slot.hold()
     this.#revokeForBacklog()
@@ -102,7 +102,10 @@ export class WriteCall {
     throw isLate ? new CoppiceError(`${error.message}: ${this.#unsupported}`, error) : error
   }
 
-  /** Without this, a burst of writes to cached keys would take several round trips for each key. */
+  /**
+   * Revokes the cache leases on the keys of the queued writes in one request. Without this, a burst of writes to cached
+   * keys would take several round trips for each key.
+   */
   #revokeForBacklog(): void {
     const clerk = this.#clerk
     if (revoking.has(clerk)) return

@@ -29,7 +29,7 @@ export async function putMany<K, V>(
   for (const entry of listOf(entries, 'putMany: a list of { key, value }')) {
     if (!(entry instanceof Object) || !('key' in entry && 'value' in entry))
       throw invalid(`putMany: each entry must be { key, value }, not ${kindOf(entry)}`)
-    // A misspelt ttl would create a permanent key.
+    // Reject unknown options, because ignoring a misspelt `ttl` would create a permanent key.
     checkOptions(entry, KNOWN.entry, 'putMany')
     const { key, value, ttl, session } = entry
     txn.put(key, value, { ttl, session })

@@ -18,7 +18,7 @@ import type {
 import { submitWrite, writtenOf, type Writing } from './submit-write.js'
 import { lifetimeOf, underKey } from './write-options.js'
 
-/** With a condition, the result reports whether it held. */
+/** Writes one key. With a condition, the result reports whether the condition held. */
 export async function putOne<K, V>(
   writing: Writing,
   view: View<K, V>,
@@ -43,7 +43,7 @@ export async function putOne<K, V>(
   return ifVersion === undefined ? written : { ok: true, ...written }
 }
 
-/** The same for a delete. */
+/** Deletes one key. With a condition, the result reports whether the condition held. */
 export async function deleteOne<K, V>(
   writing: Writing,
   view: View<K, V>,

@@ -48,7 +48,9 @@ export class Leadership {
   get token(): Index {
     return this.lock.token
   }
-  /** Aborted when the leadership is lost, before anybody else can lead, and when it ends. */
+  /**
+   * Aborted when the leadership ends or is lost. On a loss, this happens before any other client can become the leader.
+   */
   get signal(): AbortSignalLike {
     return this.lock.signal
   }
@@ -157,7 +159,10 @@ class News {
   /** The deadline of the first result, until that has been returned. */
   #beginning: Budget | undefined
   readonly #cancelLate: () => void
-  /** Whether the first result has timed out. The timer decides, because it can fire early by the clock. */
+  /**
+   * Whether the first result has timed out. The timer sets this flag, because a timer can fire slightly before the
+   * clock shows the deadline.
+   */
   #late = false
 
   constructor(clerk: ClerkLike, ports: KvPorts, lock: Uint8Array, options: Options) {
@@ -194,11 +199,11 @@ class News {
       if (this.#late && this.#beginning !== undefined) throw this.#beginning.timedOut('observe')
       if (this.#failure !== undefined) {
         if (isPermanent(this.#failure)) throw this.#failure
-        // After a gap, or a refusal for load, the observer starts over with a read.
+        // If the watch has missed changes or was rejected because of overload, the observer starts over with a read.
         this.#failure = undefined
         this.#state = 'begin'
         await pause(this.#clerk, this.#ports.hold, AGAIN_MS, this.#signal, 'observe')
-        continue // the deadline can have passed
+        continue // the deadline may have passed during the pause
       }
       if (this.#watch === undefined) this.#begin()
       if (this.#state === 'synced') {
@@ -223,7 +228,10 @@ class News {
     }
   }
 
-  /** Returns undefined if the read must be retried, because only the first result has a deadline. */
+  /**
+   * Reads the leader. After the first result there is no deadline, so a transient error is not thrown: the method
+   * returns undefined, and the caller reads again.
+   */
   async #read(): Promise<LeaderRead | undefined> {
     const options = this.#beginning?.rest('observe') ?? { signal: this.#signal }
     try {

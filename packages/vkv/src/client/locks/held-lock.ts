@@ -30,7 +30,7 @@ const RENEWALS = 4
  */
 export type Taken = 'free' | 'expired' | 'own'
 
-/** Identifies one holding of a lock. */
+/** Identifies one acquisition of a lock. */
 export interface Holding {
   readonly lock: Uint8Array
   /** The random id of this acquisition. */
@@ -89,8 +89,9 @@ export class HeldLock {
   }
 
   /**
-   * Aborted when the lock is lost, before anybody else can hold it, and when it is released.
-   * After a permanent error, such as WRONG_CLUSTER, that error is its reason. Reading it checks the clock.
+   * Aborted when the lock is released or lost. On a loss, this happens before any other client can hold the lock. After
+   * a permanent error, such as WRONG_CLUSTER, that error is the signal's reason. Reading the signal checks the clock
+   * for expiry.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -132,9 +133,8 @@ export class HeldLock {
   }
 
   /**
-   * Renews the lock now. A `ttl` replaces the time after the last renewal at which other clients can take the lock, but
-   * a shorter one does not reduce the time that was already granted. Rejects with LOCK_LOST once the lock has been
-   * lost.
+   * Renews the lock now. If `ttl` is given, it becomes the lock's ttl for this and all later renewals. A shorter ttl
+   * does not reduce the time that was already granted. Rejects with LOCK_LOST once the lock has been lost.
    */
   async extend(ttl?: Duration, options?: Options): Promise<void> {
     const ttlMs = ttl === undefined ? this.#ttlMs : lockTtlMs(ttl)
@@ -144,7 +144,8 @@ export class HeldLock {
     this.#hold.prolong(sentAt, this.#safe(ttlMs))
     this.#renewIn(ttlMs / RENEWALS)
     if (this.valid || this.#detached || this.#releasedInTime) return
-    // The store would keep the unused lock for the whole new ttl. It still does if this request fails.
+    // The lock was lost locally while the store renewed it. Abandon it, or the store would keep the unused lock for the
+    // whole new ttl. If this request fails, the lock stays until that ttl has expired.
     const why = 'it expired or was released before the renewal was acknowledged'
     await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
     throw lost(this.#holding.what, why)
@@ -181,10 +182,12 @@ export class HeldLock {
 
   /** Releases the lock. This has no effect after the lock was lost, detached or released by `db.close()`. */
   async release(options?: Options): Promise<void> {
-    // The store could not distinguish this from a release by the process that has taken over.
+    // A detached lock must not be released here, because the store would take the request for a release by the process
+    // that has taken the lock over.
     if (this.#detached) return
     this.#releasedInTime ||= this.valid
-    // The store can still have a lock that was lost here, and its signal can have interrupted the work.
+    // A lock that was lost locally may still be held in the store. Abandon it instead of releasing it, because its
+    // aborted signal may have interrupted the work.
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
@@ -234,7 +237,8 @@ export class HeldLock {
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
     } catch (error) {
       if (isPermanent(error)) return this.#fail(error)
-      // Any other failure may pass. If it does not, the signal is aborted at its deadline.
+      // Any other failure may be transient, so retry. If no renewal succeeds, the signal is aborted when the lock's
+      // deadline passes.
       nextMs = Math.min(ttlMs / 10, 250)
     } finally {
       this.#renewing = false

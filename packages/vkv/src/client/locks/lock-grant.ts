@@ -25,9 +25,9 @@ export interface Patience {
 }
 
 /**
- * Waits for the grant to a waiter that the entry before `from` found in the queue. Returns undefined if the deadline
- * has passed, the place has lapsed or the watch has failed, and the caller must then ask again. Rejects with a
- * permanent error of the connection.
+ * Waits until the lock is granted to this waiter, which was in the queue at the log entry just before `from`. Returns
+ * undefined if the deadline has passed, the place in the queue has expired or the watch has failed; the caller must
+ * then request the lock again. Rejects if the connection has a permanent error.
  */
 export function grantOf(
   clerk: ClerkLike,
@@ -48,7 +48,7 @@ export function grantOf(
       cancel()
       for (const stopListening of listened) stopListening()
       release?.()
-      // The watch may end within the call that begins it.
+      // `watch` is still undefined here if the watch ended synchronously, inside the call that starts it.
       watch?.close()
       settle()
     }

@@ -4,7 +4,10 @@ import { durationMs } from '../calls/duration.js'
 import { invalid } from '../values/codecs.js'
 
 const DEFAULT_TTL_MS = 10_000
-/** A shorter ttl would leave no time between the renewals and the early end of the signal. */
+/**
+ * The lock's signal is aborted some time before the ttl expires. With a shorter ttl, no time would be left for a
+ * renewal before that.
+ */
 const MIN_TTL_MS = 200
 const MAX_TTL_MS = 24 * 3_600_000
 

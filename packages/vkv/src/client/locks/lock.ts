@@ -1,6 +1,6 @@
-// Acquires locks (PROTOCOL 9). A client that finds a lock busy joins its queue in the store, and is woken by the change
-// that grants it the lock. The waiter confirms the grant with a renewal, and its holding counts from just before that
-// was sent.
+// Acquires locks (PROTOCOL 9). A client that finds a lock busy joins the lock's queue in the store, and is woken by the
+// change that grants it the lock. The waiter confirms the grant with a renewal, and counts the ttl from just before it
+// sent that renewal.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
@@ -44,8 +44,8 @@ const AGAIN_MS = 100
 
 /**
  * Acquires a lock. `value` describes the holder. Errors: LOCK_BUSY after `wait`, CLOSED when the connection is closed,
- * LIMIT_REACHED when there are too many waiters, and those of any call. An error leaves neither a holding nor a place
- * in the queue.
+ * LIMIT_REACHED when there are too many waiters, and those of any call. After an error, the caller neither holds the
+ * lock nor remains in its queue.
  */
 export async function acquireLock(
   clerk: ClerkLike,
@@ -84,9 +84,9 @@ class Attempt {
   readonly #value: Uint8Array | undefined
   readonly #waiting: WaitingSession
   readonly #held: HeldResources
-  /** The session of the place that this attempt can have in the queue, or 0. */
+  /** The session under which this attempt may be in the lock's queue, or 0. */
   #session: Index = 0
-  /** Whether something of this attempt may be in the store. */
+  /** Whether the store may have recorded this attempt, either as the lock's holder or as a waiter in its queue. */
   #unsure = false
 
   constructor(
@@ -126,7 +126,8 @@ class Attempt {
         if (this.#left() <= 0) throw this.#busy()
       }
     } catch (error) {
-      // Leave neither a holding nor a place in the queue, regardless of what became of the requests.
+      // After an error, this attempt must neither hold the lock nor stay in its queue, whether or not its requests were
+      // applied.
       if (this.#unsure) this.#waiting.leave(this.#holding, this.#session)
       if (error instanceof CoppiceError && error.code === 'CLOSED') throw closedError(this.#holding.what, error)
       throw error
@@ -136,8 +137,9 @@ class Attempt {
   }
 
   /**
-   * A clerk whose client session has expired cannot find out whether its requests were applied. Asking again is safe,
-   * because the request names its owner.
+   * Makes one request, and returns undefined on SESSION_EXPIRED so that the caller asks again. A clerk whose client
+   * session has expired cannot find out whether its request was applied. Repeating the request is safe, because the
+   * store recognizes the owner id in it.
    */
   async #try(session: () => Promise<Index>): Promise<HeldLock | undefined> {
     try {
@@ -151,8 +153,9 @@ class Attempt {
   /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
     const { lock, owner, ttlMs, what } = this.#holding
-    // The client gives up a session before the store ends it. Leave the old place first, or the lock would later be
-    // granted to a waiter that is gone.
+    // The waiting session has changed. The client gives up a session before the store ends it, so the place under the
+    // old session may still exist. Leave that place first, or the lock would later be granted to a waiter that no
+    // longer listens.
     if (this.#unsure && this.#session !== 0 && session !== this.#session)
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
     const sentAt = latestOf(this.#clerk.clock)
@@ -198,11 +201,12 @@ class Attempt {
   }
 
   #hold(fence: Index, taken: Taken, sentAt: Millis): HeldLock | undefined {
-    // All holders have already been notified of the close, and no work may begin after that.
+    // The connection is closing, and all lock holders have already been notified. No new work may start under a lock
+    // after that.
     if (this.#held.closing) throw closedError(this.#holding.what)
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
-    // A reply that took longer than the ttl is useless. Ask again; the fencing token stays the same until another
-    // client takes the lock.
+    // If the reply took longer than the ttl, the lock can no longer be relied on, and the caller asks again. The
+    // fencing token stays the same unless another client takes the lock meanwhile.
     return held.valid ? held : undefined
   }
 
@@ -229,7 +233,8 @@ export async function withLock<T>(
   try {
     return await work(lock)
   } finally {
-    // The work is done or has failed; a release that fails only makes others wait for the ttl.
+    // Ignore a failed release. The work has already ended, and the only consequence is that other clients wait for the
+    // ttl.
     await lock.release().catch(() => undefined)
   }
 }

@@ -5,7 +5,7 @@ import { decodeLock, FREE, type LockRecord } from '../../core/locks/lock-record.
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
 import { decodeRangeReply } from '../../core/wire/replies.js'
 
-/** Returns the record, and the index from which changes are not included in it. */
+/** Returns the lock's record, and the first index whose changes the record does not include. */
 export async function readLock(
   clerk: ClerkLike,
   name: Uint8Array,

@@ -1,6 +1,6 @@
-// Takes over another process's lock with its token, or takes it away on behalf of an operator. Any client that knows
-// the record of a holding can renew it and end it. The store distinguishes holders by the fencing token, which stays
-// the same in a takeover.
+// Takes over another process's lock by its fencing token, or releases it by force on behalf of an operator. Both are
+// possible because any client that has read a lock's record can renew the lock or release it. The store distinguishes
+// holders by the fencing token, which stays the same in a takeover.
 import { CoppiceError, latestOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRenew } from '../../core/wire/lock-operations.js'
@@ -42,11 +42,14 @@ export async function takeOver(
 
 /** Options of `releaseLock`. */
 export interface ReleaseOptions extends Options {
-  /** Only if it is held with this token. */
+  /** Releases the lock only if it is held with this fencing token. */
   readonly token?: Index | undefined
 }
 
-/** Returns whether the lock was held. A client that acquires it meanwhile keeps it. */
+/**
+ * Releases a lock by force, and returns whether it was held. If another client acquires the lock during this call, that
+ * client keeps it.
+ */
 export async function releaseLock(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -60,7 +63,8 @@ export async function releaseLock(
   const budget = new Budget(clerk, ports, options)
   const { fence, owner } = (await readLock(clerk, lock, budget.next(what))).lock
   if (fence === 0 || (options.token !== undefined && options.token !== fence)) return false
-  // This holding has ended whatever the reply is. A retry would affect the next holder, so there is none.
+  // The reply is ignored, because the holder that was read above no longer has the lock in either case. Trying again
+  // would take the lock from the next holder.
   await clerk.submit(encodeRenew(lock, owner, fence, 0), budget.next(what))
   return true
 }

@@ -1,5 +1,5 @@
-// One session for all waiters of a client. Their places in the queues end with it, so a thousand waiters need only one
-// keep-alive.
+// One session that all lock waiters of a client share. Their places in the queues expire with this session, so a
+// thousand waiters need only one keep-alive.
 import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
@@ -11,7 +11,7 @@ import type { KvPorts } from '../ports.js'
 import type { Session } from '../sessions/session.js'
 import { sessionsOf } from '../sessions/sessions.js'
 
-/** The places of a crashed client lapse after this long, in the log's time. */
+/** A crashed client's places in the queues expire after this long, in the log's time. */
 const TTL_MS = 10_000
 /** An idle session is kept for this long, in case the client waits again. */
 const LINGER_MS = 5_000
@@ -86,22 +86,22 @@ export class WaitingSession {
   }
 
   /**
-   * Aborted when the places under this session have lapsed. It is a plain signal, because it can have thousands of
-   * listeners.
+   * Aborted when this session's places in the queues have expired. It is a plain signal instead of a native one,
+   * because it can have thousands of listeners.
    */
   get lapsed(): AbortSignalLike {
     return this.#lapsed.signal
   }
 
-  /** The store does not know this session any more. */
+  /** Records that the store no longer has this session. */
   ended(id: Index): void {
     if (this.#session?.id === id) this.#session = undefined
   }
 
-  /** Removes, in the background, any holding or place that an attempt can have left in the store. */
+  /** Releases the lock or leaves its queue in the background, in case the store has recorded a failed attempt. */
   leave(holding: Holding, session: Index): void {
     const release = encodeRelease(holding.lock, holding.owner, 0, session)
-    // If this fails, the place lapses with the session, or the holding with its ttl.
+    // If this request fails, the place in the queue expires with the session, and a held lock expires with its ttl.
     heldResourcesOf(this.#clerk)
       .track(this.#clerk.submit(release))
       .catch(() => undefined)

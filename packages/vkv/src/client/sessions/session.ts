@@ -43,8 +43,8 @@ export class Session {
   }
 
   /**
-   * Aborted when the session is lost, before any other client can see that its keys are gone, and when it is closed.
-   * Reading it checks the clock.
+   * Aborted when the session is closed or lost. On a loss, this happens before any other client can see that the
+   * session's keys are gone. Reading the signal checks the clock for expiry.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal

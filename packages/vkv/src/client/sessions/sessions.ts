@@ -1,5 +1,5 @@
-// Opens, lists and revokes the sessions of one connection. One operation every third of their ttl keeps all of them
-// alive.
+// Opens, lists and revokes the sessions of one connection. All of them are kept alive by one shared operation, which is
+// sent every third of their ttl.
 import {
   copyOf,
   EMPTY_BYTES,
@@ -44,7 +44,7 @@ export interface SessionInfo {
   readonly ttlMs: Millis
   /** Keys bound to it. */
   readonly keys: number
-  /** The log's time at which it ends unless it is kept alive, ms. */
+  /** The time at which the session expires unless it is kept alive, in ms of the log's time. */
   readonly expiry: Millis
 }
 
@@ -108,7 +108,7 @@ export class Sessions {
       const id = decodeOpenReply(await this.#clerk.submit(encodeOpenSession(ttlMs, name), budget.next('session')))
       if (id === undefined) throw full(FULL_SESSIONS, 'session', budget.tried)
       const session = new Session(this.#clerk, this.#ports, this, id, ttlMs, sentAt)
-      // A reply that took longer than the ttl is useless.
+      // If the reply took longer than the ttl, the session has already expired locally, so open another.
       if (!session.valid) continue
       if (heldResourcesOf(this.#clerk).closing) {
         await session.close()
@@ -117,7 +117,7 @@ export class Sessions {
       const nextAt = openedAt + ttlMs / 3
       this.#kept.set(session, { session, nextAt, busy: false })
       this.#cancelJumps ??= this.#clerk.clock.onJump?.(() => this.#onJump())
-      // Scanning all sessions for each new one would be too expensive.
+      // Compare only with the running timer, because scanning all sessions for each new one would be too expensive.
       if (nextAt < this.#timerAt) this.#armAt(nextAt)
       return session
     }
@@ -189,7 +189,8 @@ export class Sessions {
       // Reading `valid` ends a session that has expired.
       if (!session.valid || busy) continue
       anyDue ||= nextAt <= now
-      // Include sessions that are due soon, so that after the first round all with the same ttl share one operation.
+      // Include sessions that are due soon. After the first round, all sessions with the same ttl then share one
+      // operation.
       if (nextAt <= now + session.ttlMs / 6) due.push(kept)
     }
     if (anyDue) {
@@ -218,7 +219,8 @@ export class Sessions {
       }
     } catch (error) {
       if (isPermanent(error)) for (const { session } of list) session.fail(error)
-      // Any other failure may pass. If it does not, each signal is aborted at its deadline.
+      // Any other failure may be transient, so retry. If no keep-alive succeeds, each session's signal is aborted at
+      // its deadline.
       const now = this.#clerk.clock.now()
       for (const kept of list) kept.nextAt = now + Math.min(kept.session.ttlMs / 10, RETRY_MS)
     }

@@ -25,7 +25,7 @@ export interface Comparing {
    * for them.
    */
   readonly means?: (stored: Uint8Array, given: Uint8Array) => boolean
-  /** Different bytes are different values. */
+  /** Set if values with different bytes are never equal, so that comparing the bytes is sufficient. */
   readonly plain?: true
 }
 
@@ -86,7 +86,10 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   }
 }
 
-/** Returns the codec itself, or a wrapper that gives a user's codec a copy of the bytes, because it may keep them. */
+/**
+ * Returns a built-in codec unchanged. A user's codec is wrapped so that it receives a copy of the bytes, because it may
+ * keep a reference to them.
+ */
 export function placeCodec<T>(codec: Codec<T>): PlaceCodec<T> {
   if ('decodeAt' in codec) return codec as PlaceCodec<T>
   return {
@@ -102,8 +105,8 @@ export function encodeWith<T>(codec: Codec<T>, value: T | Uint8Array): Uint8Arra
 }
 
 /**
- * Rejects anything but bytes, from untyped code or from a user's codec, because it would be written as a different
- * value.
+ * Throws unless the argument is a byte array. Untyped code or a user's codec can supply something else, which would be
+ * stored as a different value.
  */
 export function asBytes(bytes: Uint8Array): Uint8Array {
   if (bytes instanceof Uint8Array) return bytes
@@ -148,7 +151,7 @@ export function textBytes(value: string, what: string, text: TextPort): Uint8Arr
   return utf8Of(value, what, text)
 }
 
-/** Throws INVALID_ARGUMENT unless it can be called. */
+/** Throws INVALID_ARGUMENT unless `value` is a function. */
 export function checkFunction(value: unknown, what: string): void {
   if (typeof value !== 'function') throw invalid(`${what}: expected a function, not ${kindOf(value)}`)
 }

@@ -15,8 +15,9 @@ export class ValueProblem extends Error {
 }
 
 /**
- * The error for a value that its codec or schema rejects, with the code INVALID_VALUE. For a write, nothing was sent.
- * For a read, it describes the stored value, and its outcome is `applied` if the same call has also written.
+ * The error for a value that its codec or schema rejects, with the code INVALID_VALUE. If the value was to be written,
+ * nothing was sent. If the value was read, the error describes the stored value, and its outcome is `applied` if the
+ * same call also made a write.
  */
 export class InvalidValueError extends CoppiceError {
   /** The key as it is stored, with its prefix. */
@@ -38,7 +39,7 @@ export class InvalidValueError extends CoppiceError {
   }
 }
 
-/** `address.lines[2].text` */
+/** Formats a path, for example as `address.lines[2].text`. */
 export function pathText(path: ValuePath): string {
   let text = ''
   for (const step of path) {

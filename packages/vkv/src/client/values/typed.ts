@@ -19,8 +19,8 @@ export interface Schema<T> {
 }
 
 /**
- * JSON that the schema accepts. A value is written only if its JSON form, read again, passes:
- * whatever was written through the same schema can be read.
+ * A codec for JSON values that the schema accepts. Before a value is written, its JSON text is parsed again and
+ * validated. This guarantees that everything written with a schema can be read with the same schema.
  */
 export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Comparing {
   const given = schema as Schema<T> | undefined
@@ -32,7 +32,8 @@ export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Co
       return text.encode(json)
     },
     decode: (bytes) => check(schema, JSON.parse(text.decode(bytes))),
-    // A user compares either with a value that was read, including the schema's defaults, or with a value without them.
+    // The expected value either was read from the store, and so includes the schema's defaults, or was built without
+    // the defaults. Both forms must match.
     means: (stored, given) => {
       const read = jsonOf(check(schema, JSON.parse(text.decode(stored))))
       const wanted: unknown = JSON.parse(text.decode(given))

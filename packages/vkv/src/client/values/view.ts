@@ -16,8 +16,8 @@ export class View<K, V> {
   readonly keys: Codec<K>
   readonly values: Codec<V>
   /**
-   * Whether values pass through the user's code, which must run in the caller's async context instead of where a reply
-   * arrives.
+   * Whether values pass through a user's codec. Such a codec must run in the caller's async context, not in the
+   * callback that receives the reply.
    */
   readonly isForeign: boolean
   /** The prefix of every key, or an empty string. */
@@ -40,7 +40,7 @@ export class View<K, V> {
     return bytes
   }
 
-  /** The same for the bound of a range: it may be empty. */
+  /** Like `key`, but for the bound of a range, which may be empty. */
   bound(key: K | KeyLike | undefined): Uint8Array {
     if (key === undefined) return EMPTY_BYTES
     if (typeof key === 'string') return utf8Of(this.prefix + key, 'key', this.text)
@@ -82,8 +82,8 @@ export class View<K, V> {
   }
 
   /**
-   * Whether stored bytes that differ from the given ones are an equal value. Bytes that cannot be decoded equal
-   * nothing.
+   * Whether the stored bytes and the given bytes, which differ, decode to equal values. Returns false if either cannot
+   * be decoded.
    */
   means(stored: Uint8Array, given: Uint8Array): boolean {
     const { means } = this.values as Comparing

@@ -70,7 +70,8 @@ export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: All
 
 function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   const what = op.kind === OP_DELETE ? 'delete' : 'put'
-  // A failed condition returns the current value, and a repeated update returns the first one's value.
+  // Some writes also need the read scope: a failed condition returns the current value, and a repeated update returns
+  // the value that the first attempt wrote.
   const reads = op.kind === OP_COND_PUT || op.ifVersion >= 0 || (op.onceEnd > op.onceStart && op.anyValue)
   return (
     scopeDenial(allowed, what, 'write') ??

@@ -97,7 +97,10 @@ function compact(revision: Revision, index: Index, store: KeyStore): number {
   return EtcdStatus.OK
 }
 
-/** Moves the revisions above those of the source cluster. That would renumber existing keys, so there must be none. */
+/**
+ * Raises the store's revisions above those of the source cluster. The store must be empty, because existing keys would
+ * be renumbered.
+ */
 function beginImport(revision: Revision, index: Index, store: KeyStore): number {
   const { etcd } = store
   if (currentView(store, ALL_KEYS).count() > 0) return EtcdStatus.NOT_EMPTY

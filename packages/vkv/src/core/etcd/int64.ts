@@ -14,7 +14,7 @@ export function getInt64(b: Uint8Array, at: number): bigint {
     scratch.setUint8(i, b[at + i]!)
     bits |= b[at + i]!
   }
-  // Most keys have no lease, and the constant needs no allocation.
+  // Most keys have no lease, and returning the constant 0n avoids allocating a bigint.
   return bits === 0 ? 0n : scratch.getBigInt64(0)
 }
 

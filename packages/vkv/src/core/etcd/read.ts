@@ -56,7 +56,10 @@ function watchFloor(store: KeyStore): Revision {
   return Math.max(store.etcd.compacted, store.undo.isComplete ? 0 : oldestRevision(store) + 1)
 }
 
-/** A page continues a read that has already been admitted, so a compaction since then does not fail it. */
+/**
+ * A page continues a read that was accepted earlier, so the page is served even if its revision has been compacted
+ * since.
+ */
 function writePage(range: RangeRequest, store: KeyStore, out: Writer): number {
   const { etcd } = store
   const revision = range.revision || etcd.revision
@@ -94,7 +97,8 @@ function writeLease(id: bigint, withKeys: boolean, store: KeyStore, now: Millis,
   const { etcd, sessions, lifetimes } = store
   const session = etcd.enabled ? etcd.sessionOf(id) : (legacyLeases(sessions.table, lifetimes).get(id) ?? 0)
   if (session === 0) return EtcdStatus.LEASE_NOT_FOUND
-  // A session expires one millisecond after its TTL, which must not show as more time than was granted.
+  // A session expires one millisecond after its TTL. Correct for that, so that the remaining time never exceeds the
+  // granted TTL.
   out.u53(Math.max(0, Math.floor(sessions.expiryOf(session) - now) - 2))
   out.u53(sessions.ttlOf(session))
   if (!withKeys) return EtcdStatus.OK

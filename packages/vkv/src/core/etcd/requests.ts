@@ -44,7 +44,10 @@ export interface EventsQuery extends KeyRange {
 }
 
 export type EtcdRequest =
-  /** `floor`: reads below this revision fail as compacted. History differs between replicas, so the sender names it. */
+  /**
+   * `floor`: reads below this revision fail as compacted. The sender supplies the floor, because each replica keeps a
+   * different amount of history and all replicas must reach the same result.
+   */
   | { readonly kind: typeof OP_ETCD_TXN; readonly txn: TxnRequest; readonly floor: Revision }
   | { readonly kind: typeof OP_ETCD_GRANT; readonly id: bigint; readonly ttlSeconds: number }
   | { readonly kind: typeof OP_ETCD_REVOKE | typeof OP_ETCD_KEEP_ALIVE; readonly id: bigint }
@@ -54,7 +57,10 @@ export type EtcdRequest =
   /** Reads as many keys of a range as fit into one reply, in key order. */
   | { readonly kind: typeof QUERY_ETCD_PAGE; readonly range: RangeRequest }
   | { readonly kind: typeof QUERY_ETCD_EVENTS; readonly events: EventsQuery }
-  /** `asWriter`: the query is denied to a token that may only read, which tells a gateway what its caller may do. */
+  /**
+   * With `asWriter`, the query is denied if the token may only read. A gateway uses this to find out whether its caller
+   * may write.
+   */
   | { readonly kind: typeof QUERY_ETCD_STATUS; readonly asWriter: boolean }
   | { readonly kind: typeof QUERY_ETCD_LEASE; readonly id: bigint; readonly withKeys: boolean }
 

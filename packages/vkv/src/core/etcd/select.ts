@@ -7,7 +7,10 @@ export interface Selection {
   readonly kvs: KeyValue[]
   /** The limit left out at least one key. */
   readonly more: boolean
-  /** The keys need more than the given bytes. In key order, `kvs` then holds those that fit, and at least one. */
+  /**
+   * Whether the selected keys exceed `maxBytes`. If they do and the range is in key order, `kvs` holds the keys that
+   * fit, and at least one key.
+   */
   readonly overflows: boolean
 }
 

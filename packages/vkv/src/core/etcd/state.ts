@@ -198,7 +198,8 @@ export class EtcdState {
     const name = sideKeyOf(key)
     const side = keys.find(name, 0, name.length)
     if (side !== 0 && keys.versionOf(side) === index) applySideRecord(keys.valueOf(side), into)
-    // `Table.put` and `Table.remove` act on the key of the last `find`, which the caller relies on.
+    // Look up the original key again. The caller goes on to call `Table.put` or `Table.remove`, which act on the key of
+    // the last `find`.
     keys.find(key, 0, key.length)
   }
 

@@ -95,7 +95,10 @@ export function keyBefore(store: KeyStore, record: number, key: Uint8Array): Key
   return kv
 }
 
-/** A record from before the group enabled the etcd state has its fields in the history of its side key. */
+/**
+ * Fills in the etcd fields of a history record that was written before the group enabled the etcd state. Such a record
+ * lacks the fields, so they are read from the history of its side key.
+ */
 function applyPastSideRecord(store: KeyStore, index: Index, kv: KeyValue): void {
   const { history, keys } = store
   const name = sideKeyOf(kv.key)

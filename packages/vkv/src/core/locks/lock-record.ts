@@ -81,7 +81,8 @@ export function brokenGuard(locks: Table, b: Uint8Array, at: number, count: numb
   for (let i = 0; i < count; i++) {
     const end = at + 2 + readU16(b, at)
     const fence = readU53(b, end)
-    // Token 0 means "not held". A guard with it would allow a write exactly when the lock is free, so it never holds.
+    // Token 0 means that the lock is not held. A guard with token 0 always counts as broken, because otherwise it would
+    // allow a write exactly when the lock is free.
     if (fence === 0 || fenceOf(locks, b, at + 2, end) !== fence) return i
     at = end + 8
   }

@@ -1,8 +1,8 @@
 // Locks as log operations (PROTOCOL 9). A lock has an owner, a fencing token and an expiry in log time. A free lock is
 // acquired at once. Otherwise the caller joins a queue, and the entry that ends the hold (a release, an abandonment or
 // a tick) grants the lock to the first waiter. The fencing token is the index of the entry that gave the lock to its
-// owner, and renewals do not change it. A waiter holds a granted lock only after confirming it with a renewal, so a
-// dead waiter loses it quickly.
+// owner, and renewals do not change it. A waiter must confirm the grant with a renewal before it holds the lock, so a
+// lock that was granted to a crashed waiter soon passes to the next one.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { AGENDA_LOCK, AGENDA_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
@@ -133,7 +133,8 @@ export class LockTable {
     const name = b.slice(op.keyStart, op.keyEnd)
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && (op.fence === 0 || lock.fence === op.fence) && isOwner(lock.owner, op, b)
-    // A caller that never learned of its hold has not seen `inherited` either, so the flag must be preserved.
+    // A caller that never learned that it held the lock has not seen the `inherited` flag either, so the flag must be
+    // passed on to the next holder.
     if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
     else if (op.session !== 0) this.#leave(name, lock, op.session, b.slice(op.ownerStart, op.ownerEnd))
     out.u8(mine ? 1 : 0)

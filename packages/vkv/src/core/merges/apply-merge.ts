@@ -15,9 +15,15 @@ import { MIN_PAST_BYTES } from './merge-table.js'
 import type { MergeRegistry } from './registry.js'
 import { encoded, Utf8Text } from './utf8-text.js'
 
-/** The budget of one operation, in the steps that `spend` counts. Other requests wait while it is used. */
+/**
+ * The maximum work of one operation, in the steps that `spend` counts. The limit is needed because other requests wait
+ * while a merge runs.
+ */
 const MAX_STEPS = 100_000_000
-/** From vkv/7 on each character that is read costs a step too, and the largest value can be read several times. */
+/**
+ * The additional budget from vkv/7 on, where each character that is read also costs a step. It is enough to read the
+ * largest value several times.
+ */
 const READING_STEPS = 100_000_000
 /** The value of MIN_PAST_BYTES in vkv/4. */
 const FIRST_MIN_PAST_BYTES = 4_096
@@ -34,8 +40,8 @@ export class Merges {
   }
 
   /**
-   * Returns whether the reply must be kept under the idempotency key. A rejection is kept too, because
-   * a delayed first attempt can arrive after another request has merged the same edits.
+   * Applies a merge, and returns whether the reply must be stored under the idempotency key. A rejection is stored too.
+   * Otherwise a delayed copy of the rejected request could be applied after another request has merged the same edits.
    */
   apply(
     { guards, guardsAt, edits }: ParsedMerge,

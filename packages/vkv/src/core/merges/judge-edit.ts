@@ -62,7 +62,8 @@ export function judgeEdit(context: Context, at: Case): Verdict {
   }
   const union = hasSameFields(stored, client) ? stored : unionOf(stored, client)
   if (union === undefined || (info !== undefined && info.typeVersion !== edit.typeVersion)) return mismatch
-  // A patch refers to the texts of the union, so its client must first learn the fields that it lacks.
+  // A patch applies to texts of the union type. A client whose type lacks some of the union's fields must learn them
+  // before it can send a patch.
   if (edit.isPatch && !hasSameFields(union, client)) return mismatch
   if (wasDeleted(at)) return { deleted: true }
   const types = { client, stored, union: hasSameFields(union, stored) ? stored : union }

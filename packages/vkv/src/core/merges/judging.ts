@@ -57,7 +57,8 @@ export function answering(evaluate: () => Verdict): Verdict {
   try {
     return evaluate()
   } catch (error) {
-    // The message of an error from a custom type or rule can differ between platforms.
+    // Use a fixed message for an error from a custom type or rule. The error's own message can differ between
+    // platforms, and all replicas must give the same reply.
     if (!(error instanceof MergeError)) return { conflict: problem('INVALID_VALUE', 'the type or the rule has failed') }
     if (error.code === 'TOO_LARGE') return { tooLarge: true }
     const { code, message, path, conflict } = error
@@ -69,7 +70,10 @@ function problem(code: MergeProblem['code'], message: string): MergeProblem {
   return { code, message, path: [] }
 }
 
-/** A deletion wins over an edit of any earlier value, even if the key was created again. */
+/**
+ * Whether the key was deleted after the edit's ancestor version. The deletion wins over the edit, even if the key has
+ * been created again.
+ */
 export function wasDeleted({ edit: { lcaVersion }, version, info }: Case): boolean {
   return version === 0 ? lcaVersion !== 0 : lcaVersion > 0 && lcaVersion < info!.born
 }

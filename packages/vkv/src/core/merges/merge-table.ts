@@ -19,16 +19,19 @@ const FORM_TEXT = 1
 const FORM_BOTH = 2
 const NEWLINE = 0x0a
 
-/** The older versions of a value can take this many bytes, however short the value is. */
+/** The older versions of a value are allowed at least this many bytes in total, however short the value is. */
 export const MIN_PAST_BYTES = 1_024
-/** The older versions of a value with this many bytes do not expire, because reading it whole is expensive. */
+/**
+ * If a value has at least this many bytes, its older versions do not expire, because reading the whole value is
+ * expensive.
+ */
 const LONG_VALUE_BYTES = 16 * 1_024
 /** A long value keeps one version for every BYTES_PER_VERSION bytes, and at most MAX_VERSIONS. */
 const BYTES_PER_VERSION = 256
 const MAX_VERSIONS = 2_048
 /** The stamps of at least this many versions are kept. They do not expire. */
 const MIN_STAMPS = 256
-/** Added to the id of a version that does not expire, which sorts it after all that do. */
+/** Added to the id of a version that does not expire, so that it sorts after all versions that do expire. */
 const LASTING = 2 ** 52
 const TRAIL = Number.MAX_SAFE_INTEGER
 /** The most expired versions that one merge drops. */
@@ -197,7 +200,7 @@ export class MergeTable {
     return stamp
   }
 
-  /** The same for vkv/4 to vkv/6. `before` is undefined if the key was missing. */
+  /** Like `written`, but for vkv/4 to vkv/6. `before` is undefined if the key was missing. */
   writtenLegacy(
     index: Index,
     key: Uint8Array,
@@ -249,7 +252,8 @@ export class MergeTable {
     while (first > 0 && past.length - first < maxVersions) {
       const { id } = past[first - 1]!
       bytes += this.past.valueLengthOf(this.#findPast(id, key))
-      // A lasting version cannot be rebuilt once a later one has expired.
+      // Each version is rebuilt from the next newer one, so it is useless to keep a version that would outlast its
+      // successor.
       const outlastsNext = first < past.length && id > past[first]!.id
       if (bytes > maxBytes || index - id >= KEPT_ENTRIES || outlastsNext) break
       first--

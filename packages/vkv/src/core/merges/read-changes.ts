@@ -59,7 +59,8 @@ export function readChanges(
   const trail = info === undefined ? [] : merges.trailOf(key, version)
   // For a missing key, `version` is at least the index of its deletion.
   const lineage = since === 0 ? 'included' : since > version ? 'lost' : lineageIn(trail, since, stamp)
-  // Without a stamp, the reader's value could be another one with the same version number.
+  // Patches are sent only to a reader with a stamp. Without one, the reader may have a different value with the same
+  // version number.
   const wantsPatches = lineage === 'included' && stamp !== undefined && (flags & FLAG_WHOLE) === 0
   const patches = wantsPatches && info !== undefined ? merges.patchesSince(key, info, since, version) : undefined
   out.u8(LINEAGES.indexOf(lineage))

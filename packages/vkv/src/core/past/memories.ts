@@ -1,4 +1,5 @@
-// Transfers the history of keys with a snapshot (PROTOCOL 7), so that it survives restarts and reaches new members.
+// Transfers the history of keys with a snapshot (PROTOCOL 7), so that the history survives restarts and reaches new
+// members.
 //
 //   piece:  u53 oldest readable index · [a piece of the undo log]       the first piece has only the index
 import { EMPTY_BYTES, Reader, Writer, type Index } from '@coppice/protocol'

@@ -44,7 +44,7 @@ export function readPast(store: KeyStore, b: Uint8Array, start: number, position
   }
   const write = kind === QUERY_RANGE_AT ? writeRangeAt : writeChanged
   write(store, at, new ParsedPastRange(b, start), now, out)
-  // A list of changes also shows the current state.
+  // The reply to `changed` includes the current state of the keys, so it depends on the newest entry.
   return kind === QUERY_CHANGED ? newest : at
 }
 

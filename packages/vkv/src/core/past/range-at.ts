@@ -50,7 +50,7 @@ export function writeRangeAt(store: KeyStore, index: Index, query: ParsedPastRan
       if (order < 0) break
       isFull = !addChanged()
       if (isFull) return false
-      // The key has history, so its current record is skipped.
+      // This key has changed since, and its earlier state was handled above. Skip its current record.
       if (order === 0) return true
     }
     // The list of changed keys was truncated, so any key after its end may have changed.

@@ -56,7 +56,7 @@ export class UndoLog {
     this.#keeps = true
   }
 
-  /** Drops the records of entries below `index`, as far as they exceed the initial limit. */
+  /** Drops records of entries below `index`, but only while the log is larger than its initial limit. */
   release(index: Index): void {
     this.#log.dropBelow(index, this.#baseBytes)
   }
@@ -162,7 +162,10 @@ export class UndoLog {
     return time
   }
 
-  /** Returns the latest entry at `time`, at most `newest`, or undefined if the history does not reach that far back. */
+  /**
+   * Returns the index of the last entry that existed at `time`, which is at most `newest`. Returns undefined if the
+   * history does not reach that far back.
+   */
   indexAtTime(time: Millis, newest: Index): Index | undefined {
     const log = this.#log
     // Binary search for the first record that is later than `time`.

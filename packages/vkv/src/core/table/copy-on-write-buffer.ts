@@ -36,7 +36,10 @@ export class CopyOnWriteBuffer {
   }
 }
 
-/** Allocates a block with spare capacity for the entry that fills it, provided that entry is small. */
+/**
+ * Allocates a block with some extra capacity, so that a small entry that crosses BLOCK_BYTES does not make the buffer
+ * grow.
+ */
 function emptyBlock(): Writer {
   return new Writer(BLOCK_BYTES + 1_024)
 }

@@ -1,5 +1,6 @@
-// The hash of the tables at one index (I9), computed in slices while entries are applied. It is a sum over the records,
-// so their order does not matter, nor whether a record was hashed by the walk or just before it changed.
+// The hash of the tables at one index (I9), computed in slices while entries are applied. The hash is a sum over the
+// records, so their order does not matter. A record can therefore be hashed either when the walk reaches it or,
+// earlier, just before it changes.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { StateHashing } from '@coppice/replica'
 import type { Table } from './table.js'

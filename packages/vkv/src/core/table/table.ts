@@ -65,8 +65,9 @@ export class Table {
   }
 
   /**
-   * Returns the version on which the absence of the last `find`'s key depends, which is at least that of its deletion.
-   * One key in 4,096 shares it, so a read of a missing key rarely waits for an unrelated delete.
+   * For a key that the last `find` did not find, returns the version on which that result depends. The version is at
+   * least that of the key's deletion. It is tracked per hash bucket, and only one key in 4,096 falls into the same
+   * bucket, so a read of a missing key rarely waits for an unrelated delete.
    */
   missingVersion(): Index {
     return Math.max(this.#deletedFloor, this.#deletedByHash[this.#hash >>> (32 - DELETED_BITS)]!)
@@ -208,7 +209,10 @@ export class Table {
     return true
   }
 
-  /** Sets the version of the last delete before a loaded snapshot, which is all that is known of those deletes. */
+  /**
+   * Sets the version of the last delete before a loaded snapshot. The snapshot records nothing else about earlier
+   * deletes.
+   */
   setDeletedFloor(version: Index): void {
     this.#deletedFloor = version
     this.lastDelete = version

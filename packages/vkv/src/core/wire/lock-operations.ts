@@ -42,8 +42,8 @@ export function encodeRenew(
 
 /**
  * Encodes a release of the lock, or of the queue place that this owner has with `session` (0 if it has none). An owner
- * that does not know whether it got the lock passes `fence` 0. A lock inherited from an expired hold then stays marked
- * as expired, because nobody has inspected what the previous holder left.
+ * that does not know whether it got the lock passes `fence` 0. In that case a lock whose previous hold had expired
+ * stays marked as expired, because this owner has not checked the previous holder's unfinished work.
  */
 export function encodeRelease(lock: Uint8Array, owner: Uint8Array, fence: Index, session: Index = 0): Uint8Array {
   const w = lockOperation(OP_RELEASE, lock, owner)

@@ -1,6 +1,6 @@
-// The operation that revokes the cache leases on some keys and writes nothing (PROTOCOL 9). A client sends
-// it for writes that wait in its ordered session, so that their leases are returned together rather than
-// one per round trip.
+// The operation that revokes the cache leases on some keys and writes nothing (PROTOCOL 9). A client sends it for the
+// keys of ordered writes that are queued after a blocked write. The leases on all those keys are then released
+// together, instead of one key per round trip.
 //
 //   u8 46 · u16 n · n × (u16 n · key)        reply: u8 0
 import { Writer } from '@coppice/protocol'

@@ -57,14 +57,15 @@ export const VERSION_ABOVE = 6
 export const VALUE_EQUAL = 7
 export const VALUE_NOT_EQUAL = 8
 /**
- * A comparison on a range: it has the given number of keys, as it had after entry `since`, and none has a later
- * version. This proves that no existing key was written and none was deleted since then.
+ * A comparison on a range. It holds if the range has the given number of keys, which is the number that it had after
+ * entry `since`, and no key has a later version than `since`. Together these prove that no key was written or deleted
+ * since that entry.
  */
 export const RANGE_UNCHANGED = 9
 /** Maximum number of keys in all ranges of one transaction. The state machine may have to visit each of them. */
 export const MAX_UNCHANGED_KEYS = 16_384
 
-/** A condition on a key. A missing key has version 0 and no value, so it equals no value. */
+/** A condition on a key. A missing key has version 0, and is not equal to any value. */
 export type Comparison =
   | { readonly key: Uint8Array; readonly relation: typeof EXISTS | typeof MISSING }
   | {
@@ -267,7 +268,7 @@ export class ParsedTxn {
   #lifetimeProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {
     const ttlMs = wholeNumber(b, at, end)
     if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
-    // The log record of an untimed transaction is not stamped with its arrival time.
+    // A TTL counts from the log time, and only the log record of a timed transaction is stamped with its arrival time.
     if (ttlMs > 0 && !timed) return 'txn: a ttl is allowed only in a timed transaction'
     const session = wholeNumber(b, at + 8, end)
     if (session < 0) return 'txn: session is not a valid id'

@@ -37,7 +37,7 @@ const MAX_READS_IN_FLIGHT = 1_000
 const NEWLINE = 10
 const BYTES: Codec<Uint8Array> = { encode: (value) => value, decode: (bytes) => new Uint8Array(bytes) }
 
-/** The keys after a prefix, with bytes as values, and without the store's limits on keys, times and batch sizes. */
+/** A store of byte values under a key prefix. It hides the KV store's limits on keys, ttls and batch sizes. */
 export class AdapterStore {
   /** The entries as they are stored. Use it with `key`, `wrap` and `unwrap` for transactions and conditions. */
   readonly kv: Kv<string, Uint8Array>

@@ -15,15 +15,15 @@ export function isHashedKey(stored: string): boolean {
 }
 
 /**
- * The key under which `key` is stored after `prefix`. A number, or any other value, is converted to a string. A key
- * that is empty, too long or not valid Unicode is replaced by its beginning and its SHA-256 hash. So is a key that
- * looks like such a replacement, which keeps different keys apart.
+ * Returns the key under which `key` is stored after `prefix`. A number, or any other value, is converted to a string. A
+ * key that is empty, too long or not valid Unicode is replaced by its beginning and its SHA-256 hash. A key that
+ * already looks like such a replacement is hashed too, so that two different keys never collide.
  */
 export function storedKey(key: unknown, prefix = ''): string {
   const text = String(key)
   const fits = text !== '' && Buffer.byteLength(prefix + text) <= MAX_KEY_BYTES
   if (fits && !LONE_SURROGATE.test(text) && !isHashedKey(text)) return text
-  // UTF-8 would turn all lone surrogates into the same character.
+  // Hash the UTF-16 form, because UTF-8 would turn all lone surrogates into the same character.
   return `${keptBeginning(text, prefix)}${MARKER}${createHash('sha256').update(text, 'utf16le').digest('hex')}`
 }
 
