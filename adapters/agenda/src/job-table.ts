@@ -46,7 +46,8 @@ export class JobTable {
         const { name: plainName, id, after } = this.#keys.parseOfName(key)
         const name = plainName ?? (await this.get(id))?.name
         if (name !== undefined) names.push(name)
-        // If the job was removed meanwhile, its name's next job is tried.
+        // If the job was removed meanwhile, its name is unknown, so continue with the next key instead of the next
+        // name.
         start = name === undefined ? `${key}\0` : after
       }
     }
@@ -101,7 +102,8 @@ export class JobTable {
     create: () => Job,
     update: (id: string) => Promise<Job | undefined>,
   ): Promise<Job> {
-    // Earlier releases use the same word for jobs of type `single`, which all processes save when they start.
+    // For jobs of type `single`, which all processes save when they start, the key is the one that earlier releases
+    // use.
     const isSingle = queryHash(query) === queryHash({ type: 'single' })
     const gate = this.#keys.one(name, isSingle ? 'single' : queryHash(query))
     return this.#queues.run(gate, async () => {
@@ -113,7 +115,8 @@ export class JobTable {
           if (updated !== undefined) return updated
           continue
         }
-        // If two processes found no job, only one passes the gate. The other one searches again.
+        // If two processes both found no job, only one of them succeeds in writing the `gate` key. The other searches
+        // again.
         const job = asStored(create())
         const txn = this.#kv.txn().dynamic().check(gate, gateVersion).put(gate, job._id, { ttl: '1m' })
         if (await this.#write(job, undefined, job, txn)) return job

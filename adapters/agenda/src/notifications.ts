@@ -5,9 +5,9 @@ import { BaseNotificationChannel, type JobNotification, type JobStateNotificatio
 
 type Message = { readonly job: JobNotification } | { readonly state: JobStateNotification }
 
-/** Processes of earlier releases use the same key. */
+/** The key that carries the messages. It must not change, because processes of earlier releases use it too. */
 const CHANNEL = 'said'
-/** A message is useless to a process that starts later. */
+/** Messages expire soon, because a process that starts later has no use for them. */
 const TTL = '1m'
 const DATES = new Set(['nextRunAt', 'timestamp', 'retryAt', 'lastRunAt', 'lastFinishedAt'])
 

@@ -32,12 +32,12 @@ export function hashOf(value: unknown): string {
 const time = (at: Date | number): string => String(Number(at)).padStart(16, '0')
 /** Sorts higher priorities first. */
 const rank = (priority: number): string => String(1e9 - Math.round(priority)).padStart(10, '0')
-/** The most that a key has in addition to the job's name. */
+/** The maximum number of bytes that a key has in addition to the job's name. */
 const MAX_OTHER_BYTES = 69
 
 export class Keys {
   readonly names = 'name/'
-  /** Has the length of everything in a key except the name or id. */
+  /** A placeholder string that is as long as all parts of a key other than the name or id. */
   readonly #surroundings: string
 
   /** `prefix` is the backend's prefix, which counts towards the store's limit on keys. */

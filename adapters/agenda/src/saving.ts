@@ -15,19 +15,24 @@ const RUN_FIELDS = [
   'progress',
 ] as const
 
-/** For a job with an id. Of the fields of its runs, only those about a failure can be changed. */
+/** Saves a job that has an id. Among the fields that a run sets, only those that describe a failure can be changed. */
 export function savedAgain(present: Job, given: Given): Job {
   const { failReason = present.failReason, failedAt = present.failedAt, failCount = present.failCount } = given
   return clean({ ...settingsOver(present, given), failReason, failedAt, failCount })
 }
 
-/** For a job of type `single`. A process that starts and defines the job again does not move its pending run. */
+/**
+ * Saves a job of type `single`. If a process starts and defines the job again, the time of its pending run stays the
+ * same.
+ */
 export function savedSingle(present: Job, given: Given, now: Date): Job {
   const isDue = isSet(given.nextRunAt) && given.nextRunAt <= now && isSet(present.nextRunAt)
   return clean({ ...settingsOver(present, given), nextRunAt: isDue ? present.nextRunAt : given.nextRunAt })
 }
 
-/** For a `unique()` job. A trailing `debounce` postpones its run, and a leading one keeps the first run time. */
+/**
+ * Saves a `unique()` job. A trailing `debounce` postpones the job's run, and a leading one keeps the first run time.
+ */
 export function savedUnique(present: Job, given: Given, now: Date): Job {
   const next = settingsOver(present, given)
   const debounce = given.uniqueOpts?.debounce
@@ -39,7 +44,7 @@ export function savedUnique(present: Job, given: Given, now: Date): Job {
   return clean({ ...next, nextRunAt: later(now, debounce.delay), debounceStartedAt: began })
 }
 
-/** For a job that matches no stored one. */
+/** Saves a job that matches no stored job. */
 export function savedFirst(given: Given, id: Job['_id'], now: Date): Job {
   const { unique: _unique, uniqueOpts, ...job } = given
   const debounce = uniqueOpts?.debounce

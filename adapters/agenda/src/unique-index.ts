@@ -10,7 +10,10 @@ import type { Kv } from '@coppice/vkv'
 import { canonicalJson } from './filters.js'
 import { hashOf, type Job, type Keys } from './records.js'
 
-/** Each shape adds a key to every job of the name. Queries with further shapes read all jobs instead. */
+/**
+ * The maximum number of shapes per name, because each shape adds a key for every job. A query with any other shape
+ * reads all jobs instead.
+ */
 const MAX_SHAPES = 8
 const MAX_CACHED_NAMES = 10_000
 const PAGE_SIZE = 1_000
@@ -55,7 +58,10 @@ export class UniqueIndex {
     this.#jobsNamed = jobsNamed
   }
 
-  /** Based on cached shapes. If the transaction fails, call `reload` before the next attempt. */
+  /**
+   * Returns the index changes for a write of a job, based on the cached shapes. If the transaction fails, call `reload`
+   * before the next attempt.
+   */
   changes(name: string, before: Job | undefined, after: Job | undefined): IndexChanges {
     const { version, value: shapes } = this.#cache.get(name) ?? NO_SHAPES
     const [put, remove]: [string[], string[]] = [[], []]
@@ -107,7 +113,8 @@ export class UniqueIndex {
       await update((shapes) => shapes.map((shape) => (isThis(shape) ? { fields, isComplete: true } : shape)))
       await this.reload(name)
     } else {
-      // Earlier releases of the backend add and remove jobs without updating the index, as in a rolling upgrade.
+      // During a rolling upgrade, earlier releases of the backend add and remove jobs without updating the index.
+      // Detect that by comparing the number of index entries with the number of jobs.
       const counts = await Promise.all([prefix, this.#keys.name(name)].map((each) => this.#kv.count({ prefix: each })))
       if (counts[0] !== counts[1]) await this.#rebuild(name, fields)
     }

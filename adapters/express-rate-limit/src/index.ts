@@ -36,7 +36,7 @@ export class CoppiceStore implements Store {
   }
 
   async increment(key: string): Promise<ClientRateLimitInfo> {
-    // In a window without a length, every hit is the first one.
+    // If the window has no duration, every hit counts as the first hit of a new window.
     if (hasExpired(this.#windowMs)) return infoOf(1, 0)
     const ttl = storedTtl(this.#windowMs)
     const { value, ttlMs } = await this.#kv.increment(storedKey(key, this.prefix), 1, { ttl })

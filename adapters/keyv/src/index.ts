@@ -56,8 +56,9 @@ export class KeyvCoppice extends EventEmitter {
   }
 
   /**
-   * Keyv 6 reads this property when it is given the adapter, and Keyv 5 never does. The read selects the contract,
-   * because the installed version cannot: cache-manager and got may bring a Keyv of their own.
+   * Keyv 6 reads this property when it is given the adapter, and Keyv 5 never does. A read therefore switches the
+   * adapter to the contract of Keyv 6. The installed version of Keyv is not a reliable guide, because cache-manager and
+   * got may bring their own copy.
    */
   get capabilities(): ByVersion<unknown, Keyv['store'] extends { capabilities?: infer Declared } ? Declared : never> {
     this.#isKeyv6 = true
@@ -86,7 +87,7 @@ export class KeyvCoppice extends EventEmitter {
       const ttlMs = typeof expires === 'number' ? expires - Date.now() : ttl || undefined
       const write = { key: layout.stored(key), value: value as string, ttlMs }
       const former = layout.former(key)
-      // Otherwise the former value would reappear when the new one expires.
+      // Delete the entry under the former key. Otherwise its value would reappear when the new entry expires.
       return former === undefined ? [write] : [write, { key: former, value: '', ttlMs: 0 }]
     })
     const [only] = writes
@@ -136,7 +137,10 @@ export class KeyvCoppice extends EventEmitter {
     return this.#eachKey(keys, (stored) => this.#store.deleteMany(stored))
   }
 
-  /** Runs a batch on the stored keys and the former ones. A key's former result counts if its own is empty. */
+  /**
+   * Runs a batch on both the present and the former stored keys. If the result for a present key is empty, the result
+   * for its former key is used.
+   */
   async #eachKey<T>(keys: readonly string[], batch: (stored: string[]) => Promise<T[]>): Promise<T[]> {
     const layout = this.#layout
     const former = keys.map((key) => layout.former(key))

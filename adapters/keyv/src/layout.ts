@@ -11,12 +11,12 @@ export interface Layout {
   listed(stored: string): string
 }
 
-/** Separates a namespace that the adapter has added from one that Keyv 5 has added. */
+/** The separator after a namespace that the adapter has added. It differs from the separator that Keyv 5 uses. */
 const ADDED = ':\0'
 
 /**
- * Keyv 5 adds the namespace itself, unless `useKeyPrefix` is false. In that case the adapter adds it; its earlier
- * releases did not, and so mixed the namespaces.
+ * Keyv 5 adds the namespace to keys itself, unless `useKeyPrefix` is false. In that case the adapter adds it. Earlier
+ * releases of the adapter did not, so they mixed the keys of different namespaces.
  */
 export function keyv5Layout(namespace: string | undefined): Layout {
   const prefix = namespace ? `${namespace}:` : ''
@@ -30,7 +30,10 @@ export function keyv5Layout(namespace: string | undefined): Layout {
   }
 }
 
-/** Keyv 6 leaves the namespace to its adapter. Colons are escaped, so that `a` does not contain `a:b`. */
+/**
+ * Keyv 6 leaves the namespace to its adapter. Colons in the namespace are escaped, so that the namespace `a` does not
+ * include the keys of the namespace `a:b`.
+ */
 export function keyv6Layout(namespace: string | undefined): Layout {
   const prefix = namespace ? `${namespace.replace(/[%:]/g, encodeURIComponent)}:` : ''
   return {

@@ -1,6 +1,7 @@
-// Decides whether a checkpoint may be written although its parent is not the newest one of its namespace. LangGraph
-// does not tell a checkpointer whether a run was meant to branch, so the fence infers that from the run's reads: a run
-// that started at the newest checkpoint has been overtaken, and one that asked for an older checkpoint is a replay.
+// Decides whether a checkpoint may be written although its parent is not the newest checkpoint of its namespace.
+// LangGraph does not tell a checkpointer whether a run was meant to branch, so the fence infers that from the run's
+// reads. If the run started from what was then the newest checkpoint, another run has overtaken it, and the write is
+// rejected. If the run asked for an older checkpoint, it is a replay, and the write is allowed.
 import type { Place } from './records.js'
 
 /** The size of each table. A run writes soon after it has read, so old entries can be dropped. */
@@ -32,7 +33,8 @@ export class Fence {
 
   /** Whether a checkpoint may follow `parent` while `head` is the newest one. */
   mayBranch(place: Place, parent: string | undefined, head: string): boolean {
-    // One run may call a subgraph several times in parallel. Two runs of this saver still meet in the root namespace.
+    // Allow a branch from a subgraph's checkpoint that this saver wrote, because one run may call a subgraph several
+    // times in parallel. A conflict between two runs of this saver is still detected in the root namespace.
     if (this.#ownInSubgraphs.has(nameOf(place, head))) return true
     return parent === undefined ? !this.#foundEmpty.has(nameOf(place)) : this.#replayed.has(nameOf(place, parent))
   }
@@ -51,7 +53,10 @@ export class Fence {
     if (conflict !== undefined) throw conflict
   }
 
-  /** Every run starts by reading the root namespace, and is not affected by the conflicts of earlier runs. */
+  /**
+   * Records a read. Every run starts by reading the root namespace, so such a read clears the conflicts of earlier
+   * runs.
+   */
   read({ thread, ns }: Place): void {
     if (ns === '') this.#subgraphConflicts.delete(thread)
   }

@@ -37,7 +37,10 @@ export interface AboutWrite {
 }
 
 const part = encodeURIComponent
-/** No checkpoint of a longer thread id fits into a key, so earlier releases cannot have stored one. */
+/**
+ * Longer thread ids are hashed. That is compatible with earlier releases, because the checkpoint key of such a thread
+ * would have been too long for them to store.
+ */
 const MAX_THREAD_PART = 983
 /** Starts a hashed thread id. `part` never produces this character. */
 const HASHED = '#'

@@ -87,7 +87,8 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     const filter = Object.entries(options.filter ?? {}).filter(([, value]) => value !== undefined)
     const matches = (metadata: CheckpointMetadata) =>
       filter.every(([name, value]) => (metadata as Record<string, unknown>)[name] === value)
-    // During a replay, LangGraph finds the start of a subgraph with this query. Without a result it starts afresh.
+    // During a replay, LangGraph uses this query to find the start of a subgraph. If the query returns nothing,
+    // LangGraph runs the subgraph from the beginning.
     const subgraph = options.before !== undefined && options.limit === 1 ? placeOf(config) : undefined
     const replayed = subgraph?.ns === '' ? undefined : subgraph
     let left = options.limit ?? Infinity
@@ -115,7 +116,8 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     const parent = getCheckpointId(config) || undefined
     const records = await this.#recordsOf(place, parent, copyCheckpoint(checkpoint), metadata, newVersions)
     const store = this.#store
-    // A parallel call of the same subgraph may see the new head before the transaction's reply arrives here.
+    // Record the write before the commit, because a parallel call of the same subgraph may see the new head before the
+    // reply arrives here.
     this.#fence.wrote(place, id)
     for (;;) {
       const head = await this.#head(place)
@@ -133,7 +135,8 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       for (const [key, value] of [[keys.head(place), newest] as const, ...records])
         txn.put(store.key(key), store.wrap(key, value))
       if (!(await txn.commit()).ok) continue
-      // Ids come from clocks. If this host's clock is late, its branch must still be able to continue.
+      // Checkpoint ids come from clocks. If this host's clock is slow, the new checkpoint does not become the head, but
+      // the run must still be able to continue from it.
       if (newest !== id) this.#fence.allowReplay(place, id)
       return configOf(place, id)
     }

@@ -14,7 +14,10 @@ export class CoppiceRunCoordinator implements RunCoordinator {
   readonly #kv: Kv
   readonly #prefix: string
   readonly #close: () => Promise<void>
-  /** The value of this coordinator's claims, by which it recognizes one when it is asked again. */
+  /**
+   * The value that this coordinator writes to claim a run. It lets the coordinator recognize its own claim if it is
+   * asked about the same run again.
+   */
   readonly #id = crypto.randomUUID()
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */

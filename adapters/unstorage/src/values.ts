@@ -1,7 +1,7 @@
 // The bytes of items. Text and binary values are stored as they are. A raw string gets a tag, because `getItemRaw`
 // must return it as a string.
 
-/** The first byte does not occur in UTF-8. */
+/** The tag's first byte never occurs in UTF-8, so no text can be mistaken for a tagged value. */
 const STRING_TAG = Buffer.from('\xffcoppice-string\n', 'latin1')
 
 const bufferOf = (view: ArrayBufferView): Buffer => Buffer.from(view.buffer, view.byteOffset, view.byteLength)

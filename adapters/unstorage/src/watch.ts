@@ -14,7 +14,7 @@ export async function watchItems(store: AdapterStore, callback: WatchCallback): 
     for (let watch = first; ; watch = begin()) {
       try {
         await watch.ready
-        // After a gap in the changes, any item may be new.
+        // If the watch was restarted after missing changes, any item may have changed, so report them all.
         if (watch !== first) for await (const key of store.keys()) report('update', key)
         for await (const { type, key } of store.changes(watch)) report(type === 'put' ? 'update' : 'remove', key)
         return

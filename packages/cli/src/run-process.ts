@@ -6,7 +6,7 @@ import { run } from './run.js'
 export async function runProcess(): Promise<void> {
   onLostReader()
   process.exitCode = await run(process.argv)
-  // Unread output would keep an interrupted process alive.
+  // Exit explicitly after an interruption, because output that nobody reads would keep the process alive.
   if (process.exitCode === EXIT.interrupted) {
     await flushed()
     process.exit()

@@ -21,7 +21,10 @@ export async function run(argv: readonly string[]): Promise<number> {
   }
 }
 
-/** The program with the one command that the arguments name, or else with all commands. */
+/**
+ * Builds the program. If the arguments name a subcommand, only that subcommand is loaded. Otherwise all subcommands are
+ * loaded.
+ */
 async function programFor(args: readonly string[]): Promise<Command> {
   const program = rootCommand()
   const load = COMMAND_LOADERS.get(commandNameIn(args, program) ?? '')

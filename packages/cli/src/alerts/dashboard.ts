@@ -64,7 +64,7 @@ function drawn({ title, unit, now: single, queries }: Panel, id: number, gridPos
   }))
   const common = { id, title, gridPos, datasource: SOURCE, targets, fieldConfig: { defaults: { unit }, overrides: [] } }
   if (single !== true) return { ...common, type: 'timeseries' }
-  // The id of the primary is the name of the series.
+  // The Primary panel shows the name of the series instead of its value, because that name is the primary's id.
   const options = { textMode: title === 'Primary' ? 'name' : 'value', reduceOptions: { calcs: ['lastNotNull'] } }
   return { ...common, type: 'stat', options }
 }

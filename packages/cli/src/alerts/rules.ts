@@ -12,11 +12,11 @@ export interface AlertRule {
   readonly annotations: { readonly summary: string; readonly description: string }
 }
 
-/** A shorter condition may fall between two scrapes. */
+/** The minimum duration of an alert's condition, in seconds. A shorter condition could fall between two scrapes. */
 const MIN_S = 30
-/** A server that is restarted returns within this time. */
+/** The time within which a restarted server is expected back, in seconds. */
 const RESTART_S = 300
-/** This many failovers in an hour are no longer a coincidence. */
+/** The number of failovers per hour that indicates a persistent problem. */
 const MANY_FAILOVERS = 3
 /** Disk and memory usage is extrapolated this far, from the last HOURS_BACK hours. */
 const DAYS_AHEAD = 3
@@ -24,9 +24,12 @@ const HOURS_BACK = 6
 /** A process allocates most of its memory in its first hour, which must not enter the extrapolation. */
 const SETTLED_S = (HOURS_BACK + 1) * 3_600
 const MIN_HEADROOM = 1.2
-/** Certificates are renewed when a third of their lifetime is left. */
+/**
+ * An alert fires when less than this part of a certificate's lifetime is left. Renewal should already have happened at
+ * a third.
+ */
 const CERTIFICATE_PART = 1 / 4
-/** Daily backups, and two hours to take each. */
+/** The maximum age of the newest backup: a day between backups, plus two hours to take one. */
 const BACKUP_HOURS = 26
 /** Former names of alerts, which existing routes and silences may match. */
 const DEPRECATED_NAMES: Readonly<Record<string, string>> = {
@@ -72,7 +75,7 @@ function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
         `max ${BY_GROUP} (coppice_has_primary) < 1`,
         // A primary that waits for a failed member commits nothing.
         `max ${BY_GROUP} (coppice_uncommitted_seconds) > ${failS * 3}`,
-        // An idle group has no write that could wait.
+        // An idle group has no waiting write that would reveal a failed member, so check the members directly.
         `max ${BY_GROUP} (coppice_members{state="silent"}) > 0`,
         'absent(coppice_has_primary)',
       ].join(' or '),
@@ -86,7 +89,8 @@ function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
         'A quorum of the config servers is down or unreachable, so a replica that fails is not replaced. Run: coppice doctor',
     }),
     rule('CoppiceManyFailovers', 'warning', '0s', {
-      // The failure of one host causes a failover in each group. `increase` extrapolates between scrapes.
+      // Divide by the number of groups, because the failure of one host causes a failover in each group. The threshold
+      // is lowered by 0.5, because `increase` extrapolates between scrapes and does not return whole numbers.
       expr: `sum by (cluster) (increase(coppice_epoch_changes_total{cause="failover"}[1h])) / count by (cluster) (count ${BY_GROUP} (coppice_epoch)) > ${MANY_FAILOVERS - 0.5}`,
       summary: 'Members fail repeatedly',
       description: 'Each failover pauses writes for a moment. To see what failed and why, run: coppice epochs',

@@ -12,7 +12,7 @@ export function factsOf(heads: readonly BackupHead[], manifest: BackupManifest |
   }
 }
 
-/** One line per group. `heads` may stop after the first group. */
+/** Describes a backup file, with one line per group. `heads` may hold only the first group's header. */
 export function describe(heads: readonly BackupHead[], manifest: BackupManifest | undefined): string {
   const lines = heads.map(
     ({ group, index, version, from, takenAt }) =>
@@ -23,7 +23,10 @@ export function describe(heads: readonly BackupHead[], manifest: BackupManifest 
   return `cluster ${heads[0]!.cluster}, ${[...lines, ...unread, ...caKey].join('\n  and ')}`
 }
 
-/** The limits of a file, which an operator must know before relying on it. */
+/**
+ * Returns warnings about what the file lacks or cannot guarantee. An operator must know these before relying on the
+ * file.
+ */
 export function warningsOf(heads: readonly BackupHead[], manifest: BackupManifest | undefined): string[] {
   const uncommitted = heads
     .filter(({ committed }) => !committed)

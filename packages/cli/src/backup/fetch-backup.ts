@@ -11,9 +11,15 @@ import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import type { BackupPlan } from './plan-backup.js'
 
-/** A replica that sends nothing for this long is given up. It first waits a few seconds for its log to commit. */
+/**
+ * The command gives up on a replica that sends nothing for this long. A healthy replica can be silent for a few seconds
+ * at first, while it waits for its log to commit.
+ */
 const SILENCE_MS = 30_000
-/** Low enough to yield to servers on the same host, and high enough to finish beside them. */
+/**
+ * The scheduling priority of this process. It is low enough to yield to servers on the same host, and high enough for
+ * the backup to finish while they run.
+ */
 const PRIORITY = 10
 
 export interface Fetched {
@@ -53,7 +59,7 @@ export async function fetchBackup(
       await target.write(counted(), signal)
       return { heads, bytes }
     } catch (error) {
-      // An interruption looks like a replica that went away.
+      // Check the signal first, because an interruption by the user causes the same error as a failed replica.
       signal.throwIfAborted()
       const hasReplicas = [...sources.values()].every(({ addresses }) => addresses.length > 0)
       if (!(error instanceof Interrupted && target.canRepeat && hasReplicas)) throw error
@@ -74,7 +80,7 @@ async function* readGroup(
 ): AsyncGenerator<Uint8Array, void, void> {
   const response = await openFirst({ ...settings, group }, addresses, signal)
   const onHead = (head: BackupHead): object => {
-    // A release that hosts one group sends that group, whichever is requested.
+    // A replica of a release that hosts only one group sends that group, even if another was requested.
     if (head.group !== group)
       throw new ExitError(
         EXIT.error,

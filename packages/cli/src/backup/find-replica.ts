@@ -1,5 +1,5 @@
-// Chooses the replica that supplies a group's backup. A member that is not the primary is best, because writers then
-// notice least. Without a primary, the replica with the longest log is best.
+// Chooses the replica that supplies a group's backup file. A member that is not the primary is preferred, because that
+// disturbs writers least. If there is no primary, the replica with the longest log is preferred.
 import type { ProcessStatus } from '@coppice/protocol'
 import { askServer } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'

@@ -10,12 +10,13 @@ import { credentialsIn } from '../host/own-credentials.js'
 /** `ca` is empty for a cluster without TLS. `authority` is absent if this host does not have the current CA. */
 export async function localAuthority(settings: Settings): Promise<Pick<BackupManifest, 'ca' | 'authority'>> {
   const data = resolve(settings.data)
-  // The default directory is unrelated to a cluster that is selected by its address.
+  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
   const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(data) : undefined
   const ca = [...(settings.ca ?? credentials?.rootFingerprints ?? [])]
   if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }
   const { Authority } = await import('@coppice/authority')
-  // A scheduled backup names the replica's directory, which is inside that of the host.
+  // Search the parent directory too. A scheduled backup passes the replica's directory, which is a subdirectory of the
+  // host's.
   for (const dir of [data, ...configDirsIn(data), ...configDirsIn(dirname(data))]) {
     const authority = await Authority.open(dir)
     // A former config server can hold a CA that has been replaced since.

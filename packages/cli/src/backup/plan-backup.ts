@@ -1,5 +1,5 @@
-// Decides what a backup file will hold: the groups, their settings and code, and the replicas to read them from. The
-// config service may be what was lost, so every step also works without it.
+// Decides what a backup file will hold: the groups, their settings and code, and the replicas to read them from. Every
+// step also works without the config service, because a backup may be needed after the config service has been lost.
 import type { GroupView } from '@coppice/clerk'
 import { CoppiceError, machineCodeSchema } from '@coppice/protocol'
 import type { BackupManifest, ConfigState, GroupHere, GroupName, GroupSettings, MachineCode } from '@coppice/protocol'
@@ -14,18 +14,18 @@ import { ASK_TIMEOUT_MS, rankReplicas } from './find-replica.js'
 import { localAuthority } from './local-authority.js'
 
 export interface BackupRequest {
-  /** Whether to back up the group of the settings alone. */
+  /** Whether to back up only the group that the settings select. */
   readonly oneGroup: boolean
   /** The only replica to read from. */
   readonly from?: string | undefined
-  /** The replica to read from wherever it is a member. */
+  /** The replica to read from, for every group in which it is a member. */
   readonly prefer?: string | undefined
   readonly withCaKey: boolean
 }
 
 export interface GroupSource {
   readonly settings: GroupSettings
-  /** Replicas, best first. One that fails is removed. */
+  /** The addresses of the replicas to read from, best first. A replica that fails is removed from the list. */
   readonly addresses: string[]
   /** The group's epoch according to the config service, if that answered. */
   readonly epoch: number | undefined
@@ -69,8 +69,8 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
   }
 
   const first = await sourceOf(settings.group, view?.state)
-  // Only a config leader lists the groups, and only for a token of `main`. Otherwise the replicas report the groups
-  // that they host.
+  // Only a config leader can list the groups, and it does so only for a token of the group `main`. Without that list,
+  // ask the replicas which groups they host.
   const listed = view === undefined ? undefined : await groupsEver(settings, view).catch(() => undefined)
   const hostedByAll = async (): Promise<Set<GroupName>> => {
     // The replica that supplies the first group must answer. The others may be down.
@@ -120,7 +120,10 @@ function viewOf(settings: Settings): Promise<GroupView | undefined> {
   )
 }
 
-/** An older release has no list of groups, and the token of an additional group may not read it. */
+/**
+ * Treats two errors as an empty list: an older release cannot list its groups, and a token of an additional group is
+ * not allowed to read the list.
+ */
 function noListing(error: unknown): readonly GroupHere[] {
   if (!(error instanceof KnowsOneGroup) && exitCodeOf(error) !== EXIT.auth) throw error
   return []

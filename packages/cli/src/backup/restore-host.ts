@@ -54,7 +54,10 @@ function urlNotice(manifest: BackupManifest | undefined): string {
   return `The CA was restored. Applications keep their URL and token once a config server runs at one of its addresses (${addresses}).`
 }
 
-/** The old servers would find their successor at this address and fence themselves, although they are healthy. */
+/**
+ * Refuses to restore at an address of the old cluster while that cluster still has a quorum. Its servers would find
+ * their successor at this address and fence themselves, although they are healthy.
+ */
 async function refuseLiveCluster({ addresses }: BackupManifest, own: readonly { address: string }[]): Promise<void> {
   const { configServers, replicas } = addresses
   if (!own.some(({ address }) => configServers.includes(address) || replicas.includes(address))) return

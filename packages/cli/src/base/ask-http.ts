@@ -61,7 +61,10 @@ export async function openHttp(
   return openOver(address, route.path, route.connect, signal, { question, headers: shownOn(way) })
 }
 
-/** A relay does not pass on a server's certificate, so a command that has only that connects directly. */
+/**
+ * Returns the routes that a request may take. A relay does not forward the certificate with which the command
+ * authenticates, so a command that has a server's certificate but no token must connect directly.
+ */
 function reachOf({ reach, trust, token }: HttpWay): Reach {
   const needsCertificate = trust !== undefined && 'credentials' in trust && token === undefined
   return reach === undefined || needsCertificate ? { config: undefined } : reach

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 /**
- * The checkout's root relative to packages/cli/dist/base, and relative to the same directory of the single package in
- * dist.
+ * The checkout's root relative to this module, in the two places where the module can be: in packages/cli/dist/base,
+ * and in the single package that is built into dist.
  */
 const ROOTS = ['../../../..', '../../../../..']
 

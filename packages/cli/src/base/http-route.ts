@@ -1,5 +1,6 @@
-// Finds a connection for an HTTP request to a server whose advertised address may not be reachable from here.
-// Links find their routes by the servers' hellos (runtime/src/link/routes.ts); HTTP has none.
+// Finds a connection for an HTTP request to a server whose advertised address may not be reachable from here. Protocol
+// links find their routes with the help of the servers' hello messages (runtime/src/link/routes.ts), but HTTP has no
+// such message.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { askHttp, relayPath, type Connect } from '@coppice/runtime'
 import type { Settings } from './settings.js'
@@ -34,8 +35,9 @@ export async function routeTo(address: string, path: string, reach: Reach, conne
     })
     return Promise.any(relays).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
   }
-  // Through a forwarded port, a loopback address of the cluster could lead to another cluster on this host.
-  // An entry is a forwarded port if its server does not know that address.
+  // If the cluster is reached through a forwarded port, a loopback address that it advertises could lead to another
+  // cluster on this host. An entry address counts as a forwarded port if the server that answers there does not know
+  // the address.
   const isForwarded = (): Promise<boolean> =>
     Promise.any(entries.map(async (entry) => (await ask(entry, entry)) === 404)).catch(() => false)
   if (proxy || (LOOPBACK.test(address) && (await isForwarded()))) return relayed()

@@ -77,7 +77,7 @@ const settingsSchema = z.strictObject({
   history: sizeSchema.optional(),
 })
 const FIELDS = Object.keys(settingsSchema.shape) as (keyof z.infer<typeof settingsSchema>)[]
-/** Shorter flags for the commands that deal with nothing but backups. */
+/** Shorter names of flags, for the commands that deal only with backups. */
 const FLAG_ALIASES: Readonly<Record<string, string>> = {
   backupEncryptTo: 'encryptTo',
   backupPlaintextCaKey: 'plaintextCaKey',
@@ -88,7 +88,7 @@ export interface Settings {
   readonly output: OutputFormat
   /** The timeout of each call, or undefined for the command's default. */
   readonly timeoutMs: number | undefined
-  /** Addresses of config servers; undefined: those of the dev cluster in `data`. */
+  /** The addresses of the config servers. If undefined, those of the dev cluster in `data` are used. */
   readonly config: readonly string[] | undefined
   /** Fingerprints of the cluster's CAs, or undefined to connect without TLS. */
   readonly ca: readonly string[] | undefined
@@ -136,7 +136,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     FIELDS.map((field) => [field, env[variableOf(field)]]).filter(([, v]) => v !== undefined && v !== ''),
   )
   const { COPPICE_CONFIG = '', COPPICE_URL = '' } = env
-  // Applications have the cluster's address under this name.
+  // Fall back to COPPICE_URL, the variable from which applications read the cluster's address.
   const isOfUrl = COPPICE_CONFIG === '' && COPPICE_URL !== ''
   if (isOfUrl) fromEnv['config'] = COPPICE_URL
   // The token in the environment belongs to COPPICE_URL and must not be sent to another cluster.

@@ -1,6 +1,6 @@
-// A log-linear histogram of latencies, after HdrHistogram: exact to 0.1 %, from 0.1 µs to 214 s, in
-// constant time and space. Recording takes about 10 ns, because it is measured as part of the
-// client.
+// A log-linear histogram of latencies, modelled on HdrHistogram. It is accurate to 0.1 % from 0.1 µs to 214 s, and
+// needs constant time and space. Recording a sample takes about 10 ns. It must be that fast, because its cost is
+// measured as part of the client.
 
 /**
  * Buckets are 1 unit wide up to this value. Above it, each doubling has enough buckets that none is wider than 0.1 %.

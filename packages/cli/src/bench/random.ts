@@ -1,6 +1,6 @@
-// Random numbers of a workload: seeded, so that two runs choose the same keys, and cheap, because
-// they are drawn inside what is measured. The generator is xoshiro128** (Blackman and Vigna); its
-// state is spread from the seed by splitmix32.
+// The random numbers of a workload. The generator is seeded, so that two runs choose the same keys, and it is fast,
+// because it runs inside the measured code. It is xoshiro128** (Blackman and Vigna), with the state derived from the
+// seed by splitmix32.
 
 export class Random {
   #a: number

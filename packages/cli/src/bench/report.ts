@@ -54,7 +54,7 @@ export function resultJson(workload: string, result: BenchResult): Record<string
   }
 }
 
-/** "ycsb-a: 50 % get, 50 % put, zipfian; 64 callers, …". */
+/** Describes a run in one line, such as "ycsb-a: 50 % get, 50 % put, zipfian; 64 callers, …". */
 export function specText(workload: string, spec: BenchSpec): string {
   const { mix, distribution, arrival, clients, clerks, keys, valueBytes, measureMs } = spec
   const many = (n: number, what: string): string => `${n.toLocaleString('en')} ${what}${n === 1 ? '' : 's'}`

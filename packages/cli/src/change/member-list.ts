@@ -13,7 +13,7 @@ type Known = Partial<Pick<ConfigState, 'group'>> & Pick<ConfigState, 'members' |
 
 /**
  * Returns the members after the change. The primary stays first; if it is removed, the next member becomes the primary.
- * Throws a ExitError with advice.
+ * Throws an ExitError with advice if the change is impossible.
  */
 export function membersAfter(state: Known, change: Change): NodeId[] {
   const { members } = state

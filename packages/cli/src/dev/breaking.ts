@@ -37,7 +37,7 @@ async function handOver({ configServers, group }: ClusterFile, id: string): Prom
   }
 }
 
-/** For an unknown id, throws a ExitError that lists the existing ones. */
+/** Returns the process with this id. For an unknown id, throws an ExitError that lists the existing ids. */
 export function processNamed({ configServers, replicas }: ClusterFile, id: string): ClusterProcess {
   const all = [...configServers, ...replicas]
   const found = all.find((each) => each.id === id)

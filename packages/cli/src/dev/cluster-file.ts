@@ -7,7 +7,7 @@ import { z } from 'zod'
 const processSchema = z.strictObject({
   id: nodeIdSchema,
   address: z.string(),
-  /** 0: not running. */
+  /** The process id, or 0 if the process is not running. */
   pid: z.number().int().min(0),
   /** The start time that the operating system reports. Together with the pid, it identifies a process uniquely. */
   startTime: z.string(),

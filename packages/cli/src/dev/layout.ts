@@ -8,7 +8,7 @@ export interface LayoutOptions {
   readonly configServers: number
   readonly replicas: number
   readonly spares: number
-  /** 0: free ports, chosen once. */
+  /** The base port. With 0, free ports are chosen at the first start and then kept. */
   readonly port: number
   readonly group: string
   /** Zones, assigned to the replicas round-robin. By default replicas have no zone. */

@@ -8,7 +8,10 @@ import { carryOut, HELD_DIR } from './breaking.js'
 import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 
-/** The servers share one clock with all clients on this host, and sample it ten times a second. */
+/**
+ * The clock error of a dev cluster's servers. It can be small, because they use the same clock as all clients on this
+ * host, and read it ten times a second.
+ */
 const ONE_CLOCK_ERROR = '10ms'
 
 interface SupervisorOptions {

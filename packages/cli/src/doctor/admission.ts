@@ -12,7 +12,7 @@ export async function admission(settings: Settings, { servers }: View): Promise<
   const trust = trustOf(settings)
   const { options, dial } = await wayTo(settings)
   const { ca, token } = options
-  // The servers count this command among their clients, so it subtracts itself.
+  // The servers count this command's own connection among their unauthenticated clients, so subtract it.
   const own = dial !== undefined || (ca !== undefined && token !== undefined) ? 0 : 1
   const answering = servers.filter(({ status }) => status !== undefined)
   const [doors, certificates] = await Promise.all([

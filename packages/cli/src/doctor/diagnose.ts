@@ -12,7 +12,9 @@ const PROBE_MS = 700
 const WATCH_MS = 200
 const BUSY_PART = 0.7
 const MiB = 1024 * 1024
-/** An attempt that fails sooner was ended by the other side. One that fails later has timed out. */
+/**
+ * A request that fails within this time was closed by the other side. A request that fails later counts as timed out.
+ */
 const NO_RESPONSE_MS = 1_200
 
 /** A server that did not return its status. */

@@ -39,7 +39,7 @@ export interface ServerHere {
 
 /** Returns the servers of the dev cluster, host or single server whose directory `--data` names. */
 export async function serversHere(settings: Settings): Promise<readonly ServerHere[]> {
-  // The default directory is unrelated to a cluster that is selected by its address.
+  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
   if (settings.config !== undefined && !settings.dataGiven) return []
   const { data } = settings
   const dev = devCluster(settings)
@@ -99,7 +99,10 @@ function ownerOf(dir: string): { readonly id: string; readonly pid: number | und
   }
 }
 
-/** A process that started after the file was written is a different one that reuses the pid. */
+/**
+ * Whether the process started before the file was written. A process that started later is a different process that
+ * reuses the pid.
+ */
 function isOlderThan(pid: number, writtenMs: number): boolean {
   const began = startTimeOf(pid)
   if (began === undefined) return false

@@ -85,7 +85,8 @@ export class Interview {
     const events = new ServerEvents(server, this.way)
     const happened = events.next().catch(() => undefined)
     const vitals = this.#json<Vitals>(address, '/process', this.way)
-    // The first group of a process knows which others it hosts.
+    // Ask the group that the process was started for, because only that group knows which other groups the process
+    // hosts.
     const groups =
       kind === 'replica' ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined
     const from = performance.now()

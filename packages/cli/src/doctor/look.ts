@@ -21,7 +21,8 @@ export async function lookAround(settings: Settings): Promise<View> {
   const view = await lookOnce(settings)
   const { state, liveness, servers } = view
   if (state === undefined || liveness === undefined) return view
-  // A failover during the inspection, or one slow response, would make the findings contradict each other.
+  // Inspect again if the observations disagree. A failover during the inspection, or one slow response, would otherwise
+  // make the findings contradict each other.
   const states = [state, ...(view.otherGroups ?? []).map((each) => each.state)]
   const isOutdated = states.some(({ group, members }) => liveness.groups[group]?.members.join() !== members.join())
   return isOutdated || disagrees(liveness, servers.map(probed), state.group) ? lookOnce(settings) : view

@@ -4,8 +4,8 @@ import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
 import type { Interview } from './interview.js'
 
 /**
- * Groups beyond this limit are checked only through the config leader, which reveals failed replicas but not their
- * notes.
+ * Groups beyond this limit are checked only through the config leader. That reveals which replicas have failed, but not
+ * the notes in their status.
  */
 const MAX_GROUPS = 64
 const CONCURRENCY = 8
@@ -51,7 +51,7 @@ async function replicaIn(
   const problem = process?.groups?.find((each) => each.group === group)?.problem
   if (problem !== undefined) return { ...known, diagnosis: notRunning(id, group, problem) }
   const status = await interview.statusIn(group, address)
-  // Only the primary counts where writes come from.
+  // Ask only the primary for its counters, because only the primary records the zones from which writes come.
   if (status !== undefined && id === members[0])
     return { ...known, status, vitals: await interview.vitalsIn(group, address) }
   if (status !== undefined) return { ...known, status }

@@ -61,7 +61,8 @@ export function extendGroup(settings: Settings, group: string): Promise<readonly
     const hosted = await answering(settings, view.state.servers, 1)
     const known = hosted.flatMap(({ groups }) => groups.filter((each) => each.group === group))
     if (known.length === 0) throw new ExitError(EXIT.notFound, await unknownWords(settings, view, group))
-    // A server that cannot start the group may not know its state machine.
+    // Copy the group's description from a server that runs it. A server that cannot start the group may not know its
+    // state machine.
     const spec = known.find(({ problem }) => problem === undefined)
     if (spec === undefined)
       throw new ExitError(EXIT.conditionNotMet, `no server runs group ${group} now: ${known[0]!.problem}`)
@@ -127,7 +128,10 @@ async function hostAt(settings: Settings, places: readonly Place[], group: Group
   await each(places, (place) => host(settings, place, group))
 }
 
-/** No other server hosts the group until the register records that it starts from a backup (PROTOCOL P7). */
+/**
+ * Restores the group on the first server only. No other server may host the group until the register records that the
+ * group starts from a backup file (PROTOCOL P7).
+ */
 async function restoreAtFirst(
   settings: Settings,
   places: readonly Place[],

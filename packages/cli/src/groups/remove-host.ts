@@ -64,7 +64,8 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
     const configServers = state.configServers.map(({ id }) => id).filter((id) => lost.has(id))
     const replicas = [...lost].filter((id) => !configServers.includes(id))
     const affected = groups.filter(({ ids }) => ids.some((id) => lost.has(id))).map(({ group }) => group)
-    // The first group comes last, because a repeated command finds the host by its register.
+    // The first group comes last. If the command is interrupted and repeated, it must still find the host in that
+    // group's register.
     const others = affected.filter((group) => group !== DEFAULT_GROUP).sort()
     return { configServers, replicas, groups: replicas.length === 0 ? [] : [...others, DEFAULT_GROUP] }
   })
@@ -88,7 +89,10 @@ export async function removeHosts(
   }
 }
 
-/** The named servers, and the other server of each one's host unless that is still running. */
+/**
+ * Returns the ids of the lost servers: the named ones, and any other server on the same hosts that is no longer
+ * running.
+ */
 async function lostAmong(admin: AdminClient, named: readonly Role[], roles: readonly Role[]): Promise<string[]> {
   const candidates = roles.filter((role) =>
     named.some((each) => each === role || shareHost(each, role) || shareHost(role, each)),

@@ -51,7 +51,7 @@ async function sectionOf(file: OpenedBackup, name: GroupName, source: GroupName 
       EXIT.notFound,
       `${file.path} has no group ${wanted}. Choose one of ${groups.join(', ')} with --source`,
     )
-  // A `for await` loop would close the file when it returns.
+  // Iterate by hand, because returning from a `for await` loop would close the file.
   const sections = file.groups[Symbol.asyncIterator]()
   for (;;) {
     const section = (await sections.next()).value as GroupSection
@@ -60,8 +60,9 @@ async function sectionOf(file: OpenedBackup, name: GroupName, source: GroupName 
 }
 
 /**
- * Servers never run code that they receive over the network, and they may have only the newest version of a machine.
- * A log that spans several versions is therefore replayed here, with the code in the file.
+ * Yields the group's data in a form that a server can load. Servers never run code that they receive over the network,
+ * and they may have only the newest version of a state machine. A log that spans several versions is therefore replayed
+ * here, with the code from the backup file.
  */
 async function* loadable({ head, settings, bytes }: GroupSection): AsyncGenerator<Uint8Array, void, void> {
   const code = codeInUse(settings.code, head.version)

@@ -41,7 +41,7 @@ export class Guard {
 
   /**
    * `isOwnSession` is true if the command has its own session. If the command shares the terminal's process group, the
-   * guard stays in that group too.
+   * guard stays in that process group too.
    */
   constructor(family: ProcessTree, isOwnSession: boolean, order: GuardOrder) {
     this.#order = order
@@ -56,8 +56,9 @@ export class Guard {
   }
 
   /**
-   * Whether a signal that this process received went to its whole process group, as signals from a terminal's keys do.
-   * Such a signal has killed the guard, and needs no forwarding.
+   * Whether the guard died of this signal at about the time when this process received it. If so, the signal went to
+   * the whole process group, as signals from a terminal's keys do. The command has then received it too, and it must
+   * not be forwarded.
    */
   diedOf(name: NodeJS.Signals, withinMs: number): Promise<boolean> {
     const isOf = (): boolean =>
@@ -75,8 +76,8 @@ export class Guard {
   }
 
   /**
-   * Kills the guard when it is no longer needed. A guard that is still starting would miss a message and assume that
-   * the holder has died.
+   * Kills the guard when it is no longer needed. Sending a message would not be reliable: a guard that is still
+   * starting would miss it, and would then assume that the holder has died.
    */
   end(): void {
     this.#ended = true

@@ -10,9 +10,9 @@ export interface FamilyMark {
   /** A unique string in the command's environment, which its descendants inherit. */
   readonly tag?: string
   /**
-   * Undefined if the command leads its own session, all of whose processes belong to it. Otherwise the command shares
-   * the terminal's foreground group with the processes that were in it before (`others`) and with its parent
-   * (`starter`).
+   * Undefined if the command has its own session, in which case all processes of that session belong to the command.
+   * Otherwise the command shares the terminal's foreground process group with its parent (`starter`) and with the
+   * processes that were in that process group before (`others`).
    */
   readonly shared: { readonly group: number; readonly starter: number; readonly others: readonly number[] } | undefined
 }
@@ -20,7 +20,7 @@ export interface FamilyMark {
 const POLL_MS = 20
 const MAX_POLL_MS = 200
 
-/** Records the members of this process's group, before a command is started in it. */
+/** Records the members of this process's own process group, before a command is started in that process group. */
 export function sharedGroup(): NonNullable<FamilyMark['shared']> {
   const all = allProcesses()
   const group = all.find(({ pid }) => pid === process.pid)?.group ?? 0
@@ -33,8 +33,8 @@ export class ProcessTree {
   readonly excluded = new Set<number>()
   readonly #mark: FamilyMark
   /**
-   * Process groups that the command's processes created outside the shared one, as `timeout` does. Orphans are
-   * recognized by these groups.
+   * The process groups that the command's processes have created outside the shared one, as `timeout` does. An orphaned
+   * process is recognized as the command's if it is in one of these process groups.
    */
   #groups: ReadonlySet<number>
 
@@ -66,8 +66,8 @@ export class ProcessTree {
     return tag !== undefined && hasInEnvironment(pid, tag)
   }
 
-  // Whether the process descends from the command, or is an orphan that appeared in the shared group after the command
-  // started.
+  // Whether the process descends from the command, or is an orphan that appeared in the shared process group after the
+  // command started.
   #isOurs(line: ProcessLine, byPid: ReadonlyMap<number, ProcessLine>): boolean {
     const { group, starter, others } = this.#mark.shared!
     for (let at: ProcessLine | undefined = line; at !== undefined && at.pid > 1; at = byPid.get(at.parent)) {

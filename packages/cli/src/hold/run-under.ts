@@ -184,7 +184,8 @@ class Running {
     if (isEnding || (name === 'SIGHUP' && this.#lost)) this.#interrupted = true
     const wentToGroup = !this.#isOwnSession && (await this.#guard?.diedOf(name, ECHO_MS)) === true
     if (this.#closed) return
-    // A terminal's keys signal the whole process group, and the command decides what they mean. No key sends SIGTERM.
+    // A signal from a terminal's key has already reached the command, which decides what it means. SIGTERM is the
+    // exception, because no key sends it.
     if (wentToGroup && name !== 'SIGTERM') return
     if (!wentToGroup) this.#family.signal(name)
     if (isEnding) this.#graceTimer ??= setTimeout(() => this.#kill(), this.#options.graceMs)

@@ -49,7 +49,7 @@ export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): 
         if (problem === undefined) {
           transfer.files++
           transfer.bytes += value.length
-          // Keys come in the order of their bytes, and so do their paths.
+          // Keys arrive in byte order, so their paths are in the order that the digest needs.
           digest.next(path, value)
         } else transfer.leave(path, problem)
         if (performance.now() - begun < TURN_MS) continue

@@ -45,11 +45,12 @@ async function carryOut(db: Db, batch: UndoStep[], plannedAt: number, left: Left
       const isNamed = ({ key }: UndoStep): boolean => nodeText.decode(key) === result.failed
       const changed = steps.filter(isNamed)
       steps = steps.filter((step) => !isNamed(step))
-      // Different binary keys can decode to the same string. Each of them is then retried separately.
+      // The reply names the changed key as a string, and different binary keys can decode to the same string. If
+      // several steps match, retry each one separately.
       if (changed.length === 1) left.push({ key: changed[0]!.key, why: CHANGED })
       else for (const step of changed) await carryOut(db, [step], plannedAt, left)
     } catch (error) {
-      // Only a transaction of one key names a session.
+      // A key with a session always has its own transaction, so this error can concern only the first key.
       if (!(error instanceof CoppiceError) || error.code !== 'SESSION_ENDED') throw error
       left.push({ key: first!.key, why: 'the key belonged to a session that has ended' })
       return

@@ -14,7 +14,10 @@ import {
 import { askServer, messageOf } from '@coppice/server/internal/base'
 import { KnowsOneGroup } from '../groups/ask-groups.js'
 
-/** Operations that may be committed between the answers of two members. */
+/**
+ * The tolerated difference between two members, in operations. They answer at different times, and operations are
+ * committed in between.
+ */
 const LAG = 10_000
 
 /** A registered server and the status that it reports. */
@@ -60,7 +63,7 @@ export async function lookAt({ admin, groups }: Asked): Promise<Health> {
 async function otherProblems(own: GroupName, ask: () => ReturnType<Asked['groups']>): Promise<string[]> {
   try {
     return [...(await ask())].flatMap(([group, { epoch, wanted, serving, hasPrimary }]) => {
-      // A group that has never formed has nothing to lose.
+      // Skip a group that has never formed, because a restart cannot harm it.
       if (group === own || epoch === 0) return []
       if (serving < wanted)
         return [`only ${serving} of ${wanted} members of group ${group} answer; see: coppice --group ${group} status`]
@@ -119,7 +122,10 @@ function memberProblems({ group, epoch, members, wanted }: ConfigState, servers:
   return problems
 }
 
-/** Diverged state and a failed upgrade do not count: a restart with a corrected state machine is their remedy. */
+/**
+ * Returns the problems that a server reports. Diverged state and a failed upgrade are not counted, because the remedy
+ * for them is a restart with a corrected state machine.
+ */
 function troubleIn(status: ProcessStatus): string {
   const trouble = conditionsOf(status).filter(({ code }) => code !== 'state-differs' && code !== 'upgrade-failed')
   return trouble.map(({ message }) => message).join('; ')

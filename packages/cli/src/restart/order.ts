@@ -1,6 +1,6 @@
-// The order of a rolling restart. Config servers come first, because a fault shows there without
-// touching a member, and their leader comes last. Then spares and backups follow, and the primary
-// last.
+// The order of a rolling restart. The config servers come first, with the config leader last among them, so that a
+// problem with the restart shows before any member is affected. Then come the spares, the backups, and finally the
+// primary.
 import type { NodeId } from '@coppice/protocol'
 import type { Health, ServerHealth } from './health.js'
 

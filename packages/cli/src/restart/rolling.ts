@@ -1,5 +1,6 @@
-// A rolling restart: one server at a time, and only while the cluster is healthy. The primary hands over first. The
-// restart keeps no state, so an interruption leaves the cluster as after the restart of any single process.
+// A rolling restart: one server at a time, and only while the cluster is healthy. Before the primary is restarted, it
+// hands its role over to a backup. The restart keeps no state, so an interruption leaves the cluster in the same
+// condition as the restart of any single process.
 import { randomBytes } from 'node:crypto'
 import type { NodeId } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
@@ -12,7 +13,10 @@ import type { Restart } from './ways.js'
 const POLL_MS = 200
 /** After this time, the command reports what it is waiting for. */
 const SILENT_MS = 10_000
-/** The time to wait for a healthy cluster that is between two leases or in the middle of a change, in ms. */
+/**
+ * How long to wait for the cluster to become healthy, in ms. It may only be between two leases or in the middle of a
+ * change.
+ */
 const SETTLE_MS = 5_000
 
 export interface RollingOptions extends Asked {
@@ -72,7 +76,8 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
       throw stopped(error, ids, remaining)
     }
     const tookMs = Math.round(performance.now() - begun)
-    // An epoch's write pause is recorded a moment after it starts, or never if the config leader changes.
+    // An epoch's write pause is recorded a moment after the epoch starts. It is never recorded if the config leader
+    // changes.
     if (health.state.history.some((each) => each.epoch > epoch && each.writePauseMs === null)) {
       await pause(POLL_MS)
       health = wholeOr(await untilWhole(options, SETTLE_MS, () => undefined), 'the cluster is not healthy any more')
@@ -117,8 +122,8 @@ function wholeOr(health: Health, words: string): Health {
 }
 
 /**
- * Polls until there are no problems, including that of `problem`, or until the timeout. The result lists the remaining
- * problems.
+ * Polls until the cluster is healthy and `problem` returns undefined, or until the timeout. The result lists the
+ * remaining problems.
  */
 async function untilWhole(
   asked: Asked & Partial<Pick<RollingOptions, 'onProgress'>>,

@@ -38,7 +38,7 @@ export async function doorAt(address: string, trust?: Trust, reach?: Reach): Pro
   return state === 'released' ? 'open' : state.door
 }
 
-/** Sends a request to an unsecured server. On failure, throws a ExitError with the server's message. */
+/** Sends a request to an unsecured server. On failure, throws an ExitError with the server's message. */
 export async function askOpen<T extends z.ZodType>(
   address: string,
   path: '/request' | '/certificate',

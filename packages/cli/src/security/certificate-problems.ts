@@ -13,7 +13,9 @@ interface Seen extends Pick<ShownCertificate, 'endsMs' | 'cas'> {
 }
 
 const NAME = 'certificate'
-/** Servers renew their certificates 10 days before they expire. */
+/**
+ * A certificate that expires within this time is reported. Servers should have renewed it 10 days before its expiry.
+ */
 const SOON_MS = 7 * 86_400_000
 
 export async function certificateFindings(servers: readonly Server[], trust: Trust): Promise<Finding[]> {

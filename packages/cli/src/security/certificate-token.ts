@@ -1,4 +1,5 @@
-// Creates a token that a client certificate stands for, for programs such as kube-apiserver that cannot send a secret.
+// Creates an access token that is presented as a client certificate. This is for programs such as kube-apiserver, which
+// cannot send a secret.
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { requestClientCertificate } from '@coppice/authority'
@@ -41,7 +42,7 @@ export async function createCertificateToken(
   })
   mkdirSync(directory, { recursive: true })
   try {
-    // The files come first, so that a token is never created whose key could not be saved.
+    // Write the files first, so that no token is created unless its private key has been saved.
     writeFileSync(keyFile, key, { mode: 0o600, flag: 'wx' })
     writeFileSync(certFile, chain)
     writeFileSync(caFile, roots)

@@ -20,7 +20,10 @@ export interface OldCaClient {
   readonly lastSeen: string
 }
 
-/** `unchecked` explains each server whose clients are unknown. This command's own connections are left out. */
+/**
+ * Returns the clients, without this command's own connections. `unchecked` has a message for each server whose clients
+ * could not be listed.
+ */
 export async function oldCaClients(
   settings: Settings,
   state: ConfigState,

@@ -33,11 +33,14 @@ export async function groupsToCover(
   const unknown = named?.find((group) => !existing.includes(group))
   if (unknown !== undefined)
     throw new ExitError(EXIT.notFound, `there is no group ${unknown}; the groups are ${existing.join(', ')}`)
-  // The printed URL is for the first one.
+  // The order matters, because the printed URL names the first group.
   return [...new Set(named ?? [settings.group, ...existing])]
 }
 
-/** After a failure, the token is revoked in the groups that have it; its secret was never printed in any case. */
+/**
+ * Creates the token in all groups. If that fails partway, the token is revoked in the groups that already have it. Even
+ * if the revocation fails, the secret has never been printed.
+ */
 export async function createToken(
   settings: Settings,
   groups: readonly string[],

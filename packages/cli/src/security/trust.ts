@@ -8,7 +8,7 @@ import { credentialsIn } from '../host/own-credentials.js'
  * known, as for an unsecured cluster.
  */
 export function trustOf({ config, data, dataGiven, ca }: Settings): Trust | undefined {
-  // The default directory is unrelated to a cluster that is selected by its address.
+  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
   const credentials = config === undefined || dataGiven ? credentialsIn(data) : undefined
   if (credentials !== undefined) return { credentials }
   return ca === undefined ? undefined : { ca }

@@ -5,8 +5,8 @@ import { askHttp, plainConnect } from '@coppice/runtime'
 const PROBE_TIMEOUT_MS = 2_000
 
 /**
- * The ids that the new cluster must never accept as config servers. A host that joined as rN keeps the config server
- * cN in reserve, although no register names it.
+ * The ids that the new cluster must never accept as config servers. They include standby config servers, which no
+ * register names: a host that joined as replica rN has the standby config server cN.
  */
 export function retiredConfigServers({ configServers, formerConfigServers, servers }: ConfigState): NodeId[] {
   const reserves = servers.flatMap(({ id }) => (/^r\d+$/.test(id) ? [`c${id.slice(1)}`] : []))

@@ -62,7 +62,10 @@ export function hasPendingRecovery({ replicaDir }: Survivor): boolean {
   return existsSync(join(replicaDir, JOURNAL_FILE))
 }
 
-/** Exchanges the old stores for the new ones. Every step may be repeated. `beforeStart` runs before the fence lifts. */
+/**
+ * Replaces the old stores with the new ones. Every step may be repeated. `beforeStart` runs while the directories are
+ * still fenced, so before any server can start.
+ */
 export async function finishRecovery(survivor: Survivor, beforeStart: () => Promise<void>): Promise<Recovered> {
   const journal = join(survivor.replicaDir, JOURNAL_FILE)
   const { clusterId, oldDataDir } = readStateFile(journal, journalSchema)!

@@ -133,7 +133,8 @@ export function foundedGroups(
     epoch,
     checkpointId,
     start,
-    // Without settings the first group grows as that of a new cluster does, and the others to three members.
+    // If the backup has no settings, the first group starts with one member and grows like that of a new cluster. The
+    // other groups want three members.
     wanted: settings.wanted ?? (group === groups[0]!.group ? 1 : 3),
     params: settings.params ?? paramsOfNewGroup(),
     detail,

@@ -73,7 +73,7 @@ export class S3Location {
       }
       const body = `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`
       const result = await this.#text({ method: 'POST', key, query: { uploadId }, body, signal })
-      // This request can fail after it has sent the status 200.
+      // S3 can report a failure of this request in the body of a response with status 200.
       if (!result.includes('<CompleteMultipartUploadResult')) throw this.#failure(200, result)
     } catch (error) {
       // The first error is the one to report. If the abort fails too, the next scheduled backup removes the parts.

@@ -65,7 +65,7 @@ async function removeOld(schedule: Schedule): Promise<void> {
 
 function untilNext(files: readonly ScheduledFile[], everyMs: number): number {
   const now = Date.now()
-  // Files from the future are ignored, so that a clock that was set back does not stop the backups.
+  // Files with a future time are ignored, so that setting the clock back does not stop the backups.
   const newest = files.findLast(({ atMs }) => atMs <= now)
   return newest === undefined ? 0 : newest.atMs + everyMs - now
 }

@@ -1,4 +1,5 @@
-// Requests the status of one server. No response is a result too, which commands report before they continue.
+// Requests the status of one server. A missing response is returned as a result instead of being thrown, so that
+// commands can report it and continue.
 import type { AdminClient } from '@coppice/clerk'
 import type { ProcessStatus } from '@coppice/protocol'
 import { messageOf } from './exit.js'

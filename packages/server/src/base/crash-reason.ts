@@ -6,21 +6,21 @@ import { messageOf } from './exit.js'
 
 const FILE = 'last-words.json'
 const crashReasonSchema = z.object({ words: z.string(), code: z.string().optional() })
-/** `code`: the kind of a StartupError. */
+/** The recorded reason. `code` is set for a StartupError, and gives its kind. */
 export type CrashReason = z.infer<typeof crashReasonSchema>
 
 /** Every server leaves this file in its data directory. */
 const LOCK_FILE = 'LOCK'
 
 export function writeCrashReason(dataDir: string, error: unknown): void {
-  // The directory belongs to another server, or to none.
+  // Write nothing if the directory belongs to another server, or if no server has ever used it.
   const { code } = error as { code?: unknown }
   if (code === 'DIRECTORY_IN_USE') return
   if (!existsSync(join(dataDir, LOCK_FILE))) return
   try {
     writeFileSync(join(dataDir, FILE), `${JSON.stringify({ words: messageOf(error), code })}\n`)
   } catch {
-    // The reason is on stderr too, and it may be a full disk.
+    // Ignore the error. The disk may be full, and the reason is also written to stderr.
   }
 }
 

@@ -13,7 +13,7 @@ export const EXIT = {
   outcomeUnknown: 6,
   /** The cluster is secured, and the access token is missing, has expired, or does not allow the operation. */
   auth: 7,
-  /** Import, export or undo: something was left out, each listed by name. */
+  /** An import, export or undo skipped some items, which the output lists by name. */
   incomplete: 8,
   interrupted: 130,
 } as const

@@ -9,7 +9,7 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   try {
     text = readFileSync(path, 'utf8')
   } catch (error) {
-    // Anything but a missing file may hide a cluster that is there.
+    // Only a missing file means that there is no cluster. Any other error is reported, because the file may exist.
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code!)) return undefined
     throw new ExitError(EXIT.error, `${path} cannot be read: ${(error as Error).message}`)
   }

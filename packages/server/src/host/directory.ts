@@ -5,7 +5,7 @@ import { fenceOf } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-file.js'
 
-/** Every server that ever ran has one in its directory. */
+/** Every server that has ever run has this file in its directory. */
 const LOCK_FILE = 'LOCK'
 
 /** Runs `work` with the directory locked. `what` names this command to others. */

@@ -1,6 +1,6 @@
 // Decides from the newest register how a host should grow its cluster: to three config servers when there are enough
-// hosts, and from one member to three when the third host has joined. Two of either would stop when one fails, so the
-// count goes from one to three.
+// hosts, and from one member to three when the third host has joined. The count goes directly from one to three,
+// because two config servers or two members would stop working when one of them fails.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import type { Machine } from './machine-file.js'
 
@@ -41,7 +41,7 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
 function nextName({ adminResults }: ConfigState, seen: string): string {
   const begin = `grow-${seen}-`
   const failed = adminResults.filter(({ requestId, ok }) => !ok && requestId.startsWith(begin))
-  // The oldest may be forgotten.
+  // Use the highest number instead of counting the failures, because the register may have dropped the oldest results.
   const last = Math.max(-1, ...failed.map(({ requestId }) => Number(requestId.slice(begin.length))))
   return `${begin}${last + 1}`
 }

@@ -8,7 +8,10 @@ import { readStateFile, writeStateFile } from '../base/state-file.js'
 const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })
 const machineSchema = z.strictObject({
   format: z.literal(1),
-  /** Runs while it is one of the cluster's three config servers, and is on standby otherwise. */
+  /**
+   * The host's config server. It runs while it is one of the cluster's three config servers, and is on standby
+   * otherwise.
+   */
   configServer: serverSchema,
   replica: serverSchema,
   /** The replica's zone. */

@@ -73,11 +73,16 @@ export class HostReconciler {
             step.adminId,
             options,
           )
-    // Config servers are added one at a time, so a host that came second retries.
+    // Config servers are added one at a time. If another host's request came first, this one fails and is retried
+    // later.
     if (!result.ok) this.#say(result.message)
   }
 
-  /** The register learns of a move later than the hosts whose operator entered it. */
+  /**
+   * Chooses between a config server's address in the register and the address that this host has recorded. After a
+   * server has moved, an operator may enter its new address on a host before the register has it. The register's
+   * address is therefore used only if the server answers there.
+   */
   async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
     const before = this.#machine.configServers.find((each) => each.id === id)
     if (before === undefined || before.address === address) return { id, address }

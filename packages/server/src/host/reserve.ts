@@ -1,5 +1,5 @@
-// Renews the certificate of a standby config server. It does not run and cannot renew it itself, but must have a valid
-// certificate when it is needed.
+// Renews the certificate of a standby config server. That server is not running and cannot renew its own certificate,
+// but it must have a valid one when it is started.
 import { join } from 'node:path'
 import { Credentials } from '@coppice/runtime'
 import type { Machine } from './machine-file.js'

@@ -37,7 +37,8 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
     admin.close()
     await servers.stop(signal === 'SIGTERM' ? 'SIGTERM' : 'SIGINT')
   }
-  // A fenced server would be restarted for ever, and the other server of this host belongs to the same old cluster.
+  // Stop the whole host if a server is fenced. That server would otherwise be restarted forever, and the host's other
+  // server belongs to the same replaced cluster.
   servers.onDeath = () => {
     if (fenceOfHost(dataDir, machine) !== undefined) void ending.stop()
   }

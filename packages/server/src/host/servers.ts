@@ -24,7 +24,7 @@ export class MachineServers {
     return this.#configServer !== undefined
   }
 
-  /** Resolves when it is ready; rejects when it cannot start. */
+  /** Resolves when the config server is ready, and rejects if it cannot start. */
   startConfigServer(machine: Machine): Promise<void> {
     this.#configServer = childOf(
       this.#commandFile,
@@ -49,8 +49,8 @@ export class MachineServers {
   }
 
   /**
-   * `signal` is SIGTERM when this host stops and the others continue. The replica stops first, so that the config
-   * servers can let it leave.
+   * `signal` is SIGTERM when this host stops and the others continue. The replica stops first, because it needs the
+   * config servers in order to leave its group.
    */
   async stop(signal: 'SIGTERM' | 'SIGINT'): Promise<void> {
     await this.#replica?.stop(signal)

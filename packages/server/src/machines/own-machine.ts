@@ -57,7 +57,7 @@ async function loadNewest(file: string, directory: string, options: LoadMachineO
   // Node caches modules by their path, so each load needs its own.
   const temporary = join(directory, `loading-${process.pid}.${++loads}.mjs`)
   const bundle = await compile(file, temporary)
-  // Stacks name the author's files and lines.
+  // With source maps, stack traces name the files and lines of the user's source code.
   process.setSourceMapsEnabled(true)
   writeFileSync(temporary, `${bundle.code}\n${bundle.sourceMap}`)
   const definition = await definitionIn(temporary).finally(() => rmSync(temporary, { force: true }))
@@ -77,7 +77,8 @@ async function checkUnchanged(
 ): Promise<void> {
   const { ownCode, dependencies } = await changesSince(stored, bundle)
   if (!ownCode && dependencies.length === 0) return
-  // The id names this one change, so a flag that stays in a unit file accepts no later one.
+  // The id identifies this particular change. If the flag is left in a systemd unit file, it does not accept later
+  // changes.
   const id = `${label}@${digestOf(JSON.stringify([bundle.sources, bundle.dependencies])).slice(0, 12)}`
   const accept = `If the change cannot alter any result, start once with --accept-machine-change ${id}`
   if (acceptedChanges.includes(id)) {

@@ -23,7 +23,7 @@ export interface ChildOptions {
    * immediately.
    */
   readonly restartMs: number
-  /** Whether it must stay down for now; default: never. */
+  /** Whether the server must not be restarted for now. By default it is always restarted. */
   readonly isHeld?: () => boolean
   /** Called when the process has started, is ready, or has exited. `pid` is 0 while it is down. */
   readonly onChange: (what: 'started' | 'ready' | 'ended' | 'died' | 'held', detail: string) => void
@@ -38,8 +38,8 @@ const FAILURE = /^(error: |[A-Z]\w*Error\b)/
 /** Lines that are not a failure message: log lines, usage hints, stack frames and Node's version line. */
 const BESIDE = /^([{(]|\s+at |Node\.js v|$)/
 /**
- * The state is in memory from glibc's allocator. With huge pages, a lookup among a million keys takes a fifth less
- * time. Other systems ignore this setting.
+ * Enables huge pages in glibc's allocator, which allocates the memory of the state. With huge pages, a lookup among a
+ * million keys takes a fifth less time. Systems without glibc ignore this setting.
  */
 const LARGE_PAGES = 'glibc.malloc.hugetlb=1'
 

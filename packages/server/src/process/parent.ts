@@ -48,7 +48,7 @@ export function answerChild(child: ChildChannel, said: FromChild, carryOut: Serv
   if (!('deed' in said) || carryOut === undefined) return
   const answer = (words: string, failed: boolean): void => {
     const done: Done = { number: said.number, words, failed }
-    // The child may be the one that was killed.
+    // The action may have killed the very child that requested it.
     if (child.connected) child.send(done, () => undefined)
   }
   carryOut(said.deed).then(

@@ -15,8 +15,8 @@ export function startTimeOf(pid: number): string | undefined {
 function statOf(pid: number): string[] | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-    // The name in parentheses may hold anything; what follows the last parenthesis is numbers,
-    // beginning with field 3.
+    // The process name in parentheses may contain any character. The fields after the last parenthesis can be split
+    // safely, and begin with field 3.
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   } catch {
     return undefined
@@ -67,7 +67,7 @@ export function hasInEnvironment(pid: number, text: string): boolean {
 // Clock ticks of /proc; Linux has 100 a second on every platform Node runs on.
 const MS_PER_TICK = 10
 
-/** CPU time used so far, ms; undefined where the system does not tell. */
+/** The CPU time that the process has used so far, in ms, or undefined if the system does not report it. */
 export function cpuMsOf(pid: number): number | undefined {
   const fields = process.platform === 'linux' ? statOf(pid) : undefined
   return fields === undefined ? undefined : (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK
@@ -78,7 +78,7 @@ export interface ProcessLine {
   readonly pid: number
   readonly parent: number
   readonly group: number
-  /** 0 where the system does not tell. */
+  /** The process's session id, or 0 if the system does not report it. */
   readonly session: number
 }
 

@@ -13,7 +13,7 @@ function powerShell(script: string): string {
 /** Undefined when there is no such process, or it belongs to another user. */
 export function windowsStartTimeOf(pid: number): string | undefined {
   try {
-    // Starting PowerShell is slow, and this check is not.
+    // Check first that the process exists. This check is fast, whereas starting PowerShell is slow.
     process.kill(pid, 0)
     return powerShell(`(Get-Process -Id ${pid} -ErrorAction Stop).StartTime.ToFileTimeUtc()`).trim() || undefined
   } catch {

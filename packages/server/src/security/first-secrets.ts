@@ -20,7 +20,8 @@ export async function firstToken(admin: AdminClient): Promise<string | undefined
 /** The first token for applications, which has no admin rights. */
 export async function applicationToken(admin: AdminClient): Promise<string> {
   const known = await whenReady(admin, () => admin.tokens.list())
-  // The name leaves "app" free for the operator. A restored cluster may have the name already, and gets a random one.
+  // The token is named "application", which leaves the name "app" free for the operator. If a restored cluster already
+  // has a token of that name, the new token gets a random name.
   const id = known.some((token) => token.id === 'application') ? undefined : 'application'
   return (await whenReady(admin, () => admin.tokens.create({ id, scopes: ['read', 'write', 'lock'] }))).secret
 }

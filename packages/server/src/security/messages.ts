@@ -4,7 +4,10 @@ import { z } from 'zod'
 
 const pem = z.string().max(20_000)
 
-/** /door returns a server's authentication mode to anyone. Its certificate reveals as much. */
+/**
+ * /door returns a server's authentication mode without requiring authentication. That is safe, because the server's
+ * certificate reveals the same information.
+ */
 export const doorSchema = z.object({
   id: nodeIdSchema,
   door: z.enum(['open', 'both', 'closed']),

@@ -45,7 +45,8 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   const { id, listen, advertise, dataDir, zone, clockErrorMs, machines, group = DEFAULT_GROUP } = options
   const archives = join(dataDir, ARCHIVES_DIR)
   const machine = options.machine ?? findArchive(group, [machines, archives])
-  // The process that takes a backup authenticates with the certificate in the data directory.
+  // A scheduled backup authenticates with the certificate in the data directory, so it cannot use external
+  // certificates.
   if (options.backups !== undefined && options.certificates !== undefined)
     throw new ExitError(
       EXIT.usage,
@@ -89,7 +90,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       },
       adoptGroups: options.adoptGroups ?? true,
       createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
-      // The store knows the config servers that have replaced those on the command line.
+      // Take the config servers from the data directory too, because they may have replaced those on the command line.
       storage: (opened) => {
         learned = () => opened.meta.configServers ?? []
         return opened

@@ -142,7 +142,7 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
       EXIT.usage,
       `the options conflict with the existing cluster in ${dataDir}: ${conflict}; choose another directory with --data`,
     )
-  // The children of a killed `coppice dev` exit automatically, and their ports are free a moment later.
+  // The children of a killed `coppice dev` exit automatically. Wait for that, so that their ports are free.
   const deadline = performance.now() + LEFTOVER_WAIT_MS
   while ([...existing.configServers, ...existing.replicas].some(isRunning) && performance.now() < deadline)
     await sleep(100)
@@ -174,7 +174,7 @@ async function watchEpochs(
     const { state } = view ?? {}
     if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
       const news = state.history.filter((each) => each.epoch > epoch).sort((x, y) => x.epoch - y.epoch)
-      // The write pause of an epoch is recorded a moment after it starts.
+      // An epoch's write pause is recorded a moment after the epoch starts, so wait one more poll for it.
       waited = epoch >= 0 && news.at(-1)?.writePauseMs === null && !waited
       if (!waited) {
         if (epoch < 0) onFirst(news.at(-1), view!)

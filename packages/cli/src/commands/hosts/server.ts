@@ -228,8 +228,8 @@ async function runServer(
   })
   removeCrashReason(settings.data)
   onShutdownSignals(async (signal) => {
-    // SIGTERM stops only this server, so it leaves its group first. Ctrl-C and the shutdown of a dev cluster stop all
-    // servers.
+    // SIGTERM means that only this server stops, so the server leaves its group first. With Ctrl-C or the shutdown of a
+    // dev cluster, all servers stop and there is no need to leave.
     if (signal === 'SIGTERM') await running.leave?.(LEAVE_MS)
     await running.stop()
   })

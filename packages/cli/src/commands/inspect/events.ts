@@ -57,7 +57,8 @@ async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
     return undefined
   })
   const servers = knownServers(settings, view?.state)
-  // When none of the given addresses is a registered one, they lead to servers that are listed anyway.
+  // If none of the given addresses is registered, they are forwarded ports of servers that are already in the list, so
+  // leave them out.
   const isForwarded =
     view !== undefined && servers.filter(({ id }) => id === UNKNOWN).length === settings.config?.length
   return isForwarded ? servers.filter(({ id }) => id !== UNKNOWN) : servers

@@ -183,7 +183,10 @@ interface Own {
   /** The trusted CAs, or undefined to connect without TLS. */
   readonly trust: Trust | undefined
   readonly reach: Reach
-  /** 1 if a secured cluster would reject this command, which each server then includes in its count of such clients. */
+  /**
+   * 1 if a secured cluster would reject this command's own connection, and otherwise 0. Each server includes that
+   * connection in its count of such clients.
+   */
   readonly lacking: 0 | 1
 }
 

@@ -71,7 +71,8 @@ Examples:
 export function asHolder(command: Command, work: (db: Db, signal: AbortSignal) => Promise<void>): Promise<void> {
   // SIGUSR1 is meant for the child command, and is ignored while none runs. Node would otherwise open its inspector.
   process.on('SIGUSR1', () => undefined)
-  // Reading a token from stdin blocks, so it happens while signals still have their default effect.
+  // Read the settings before the signal handlers are installed. Reading a token from stdin blocks, and a signal must
+  // still be able to end the process meanwhile.
   const settings = settingsFor(command)
   return interruptible((signal) => withDb(settings, DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
 }
@@ -97,8 +98,8 @@ async function holding(
 }
 
 /**
- * Releases the lock, or abandons it to warn the next holder of possibly incomplete work: that of this command, or that
- * of the previous holder if no command ran.
+ * Releases the lock, or abandons it so that the next holder knows that work may be incomplete. The lock is abandoned if
+ * it was lost while the command ran, or if no command ran and the previous holder had not released it.
  */
 export async function giveBack(
   lock: Pick<Lock, 'taken' | 'abandon' | 'release'>,

@@ -50,7 +50,8 @@ Example:
   coppice unlock nightly --token 4711`,
     )
     .action(async (name: string, _flags, command: Command) => {
-      // The global option --token receives the value. A number is a fencing token, because no access token is one.
+      // The value of --token is parsed as the global option of that name. A number is taken as a fencing token, because
+      // an access token is never a number.
       const flags = command.optsWithGlobals<{ token?: string }>()
       const isFencingToken = flags.token !== undefined && !flags.token.startsWith('cop_')
       if (isFencingToken && !/^[1-9]\d{0,15}$/.test(flags.token!))

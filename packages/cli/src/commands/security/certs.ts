@@ -129,7 +129,7 @@ async function refuseLockOut(
   )
 }
 
-/** A certificate, or a message that explains why there is none. */
+/** A certificate, or a message that explains why none could be obtained. */
 type Found = ShownCertificate | string
 
 function cellsOf(certificate: Found): string[] {

@@ -123,7 +123,7 @@ Examples:
 }
 
 async function printSecret(settings: Settings, { secret, token, groups }: ChangedToken): Promise<void> {
-  // The URL that "coppice init" printed names only the first host.
+  // Print a current URL, because the one that "coppice init" printed names only the first host.
   const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
   const addresses = state.configServers.map(({ address }) => address)
   const rootFingerprints = settings.ca ?? credentialsIn(settings.data)?.rootFingerprints ?? []
@@ -143,7 +143,8 @@ async function list(settings: Settings): Promise<void> {
   })
   const uses = secrets === undefined ? [] : await lastUsesOf(settings, secrets)
   const listed = tokens.map((token, i) => {
-    // Both lists are in the order of creation, unless a token was created between the two requests.
+    // Both lists are in the order of creation. Compare the ids anyway, because a token may have been created between
+    // the two requests.
     const isSame = secrets?.[i]?.id === token.id
     return { token, usedAtMs: isSame ? uses[i] : undefined, fingerprints: isSame ? secrets[i]!.fingerprints : [] }
   })

@@ -51,7 +51,10 @@ export async function isSameCode(a: Part, b: Part): Promise<boolean> {
   return one === other
 }
 
-/** The part as one call with a function, in which names from the rest of the bundle have lost their numbers. */
+/**
+ * Rewrites the part as one function that is passed to a call. Names that refer to the rest of the bundle lose the
+ * numbers that esbuild has appended to them.
+ */
 async function asFunction({ bundle, includes }: Part): Promise<string> {
   const sections = sectionsOf(bundle)
   const body = sections
@@ -73,7 +76,10 @@ function importAsVariables(names: string | undefined, from: string): string {
   return patterns.map((each) => `var ${each.replaceAll(' as ', ': ')} = imported(${from});`).join('')
 }
 
-/** `guard` for `guard2` when the bundle has a `guard` too; `sha256` stays as it is. */
+/**
+ * Removes the number that esbuild has appended to a name. `guard2` becomes `guard` if the bundle also declares `guard`,
+ * whereas `sha256` stays unchanged.
+ */
 function unnumbered(name: string, declared: ReadonlySet<string>): string {
   for (let end = name.search(/\d*$/); end < name.length; end++) {
     const stem = name.slice(0, end)

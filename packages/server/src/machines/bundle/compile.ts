@@ -100,7 +100,11 @@ function isCoppice(file: string, specifier = ''): boolean {
   return /"name":\s*"(coppice|@coppice\/[^"]+)"/.test(readFileSync(join(root, 'package.json'), 'utf8'))
 }
 
-/** The text of an input without what editors and checkouts vary. A data: URL is no file, and is part of its importer. */
+/**
+ * Returns the text of an input file without the differences that editors and checkouts cause: the byte-order mark and
+ * line endings. A data: URL is not a file and yields an empty string, because its content is part of the file that
+ * imports it.
+ */
 function sourceOf(file: string): string {
   if (!existsSync(file)) return ''
   return readFileSync(file, 'utf8')

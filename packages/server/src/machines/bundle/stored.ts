@@ -1,5 +1,6 @@
-// The stored bundle of one version of a state machine (NAME-VERSION.mjs) and its manifest (NAME-VERSION.json).
-// A bundle is replaced only when an operator accepts a change, so an earlier release still finds the bytes that it wrote.
+// The stored bundle of one version of a state machine (NAME-VERSION.mjs) and its manifest (NAME-VERSION.json). A bundle
+// is replaced only when an operator accepts a change. After a downgrade, the earlier release therefore still finds the
+// bytes that it wrote.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
 import { inferOwnFiles, isSameCode } from './compare.js'
