@@ -4,7 +4,7 @@ import { certificateFrom, certificateToken, isCertificateToken, type Certificate
 import { invalidToken } from './errors.js'
 import type { Socket } from './node-types.js'
 
-/** Returns the token that the client certificate of a connection stands for, or '' if there is none. */
+/** Returns the access token that a connection's client certificate represents, or '' if there is none. */
 export function tokenOfConnection(socket: Socket, peer: CertificateName | undefined): string {
   // `peer` is set only if the cluster's CA has signed the certificate. A server's certificate grants nothing here.
   return peer?.role === 'client' ? certificateToken(certificateFrom(socket as TLSSocket)!.publicKey) : ''
@@ -20,7 +20,8 @@ export function tokenOfHeader(header = ''): string {
     const pair = Buffer.from(token, 'base64').toString()
     token = pair.slice(pair.indexOf(':') + 1)
   }
-  // Such a token is derived from a public key, so only the TLS handshake can prove it.
+  // A certificate token is derived from a public key, so anyone could put it into a header. Only the TLS handshake
+  // proves that the caller has the private key.
   if (isCertificateToken(token)) throw invalidToken('this token is valid only as a client certificate')
   return token
 }

@@ -1,5 +1,5 @@
-// The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so
-// both are those of etcd. The reason that Coppice gave travels beside them as `details`.
+// The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so both are the same as
+// in etcd. Coppice's own explanation is sent in addition, as `details`.
 import { CoppiceError } from '@coppice/protocol'
 
 /** The status codes of gRPC that this API uses. */

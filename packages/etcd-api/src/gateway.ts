@@ -1,4 +1,5 @@
-// The part of the API that is loaded with the first request, so that other replicas do not pay for it.
+// The part of the API that is loaded with the first request, so that a replica that never receives an etcd request does
+// not load it.
 import type { Call as HttpCall } from '@coppice/lookout'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Http2Connection } from '@coppice/runtime/server'

@@ -88,8 +88,9 @@ const THIS_PROCESS: Caller = { wallMs: Date.now, hold: holdProcess }
 
 export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })
 
-// The first overload of `command` and `query` matches no call. TypeScript postpones checking a call of a generic function
-// that can return a function, and by then it has inferred the state's type from `initial`.
+// The first overload of `command` and `query` matches no call, and exists only for type inference. TypeScript postpones
+// checking a call of a generic function that can return a function. By the time it checks the call, it has inferred the
+// state's type from `initial`.
 
 /** Makes the compiler infer the state's type first. It cannot be called. */
 export function command<Never extends never>(a: Never, b: Never, c: Never): () => Never

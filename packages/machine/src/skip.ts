@@ -1,4 +1,4 @@
-// The operator's way past a log entry that never finishes.
+// Lets an operator skip a log entry that never finishes.
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { Index } from '@coppice/protocol'
 import { submit } from './client/calls.js'

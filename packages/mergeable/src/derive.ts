@@ -37,7 +37,8 @@ export function deriveMerge<V, R extends Relations>({
     for (const name of Object.keys(three[0]!)) {
       const [l, c, i] = three.map((each) => sortedUnique(each[name]!)) as [Element[], Element[], Element[]]
       merged.push([name, diamond(l, c, i)])
-      // With the union as the ancestor neither side has added anything, which leaves the intersection.
+      // Compute the intersection as a merge whose ancestor is the union: neither side has added anything then, so only
+      // the common tuples remain.
       agreed.push([name, diamond(diamond([], c, i), c, i)])
     }
     const common = Object.fromEntries(agreed) as R

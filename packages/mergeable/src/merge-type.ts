@@ -69,7 +69,7 @@ export function mergeType<V, View, Draft>(
     },
     view(value) {
       const view = definition.view(value)
-      // An application that sorts its view must not change the value.
+      // Return a copy of an array, so that an application that sorts its view does not change the value.
       return view === (value as unknown) && Array.isArray(view) ? (view.slice() as View) : view
     },
   }

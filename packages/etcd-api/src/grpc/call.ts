@@ -21,7 +21,7 @@ const OK_TRAILERS = { 'grpc-status': '0' }
 /** The connection that a call arrives on. */
 export interface Peer {
   readonly address: string
-  /** The token that the client certificate stands for, or ''. */
+  /** The access token that the client certificate represents, or ''. */
   readonly token: string
   /** Called when the group has accepted a request of this connection. */
   authenticated(): void
@@ -159,7 +159,8 @@ export function failStream(stream: ServerHttp2Stream, { code, message, details }
   if (stream.headersSent) endStream(stream, trailers)
   else if (!stream.destroyed && !stream.closed)
     stream.respond({ ...RESPONSE_HEADERS, ...trailers }, { endStream: true })
-  // The client may still be sending, and would wait forever for its flow-control window.
+  // Discard the rest of the request. The client may still be sending, and would otherwise wait forever for its
+  // flow-control window.
   stream.resume()
 }
 

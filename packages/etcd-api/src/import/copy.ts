@@ -14,11 +14,14 @@ import { SourceClient } from './source.js'
 import type { EtcdImport, EtcdSource } from './types.js'
 
 /**
- * The copy continues this far above the revision of the source. A client that saw later writes at the source
- * then finds its revision compacted and lists again, instead of silently missing events.
+ * After the import, the group's revisions continue this far above the revision of the source. A client that saw later
+ * writes at the source then finds its revision compacted and lists the keys again, instead of silently missing events.
  */
 const REVISION_GAP = 1_000_000_000
-/** etcd counts the rest of the range for every page, so pages grow as long as they stay below PAGE_BYTES. */
+/**
+ * etcd counts the rest of the range for every page, so fewer pages are cheaper. Pages start with this many keys, and
+ * grow as long as they stay below PAGE_BYTES.
+ */
 const FIRST_PAGE_KEYS = 64
 const MAX_PAGE_KEYS = 1_024
 const PAGE_BYTES = 8 * 1024 * 1024
@@ -58,7 +61,8 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
   try {
     await leases.copyAll()
     for (;;) {
-      // A lease that has ended since the copied revision has taken its keys along.
+      // Skip the keys of leases that have expired since the copied revision, because the source has deleted those keys
+      // too.
       const kvs = page.kvs.filter(({ lease }) => lease === 0n || leases.has(lease))
       for (const success of batchesOf(kvs)) {
         await leases.renewDue()
@@ -75,7 +79,8 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
     throw importError(error, advice, keys === 0 ? 'not-applied' : 'unknown')
   }
   await leases.renewDue()
-  // The history of the import is of no use to a watcher: its events carry the revisions of the source.
+  // Compact the history of the import. It is of no use to a watcher, because its events carry the revisions of the
+  // source.
   const { revision } = await store.status()
   await store.write({ kind: OP_ETCD_COMPACT, revision }, EtcdStatus.COMPACTED)
   const laterRevisions = (await range({ key: ALL, limit: 1 })).header!.revision - sourceRevision

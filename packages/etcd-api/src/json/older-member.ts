@@ -20,11 +20,14 @@ export async function findOlderMember({ id, connect }: GroupAccess, { clerk }: S
     throw new Error(`${address} is upgraded`)
   }
   const others = servers.filter((server) => server.id !== id && members.includes(server.id))
-  // A member that does not answer is of as little use as an upgraded one.
+  // Members that do not answer are skipped, like those that are already upgraded.
   return Promise.any(others.map(({ address }) => probe(address))).catch(() => undefined)
 }
 
-/** The older gateway judges the request by its authorization header alone, as it does for a direct caller. */
+/**
+ * Forwards a request to an older member. That member authorizes it by its authorization header alone, as it does for a
+ * direct caller.
+ */
 export async function forward(
   { connect }: GroupAccess,
   address: string,

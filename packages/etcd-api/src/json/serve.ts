@@ -23,7 +23,10 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [Code.UNAUTHENTICATED]: 401,
 }
 
-/** The server closes other HTTP connections after one request. Clients of this API keep a pool of them. */
+/**
+ * Keep the connection alive, because clients of this API use a connection pool. The server closes other HTTP
+ * connections after one request.
+ */
 const HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store', connection: 'keep-alive' }
 /** nginx holds a response back until its buffer is full, unless this header is set. */
 const STREAM_HEADERS = { ...HEADERS, 'x-accel-buffering': 'no' }

@@ -30,7 +30,8 @@ export const clusterMethods: readonly Method[] = [
     response: pb.MemberListResponse,
     unary: async ({ gateway, token, authority }) => {
       const { access, connections } = gateway
-      // Clients ask for the members before they log in. They learn only of the replica that they already know.
+      // Clients ask for the members before they log in. Without a token, the response lists only this replica, which
+      // they already know.
       if (access.door() === 'closed' && token === '')
         return { header: gateway.header(undefined, 0), members: [memberAt(access.id, authority, access)] }
       return connections.use(token, async (store) => {

@@ -30,7 +30,8 @@ export async function hashKeys(call: Call, store: Store, wanted: Revision) {
 
 async function readLocally({ gateway, token }: Call, request: EtcdRequest, mayLag: boolean): Promise<EtcdReply> {
   const { access } = gateway
-  // This server vouches for the holder of a client certificate, as it does on its connections to the group.
+  // For a certificate token, this server presents its own identity to confirm that it has verified the client
+  // certificate, as it does on its connections to the group.
   const peer = isCertificateToken(token) ? ({ cluster: '', role: 'replica', id: access.id } as const) : undefined
   const caller = { peer, secure: true, token, group: access.group }
   const deadline = monotonicMs() + CATCH_UP_TIMEOUT_MS

@@ -23,8 +23,8 @@ export interface Place {
 }
 
 /**
- * Takes a place in the queue, or rejoins the place that this lease already has, and waits until it is the first.
- * Every request rewrites the key, so a request that is cancelled can tell whether another one still waits in its place.
+ * Joins the queue, or reuses the place that this lease already has, and waits until that place is first. Every request
+ * rewrites the key, so a cancelled request can tell whether a later request is still waiting in the same place.
  */
 export async function waitForTurn(
   store: Store,

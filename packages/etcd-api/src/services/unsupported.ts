@@ -1,4 +1,4 @@
-// The methods of etcd whose work a Coppice command does. Their error names that command.
+// The etcd methods that are not supported because a `coppice` command does their job. Their error names that command.
 import { Code, EtcdError } from '../errors.js'
 
 const TOKEN_SCOPES = 'a token gets its scopes and prefixes from "coppice token create"'

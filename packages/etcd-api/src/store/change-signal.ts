@@ -1,6 +1,6 @@
-// Tells the gateway when keys of a range change. It is a native watch, which follows failovers and ends
-// when the token is revoked. Only the log indexes of its changes are used: the events themselves, with
-// etcd's fields, are read from the history.
+// Notifies the gateway when keys of a range change. The signal is a native watch, which follows failovers and ends when
+// the token is revoked. Only the log indexes of its changes are used. The events themselves, with etcd's fields, are
+// read from the history.
 import type { WatchHandle } from '@coppice/clerk/core'
 import { CompactedError, MAX_KEY_BYTES, type CoppiceError, type Index } from '@coppice/protocol'
 import { STREAM_KEYS } from '@coppice/vkv/core'

@@ -73,12 +73,15 @@ export class Connections {
 
   async #connect(token: string): Promise<Store> {
     const { group, configServers, dial, dialAsServer } = this.#access
-    // Only a server may vouch for the holder of a client certificate.
+    // The group accepts a certificate token only from a server, which has verified the client certificate.
     const way = isCertificateToken(token) ? dialAsServer : dial
     return new Store(await connectClerk(configServers(), { group, token, signal: this.#closing.signal }, way))
   }
 
-  /** Clients log in again after an invalid token but not after a denied request, so the two must be told apart. */
+  /**
+   * Translates an error, and distinguishes an invalid token from a denied request. Clients log in again after the
+   * former, but not after the latter.
+   */
   async #explain(error: unknown, token: string, store: Store | undefined): Promise<EtcdError> {
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') return toEtcdError(error)
     if (token === '') return invalidArgument('etcdserver: user name is empty', error.message)
@@ -121,7 +124,7 @@ function isBroken(error: unknown): boolean {
   return error.code === 'SESSION_EXPIRED' || isPermanent(error)
 }
 
-/** Every valid token may ask for the time, in every release. */
+/** Tests the token by asking for the time, which every valid token may do in every release. */
 function isTokenValid({ clerk }: Store): Promise<boolean> {
   return clerk.time!().then(
     () => true,

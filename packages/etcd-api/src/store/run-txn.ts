@@ -55,7 +55,8 @@ async function readRange(store: Store, range: RangeRequest): Promise<Pick<StepRe
   const comparator = comparatorOf(range)
   const limit = range.limit > 0 ? range.limit : Infinity
   const kvs: KeyValue[] = []
-  // A sort may need the values, and any key may sort first. One key beyond the limit shows that there are more.
+  // A sorted range needs all keys with their values, because any key may sort first. An unsorted range needs one key
+  // beyond the limit, to find out whether there are more.
   const wanted = comparator === undefined ? { limit: range.limit > 0 ? limit + 1 : 0 } : { limit: 0, keysOnly: false }
   for await (const page of readPages(read, { ...range, ...wanted })) {
     for (const kv of page) kvs.push(kv)

@@ -23,9 +23,9 @@ export type Status = ReturnType<typeof readStoreStatus> & { readonly revision: R
 
 export class Store {
   readonly clerk: ClerkLike
-  /** Whether the group is known to have enabled its etcd state. It never disables it. */
+  /** Whether the group is known to have enabled its etcd state. A group never disables that state again. */
   enabled = false
-  /** Why this caller cannot enable it, if that has been found out. */
+  /** The reason why this caller may not enable the etcd state, once an attempt has been denied. */
   #denial: string | undefined
   #preparing: Promise<string | undefined> | undefined
 

@@ -28,7 +28,7 @@ export class WatchStream implements WatcherOwner {
   readonly #watchers = new Map<bigint, Watcher>()
   /** The watchers that may have events, in the order in which they are served. */
   readonly #ready = new Set<Watcher>()
-  /** The request that waits for the loop. The next one is not read before it is done. */
+  /** The request that is waiting to be handled by the loop. The next request is not read until this one is done. */
   #request: { readonly request: Request; readonly done: () => void } | undefined
   #nextId = 0n
   #timer: Timer | undefined
@@ -114,7 +114,8 @@ export class WatchStream implements WatcherOwner {
       started = await watcher.start()
     } catch (error) {
       const { code, message } = toEtcdError(error)
-      // A JSON stream reports a denial as its HTTP status. The other watchers of a gRPC stream must continue.
+      // A JSON stream reports a denial as its HTTP status. A gRPC stream rejects only this watch, because its other
+      // watchers must continue.
       if (this.#call.protocol === 'json' || code !== Code.PERMISSION_DENIED) throw error
       return this.#reject(`rpc error: code = PermissionDenied desc = ${message}`)
     }
@@ -235,7 +236,10 @@ export class WatchStream implements WatcherOwner {
   }
 }
 
-/** A client resumes right after a reported revision, which must not move a watch back before its start. */
+/**
+ * Whether progress at this revision may be reported to the watcher. A client resumes just after a reported revision, so
+ * reporting an earlier one would move its watch back before its start revision.
+ */
 function hasBegun({ options }: Watcher, revision: Revision): boolean {
   return options.startRevision <= revision + 1
 }

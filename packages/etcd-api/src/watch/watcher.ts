@@ -101,7 +101,8 @@ export class Watcher {
       synced: (next) => this.#skipTo(next),
       ended: (error) => {
         this.#signal = undefined
-        // The history usually reaches further back than the log of native changes.
+        // The native watch has missed changes. Read from the history, which usually reaches further back than the log
+        // of native changes.
         if (error instanceof CompactedError) this.#owner.wake(this)
         else this.#owner.fail(error)
       },

@@ -84,7 +84,10 @@ function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unkn
   return isUnchanged || canSendParsed(schema, result.value) ? [name, result.value] : [RAW_INPUT + name, input]
 }
 
-/** The replica validates a parsed input again, so it must be data that the schema accepts. */
+/**
+ * Whether the schema's output can be sent instead of the original input. The replica validates what it receives again,
+ * so the output must be plain data that the schema also accepts as input.
+ */
 function canSendParsed(schema: AnyCommand['schema'], parsed: unknown): boolean {
   try {
     return 'value' in parseInput(schema, parsed) && (isFlat(parsed) || copyOf(parsed) !== undefined)
@@ -94,7 +97,7 @@ function canSendParsed(schema: AnyCommand['schema'], parsed: unknown): boolean {
   }
 }
 
-/** Spares the usual small input a copy. */
+/** Whether a value is simple enough to need no validating copy, as most small inputs are. */
 const isFlat = (value: unknown): boolean =>
   !isObject(value) || value instanceof Uint8Array || (isPlain(value) && Object.values(value).every(isAtom))
 
@@ -112,7 +115,8 @@ export async function submit(
   try {
     const reply = decodeReply(await slot.submit(operation(), call, isNoClock), bytes)
     if (reply.kind !== 'noClock') return valueOf(reply)
-    // The group's first client sets its clock, from the servers' clocks if their error is bounded.
+    // The first client of a group sets the group's clock. It uses the servers' time if their clock error is bounded,
+    // and otherwise its own.
     const { earliest } = (await clerk.time?.(call)) ?? { earliest: 0 }
     await slot.submit(encodeSetClock(Math.floor(earliest > 0 ? earliest : wallMs()), nonce()), call, isNoClock)
     return valueOf(decodeReply(await slot.submit(operation(), call, isNoClock), bytes))

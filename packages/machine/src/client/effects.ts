@@ -199,7 +199,7 @@ export class EffectWorker {
     const key = `${this.#prefix}/${id}`
     this.#leased.add(id)
     const error = await this.#callHandler(name, payload, { key, tries }).then(nothing, messageOf)
-    // A renewal that arrived after the failure report would delay the next attempt.
+    // Stop renewing the lease first. A renewal that arrived after the failure report would delay the next attempt.
     if (error !== undefined) this.#leased.delete(id)
     const againMs = tries + 1 >= this.#tries ? undefined : Math.min(this.#backoffMs * 2 ** tries, this.#maxBackoffMs)
     const report = error === undefined ? this.#submit('$done', [id]) : this.#submit('$failed', { id, error, againMs })

@@ -12,12 +12,18 @@ import { failedReply } from './wire.js'
 
 /** Errors with these names are programming errors, and are logged with their stack traces. */
 const MISTAKES: ReadonlySet<string> = new Set(['ForbiddenError', 'NoDataError'])
-/** The codes of Coppice's own errors that have no more specific one. Older log formats stored none. */
+/**
+ * The default error code for each of Coppice's own error types, used when an error has no more specific code. Older log
+ * formats stored no code.
+ */
 const DEFAULT_CODES: ReadonlyMap<string, string> = new Map([
   ['NoDataError', 'NOT_DATA'],
   ['StateError', 'UNSUPPORTED_USE'],
 ])
-/** Bounds the size of an abort, since every entry of a record may have one. */
+/**
+ * The maximum length of the message of an error that the JavaScript engine has thrown. The limit keeps aborts small,
+ * because every entry of a record may have one.
+ */
 const MAX_ENGINE_MESSAGE_LENGTH = 150
 
 /** The mutable root as user code sees it. `legacy` is defined for entries before log format 5. */

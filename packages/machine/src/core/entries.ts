@@ -82,7 +82,7 @@ export class Entries {
     if (ran !== undefined) return out.raw(this.#record(ran.name, index, ran.outcome, changes))
     const operation = decodeOperation(bytes, 0, bytes.length, this.#ports.bytes)
     if (operation.kind === 'setClock') return this.#setClock(index, operation.unixMs - elapsedMs, out)
-    // The client then sets the clock and calls again.
+    // The group's clock is not set yet. This reply makes the client set it and call again.
     if (this.#holder.root.clock === undefined) return encodeNoClock(out)
     const { name, input, nonce } = operation
     const position = { index, part: 0, nonce, elapsedMs }
@@ -252,7 +252,8 @@ export class Entries {
   /** An operator confirms that a poisoned entry has no effect. */
   #skip(poisoned: Index, index: Index, out: Writer): void {
     const command = this.#holder.root.poisoned?.get(poisoned)
-    // A member on which the entry did finish has a different state, and this hash exposes it.
+    // If the skipped entry did finish on some member, that member's state differs from the others. The hash records
+    // which case applies, so that the difference is detected.
     this.hashes?.note(index, SKIP, command === undefined ? 1 : 2)
     this.#holder.update((root) => {
       root.poisoned?.delete(poisoned)

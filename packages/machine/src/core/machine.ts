@@ -30,7 +30,10 @@ import { isNoClock } from './wire.js'
 
 /** The hash of a state depends on this size, so it must never change. */
 const HASHED_PIECE_BYTES = 64 * 1024
-/** Development mode reloads the state about once in this many entries, plus one entry per RELOAD_BYTES_PER_ENTRY. */
+/**
+ * In development mode, the state is reloaded about once in this many entries. The interval grows by one entry for every
+ * RELOAD_BYTES_PER_ENTRY bytes of state.
+ */
 const RELOAD_ENTRIES = 8
 const RELOAD_BYTES_PER_ENTRY = 64
 const MAX_RELOADED_BYTES = 256 * 1024
@@ -233,8 +236,8 @@ export class DefinedMachine implements StateMachine {
     const { isHosted, isLegacy } = supervisor
     supervisor.isHosted = true
     supervisor.isLegacy = !isEnabled
-    // Every group starts in an older log format. If it leaves that format before its first command, the initial state
-    // follows the current rules after all.
+    // Every group starts in an older log format. If it switches to the current format before its first command, its
+    // initial state is replaced by one that follows the current rules.
     if (isLegacy === supervisor.isLegacy || holder.root.clock !== undefined) return
     if (!isHosted) this.#pristine = holder.root
     else if (index === undefined) return
@@ -264,7 +267,10 @@ export class DefinedMachine implements StateMachine {
     this.#supervisor.run(taskAt).forEach(({ reply }, i) => replies.set(ranges[i]![0], reply))
   }
 
-  /** Replaces the state by its own snapshot, so that tests meet the state as a restarted replica would have it. */
+  /**
+   * Replaces the state with a copy that is loaded from a snapshot, so that tests see the state as a restarted replica
+   * would have it.
+   */
   #reload(index: Index): void {
     if (this.#supervisor.isLegacy || this.#entries.isAhead) return
     const capture = this.getState()

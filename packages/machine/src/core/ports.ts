@@ -33,7 +33,10 @@ export interface Budget {
 
 /** Enforces time and memory limits, which are not deterministic. */
 export interface Watchdog {
-  /** Runs `task`, and interrupts it at any instruction if it exceeds the budget. May call it again afterwards. */
+  /**
+   * Runs `task`, and interrupts it at any instruction if it exceeds the budget. An interrupted task may be called
+   * again.
+   */
   run(task: () => void, budget: Budget): Overrun | undefined
   /** A monotonic clock. */
   now(): Millis

@@ -80,7 +80,7 @@ const PASSED = {
   message: 'a later call of this group was done already, and the answer to this one is kept no more',
 }
 
-/** A reply must fit into the courier's next command. */
+/** Replaces a reply with an error if it is too large for the command in which the courier delivers it. */
 function withinLimits(reply: Uint8Array, port: BytesPort): Uint8Array {
   if (reply.length <= MAX_VALUE_BYTES) return reply
   const message = `the call was done, and its answer of ${reply.length} bytes is above the limit of ${MAX_VALUE_BYTES}`

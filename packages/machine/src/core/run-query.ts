@@ -46,7 +46,8 @@ export function queryTask(
       try {
         return look(holder.root, scope)
       } catch (thrown) {
-        // The query may have written to the frozen state. The run on drafts reports that with a clear error.
+        // An engine error may mean that the query tried to write to the frozen state. Run the query again on drafts,
+        // which report such a write with a clear error.
         if (!ports.guard.isEngineError(thrown)) return failed(thrown, task, scope, ports)
       }
     }

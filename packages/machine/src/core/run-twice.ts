@@ -32,7 +32,8 @@ export function runTwice(name: string, root: object, run: (on: Transaction) => O
     'a command may depend only on its state, its input and its context'
   return {
     reply: failedReply({ name: 'UnrepeatableError', message, code: 'NOT_REPEATABLE' }, port),
-    // The values differ between replicas, so they appear only in the log.
+    // The differing values go into the server's log and not into the reply, because the reply must be the same on every
+    // replica.
     report: `${message} (${brief(difference.one)}, then ${brief(difference.two)})`,
   }
 }

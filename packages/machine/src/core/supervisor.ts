@@ -20,7 +20,9 @@ export interface Outcome {
   readonly timers?: readonly (readonly [at: Millis, id: string])[]
   /** A programming error, for the replica's log. */
   readonly report?: string | undefined
-  /** True if another replica might not fail in the same way, so that the failure must be logged as an abort. */
+  /**
+   * True if another replica might not fail in the same way. The failure must then be recorded in the log as an abort.
+   */
   readonly isLocal?: boolean
   /** True if the engine has thrown a RangeError, as it does for a stack overflow. */
   readonly mayHaveOverflowed?: boolean
@@ -46,7 +48,10 @@ export interface Task {
   attempt(scope: TaskScope): Outcome
 }
 
-/** Starting the watchdog costs as much as dozens of commands, so tasks share it while less than this time has passed. */
+/**
+ * Tasks are added to one batch under the same watchdog until this much time has passed, because starting the watchdog
+ * costs as much as dozens of commands.
+ */
 const BATCH_MS = 5
 const DEFAULT_LEGACY_LIMIT_MS = 10_000
 /** As arguments, these take a tenth of the stack, so that other replicas have more room for a command than the primary. */
@@ -112,7 +117,7 @@ export class Supervisor {
     const finish = (): void => {
       if (pending === undefined) return
       if (pending.commit !== undefined) this.#install(pending.commit)
-      // The engine cannot interrupt these two statements, because they contain no call and no loop.
+      // The engine cannot interrupt the following two statements, because they contain no call and no loop.
       outcomes[done++] = pending
       pending = undefined
     }
@@ -142,7 +147,7 @@ export class Supervisor {
       remember(watchdog!, tasks[done]!, overrun)
       outcomes.push(this.#overrun(tasks[done]!, overrun, watchdog!))
     }
-    // The process was paused before the first task began.
+    // No task has run, because the process was paused until the time limit had passed. Try again.
     if (outcomes.length === 0) return this.run(taskAt)
     outcomes.forEach(({ report, isLocal, reply, commit }, i) => {
       if (commit?.alias !== undefined) this.#ports.onAlias?.(tasks[i]!.name, commit.alias)
@@ -199,7 +204,10 @@ export class Supervisor {
 
 const NO_ABORTS = new Map<string, Uint8Array>()
 
-/** Built-in commands stay available, because they remove finished effects and calls. */
+/**
+ * Built-in commands never count as growing the state. They must stay available when the heap is full, because they
+ * remove finished effects and calls.
+ */
 const growsState = ({ name }: Task, { commit }: Outcome): boolean =>
   !name.startsWith('$') && commit?.growsState === true
 

@@ -83,7 +83,8 @@ export class MachineVersions {
     const task: Task = {
       name,
       index,
-      // The number must not depend on which older versions a replica has.
+      // The part number is computed from the two version numbers, so that it does not depend on which older versions a
+      // replica has.
       part: ((from << 16) ^ definition.version) >>> 0,
       limitMs: timeLimitOf(definition) * UPGRADE_TIME_FACTOR,
       retryKey: () => `${name} from ${from}`,
@@ -126,7 +127,10 @@ export class MachineVersions {
   }
 }
 
-/** Catches a step such as `(s) => (s.currency = 'EUR')`, whose accidental result would replace the whole state. */
+/**
+ * Rejects an accidental result. A step such as `(s) => (s.currency = 'EUR')` returns the assigned value, which would
+ * replace the whole state.
+ */
 function checkResult(step: number, result: unknown, state: unknown, initial: unknown): void {
   const problem = result === state ? undefined : problemOfResult(result, state, initial)
   if (problem === undefined) return

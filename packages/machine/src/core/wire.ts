@@ -11,8 +11,9 @@ const SET_CLOCK = 2
 const INITIAL_CAPACITY = 256
 
 /**
- * Precedes a command's or query's name if the replica must parse the input. Normally the client sends the schema's
- * output, but that is impossible when the schema does not accept its own output.
+ * Precedes a command's or query's name if the replica must parse the original input. Normally the client sends the
+ * schema's output and the replica validates it again, but that is impossible if the schema does not accept its own
+ * output.
  */
 export const RAW_INPUT = '$raw:'
 /** The built-in command that skips a poisoned entry. Its input is the entry's index. */

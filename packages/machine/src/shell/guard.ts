@@ -34,7 +34,10 @@ const ENGINE_ERRORS: ReadonlySet<unknown> = new Set(
 
 const nativeNextTick = process.nextTick
 
-/** The console needs `nextTick`, so it stays available. An error in the callback must not end every replica. */
+/**
+ * The `process.nextTick` of user code. It stays available because the console needs it. Errors in the callback are
+ * caught, because they would otherwise end the process of every replica.
+ */
 function containedNextTick(callback: (...args: unknown[]) => void, ...args: unknown[]): void {
   const { name } = running.scope!
   nativeNextTick(() => {

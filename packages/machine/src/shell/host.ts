@@ -29,7 +29,7 @@ export function hostVersions(
     }
     return Object.assign(make, { whileLeading: sendCalls })
   }
-  // `simulate` uses the last two.
+  // `simulate` uses `inSimulation` and `onNewServer`.
   return Object.assign(factory(false, true), {
     inDevelopment: factory(true, true),
     inSimulation: factory(true, false),

@@ -148,7 +148,8 @@ function isHeapFull(): boolean {
   const used = usedBytes()
   if (used < fullAt) return false
   const wasFull = measured.live >= fullAt
-  // The heap may exceed the threshold by a quarter before the garbage in it is worth a pause to find out.
+  // Measuring the live heap needs a garbage collection, which pauses the process. Unless the heap was full at the last
+  // measurement, measure only when the used size exceeds the threshold by a quarter.
   if (wasFull ? now() < measured.validUntil : used < 1.25 * fullAt) return wasFull
   const begun = now()
   const live = liveBytes()

@@ -47,7 +47,10 @@ export interface Remote extends Schema {
 
 export interface CopyEntry {
   kind: CopyKind
-  /** Has all fields that the copy has seen, and shows those that the application has opened it with. */
+  /**
+   * The copy's type. It has all fields that the copy has ever seen, but its views show only the fields of the type with
+   * which the application opened the copy.
+   */
   type: MergeType
   /** Immutable, and replaced on every change. */
   state: CopyState
@@ -130,8 +133,8 @@ export function carriedState(
 }
 
 /**
- * Prepares a migrated state for a merge with `to`. Each migration of a text numbers its characters anew,
- * so the base and the links are expressed as edits of the text in `to`.
+ * Prepares a migrated state for a merge with `to`. Each migration of a text gives its characters new ids, so the copy's
+ * ids do not match those in `to`. The base and the links are therefore rewritten as edits of the text in `to`.
  */
 export function alignedWith(type: MergeType, state: CopyState, to: Base, stamps: Stamps): CopyState {
   const { base } = state

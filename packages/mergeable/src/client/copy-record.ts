@@ -21,7 +21,7 @@ import {
 import type { CopyStorage } from './ports.js'
 
 export const COPY_PREFIX = 'copy/'
-/** A longer patch is stored as a part. */
+/** A patch that is longer than this is stored as a separate record, called a part. */
 const MAX_INLINE_CHARS = 16 * 1_024
 /** A value that needs more parts than this, or parts of more than twice its size, is rewritten as one. */
 const MAX_PARTS = 256
@@ -57,7 +57,7 @@ interface Part {
   readonly chars: number
 }
 
-/** The way from one value to another: some parts, and a short patch for the rest. */
+/** The patches that lead from one value to another: some stored parts, and a short patch for the rest. */
 interface Route {
   readonly from: unknown
   readonly parts: readonly Part[]
@@ -141,7 +141,10 @@ export class CopyFile {
     this.#typeName = type.name
   }
 
-  /** Follows stored parts as far as they go. Any route is correct, because its last patch makes up the difference. */
+  /**
+   * Finds the patches that lead from `from` to `to`, reusing stored parts as far as possible. Any choice of parts is
+   * correct, because a final patch covers the remaining difference.
+   */
   #route(
     type: MergeType,
     from: unknown,

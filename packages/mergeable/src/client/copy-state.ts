@@ -15,7 +15,7 @@ export interface Sized {
   readonly size: number
 }
 
-/** The relation of a base to the store. */
+/** The relation between a copy's base and the value in the store. */
 export interface Origin {
   /** The version of the store that has this value. It is 0 for a missing key, and undefined if no version has it. */
   readonly version: number | undefined
@@ -36,7 +36,7 @@ export interface Origin {
 /** The value that the edits were made on. */
 export interface Base extends Sized, Origin {}
 
-/** The parts of a link other than its value. */
+/** The fields of a link other than its value. */
 export interface LinkMarks {
   /** The id of the transaction, if the link is part of one. */
   readonly txn?: string | undefined
@@ -44,11 +44,14 @@ export interface LinkMarks {
   readonly isRead?: boolean | undefined
   /** Whether another copy has changed the value that the transaction read. */
   readonly isStale?: boolean | undefined
-  /** The edits up to this link that a pull has dropped. Undoing the link forgets them. */
+  /** The edits up to this link that a pull has dropped. Undoing the link also discards this list. */
   readonly superseded?: readonly Superseded[] | undefined
 }
 
-/** The value after one edit, or after one transaction's edits of this copy. */
+/**
+ * A link is one step in a copy's chain of local edits. It holds the value after one edit, or after one transaction's
+ * edits of this copy.
+ */
 export interface Link extends Sized, LinkMarks {
   /** The characters that the link does not share with the value that it was derived from. */
   readonly weight: number
@@ -69,8 +72,9 @@ export interface CopyState {
   /** Dropped edits that no sync has reported yet, other than those that a link lists. */
   readonly superseded?: readonly Superseded[] | undefined
   /**
-   * After `resolve` of a restore, the base with the lost data merged in. The first link includes it, and
-   * is merged only into the base's own version, because other copies can have the same lost data.
+   * Set after `resolve` has handled a restore: the base with the lost data merged in. The first link includes this
+   * data. That link is merged only if the store still has the base's version, because otherwise another copy may
+   * already have merged the same lost data.
    */
   readonly recovered?: Sized | undefined
 }
@@ -95,7 +99,7 @@ export function missing(type: MergeType): Base {
   return { ...sized(type, type.empty), version: 0 }
 }
 
-/** A base that is no version of the store, but includes the same revision as `origin`. */
+/** Returns a base that does not correspond to any version in the store, but includes the same revision as `origin`. */
 export function detached({ value, size }: Sized, { revision, stamps, isLost, isMigrated }: Origin): Base {
   return { value, size, version: undefined, revision, stamps, isLost, isMigrated }
 }
@@ -130,7 +134,10 @@ export function isPlain(link: Link): boolean {
   return link.txn === undefined
 }
 
-/** Whether only `undo` needs the link, because the next one includes it and both are sent together. */
+/**
+ * Whether this link is needed only for `undo`. That is so if the next link includes its edits and the two will be sent
+ * together.
+ */
 function isUndoStep(links: readonly Link[], i: number, sent: Sent | undefined): boolean {
   return (i > 0 || sent === undefined) && i + 1 < links.length && isPlain(links[i]!) && isPlain(links[i + 1]!)
 }
@@ -187,14 +194,15 @@ export function rebased(
   if (rest.length === 0 || type.equals(from.value, to.value)) return { base: to, links: rest, superseded }
   const links: Link[] = []
   for (const [i, link] of rest.entries()) {
-    // The writes of a copy that had never seen the key count as the newest, as they do in the store.
+    // If the copy had never seen the key, its writes count as the newest. The store applies the same rule.
     const mine = state.base.version === 0 ? promoted(type, from.value, to.value, link.value) : link.value
     try {
       const value = merge(from.value, to.value, mine)
       const lost = combined(link.superseded, supersededEdits(type, from.value, link.value, value))
       links.push({ ...link, ...derived(type, links.at(-1) ?? to, value), isStale: link.isRead, superseded: lost })
     } catch (error) {
-      // A conflict that a later edit has removed again only costs this step of the undo history.
+      // If only an intermediate edit conflicts, and a later edit removes the conflict, drop the intermediate link. That
+      // loses only one step of the undo history.
       if (!(error instanceof MergeError) || !isUndoStep(rest, i, undefined)) throw error
     }
   }

@@ -136,8 +136,8 @@ export class Copy<View = unknown, Draft = unknown> {
   }
 
   /**
-   * Continues after `unknown`. With `merged` the request counts as done. With `lost` it is sent again, and
-   * is merged twice if the store did have it. Check the store's value first.
+   * Continues after the outcome `unknown`. With `merged`, the request counts as done. With `lost`, the request is sent
+   * again, so its edits are merged twice if the store had already merged them. Check the store's value first.
    */
   settle(belief: 'merged' | 'lost', options: CallOptions = {}): Promise<void> {
     return this.#host.settle(this.#entry, belief, options)

@@ -44,7 +44,7 @@ export async function* follow(
     const { generation } = connection
     try {
       for await (const { version } of connection.kv.bytes.watch(entry.kind.key, { exact: true, signal })) {
-        // Version numbers are not compared by size, because a restore makes them go back.
+        // Versions are compared only for equality, because they can decrease after a restore.
         if (version !== undefined && version === entry.state.base.version) continue
         await pull(entry, { signal })
         const now = snapshot()

@@ -13,14 +13,14 @@ export interface Restored<View = unknown> {
   /** The parts of the copy that `resolve` cannot merge in again. They keep the store's value. */
   readonly conflicts: readonly Contradiction[]
   /**
-   * If the common ancestor is unknown, the data that only one side has. `resolve` keeps all of it, which undoes any
-   * removal among it. The field is omitted if there is no such data.
+   * If the common ancestor is unknown, the data that only one side has. `resolve` keeps all of this data, so anything
+   * that the other side had deliberately removed comes back. The field is omitted if there is no such data.
    */
   readonly oneSided?: readonly OneSided[]
 }
 
 /**
- * The result for one copy. It has exactly one of the fields from `merged` to `unreadable`. Unless that is
+ * The result for one copy. It has exactly one of the fields from `merged` to `unreadable`. With any field other than
  * `merged`, the edits stay in the copy.
  */
 export type SyncOutcome<View = unknown> = OneOf<{
@@ -39,8 +39,8 @@ export type SyncOutcome<View = unknown> = OneOf<{
   /** The merged value is above the store's limit of 16 MiB, or the merge would take too long. */
   tooLarge: true
   /**
-   * A request is so old that the store may have forgotten it, so it is unknown whether it was merged.
-   * It is not sent again until `settle` is called.
+   * A request is so old that the store may have forgotten it, so it is unknown whether the request was merged. The
+   * request is not sent again until `settle` is called.
    */
   unknown: true
   /**
@@ -62,7 +62,10 @@ export type SyncOutcome<View = unknown> = OneOf<{
   readonly key?: string
 }
 
-/** Stands for `merged` until the outcome is returned, so that no view is built for internal use. */
+/**
+ * A placeholder for the outcome `merged`. It is replaced when the outcome is returned to the application, so that
+ * internal steps need not build a view.
+ */
 export const MERGED: SyncOutcome = { merged: undefined }
 export const HELD: SyncOutcome = { held: true }
 

@@ -45,8 +45,8 @@ export class Puller {
   checkRestored(entry: CopyEntry, remote: Remote): SyncOutcome | undefined {
     const { state } = entry
     const now = baseOf(entry, remote)
-    // Recovered data can only be merged into the version that it was recovered against. After any other
-    // write it counts as lost again, because that write can have come from a copy with the same data.
+    // Recovered data can be merged only into the version for which it was recovered. After any other write to the key,
+    // the data counts as lost again, because that write may have come from another copy that recovered the same data.
     const isOutdated = state.recovered !== undefined && (remote.isRestored || now.version !== state.base.version)
     if (isOutdated) {
       const base = detached(state.recovered, { version: undefined, stamps: state.base.stamps, isLost: true })
@@ -75,7 +75,8 @@ export class Puller {
       return deletedOutcome(entry, { ...schemaOf(entry), base: missing(entry.type), isRestored: false })
     const conflict = conflictsWith(entry, { ...found, isRestored: false })
     if (conflict.length > 0) return { conflict }
-    // The value has changed again since the store found the conflict, but the store's answer still locates it.
+    // The value has changed again since the store found the conflict, so the conflict cannot be reproduced here. Report
+    // it as the store's answer describes it.
     const { path, message, sides } = answer.conflict
     const { base, current, incoming } = (sides ?? {}) as { base?: Json; current?: Json; incoming?: Json }
     return { conflict: [{ path, why: message, base, theirs: current, mine: incoming }] }

@@ -70,7 +70,8 @@ export class Reader {
         ? this.#current(entry, type, stored)
         : migrated(this.#state, entry, type, stored)
     if (typeof next !== 'object') return next
-    // These two checks also work with a store that has no stamps.
+    // Detect a restore by a lower version, or by a different value under the same version. Both checks also work with a
+    // store that has no stamps.
     const { base } = entry.state
     const isOlder = stored.version < (base.revision?.version ?? 0)
     const isOther = stored.version === base.version && !entry.type.equals(base.value, next.value)

@@ -58,7 +58,8 @@ function recovery(
   lost: Base,
   theirs: Base,
 ): ReturnType<typeof mergeWithoutAncestor> & { readonly oneSided: readonly OneSided[] } {
-  // If the copy has seen the store's version before, nobody has written since the restore.
+  // If the copy has seen the store's present version before, nobody has written since the restore, and that version is
+  // the common ancestor.
   const stamp = theirs.revision?.stamp
   if (stamp !== undefined && lost.stamps?.includes(stamp) === true)
     return { ancestor: theirs.value, merged: lost.value, contradictions: [], oneSided: [] }

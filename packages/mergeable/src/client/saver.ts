@@ -47,7 +47,7 @@ export class Saver {
     try {
       while (this.#isPending) await this.#writeOnce()
     } finally {
-      // This runs in the same step as the last check, so that the next change starts a new write.
+      // This runs synchronously after the last check of `#isPending`, so any later change starts a new write.
       this.#writing = undefined
     }
   }

@@ -27,7 +27,7 @@ type Answers = readonly MergeAnswer[] | 'unknown'
 /** The copy's new base after its first link was merged. */
 interface Settlement {
   readonly remote: Remote
-  /** The first link as the merge has left it, if that is known. Otherwise the new base stands in for it. */
+  /** The value that resulted from merging the first link, if it is known. Otherwise the new base is used instead. */
   readonly merged?: Remote | undefined
 }
 
@@ -75,7 +75,7 @@ export class Sender {
   async finish(call: CallOptions): Promise<void> {
     const { request } = this.#state
     if (request === undefined) return
-    // If the store rejects it, the next sync of each copy makes a new request and reports the reason.
+    // If the store rejects the repeated request, the next sync of each copy makes a new request and reports the reason.
     await this.#submit(request, await this.#state.partsOf(request.edits.map(({ key }) => key)), false, call)
   }
 
@@ -84,7 +84,7 @@ export class Sender {
     const settlements = all.map(async (entry): Promise<Settlement> => {
       const found = await this.#reader.read(entry, call)
       if (typeof found !== 'string' && !found.isRestored) return { remote: found }
-      // A key that has another type now was deleted. A restore is left for the next sync to report.
+      // If the key has another type now, treat it as deleted. If the store was restored, the next sync reports that.
       const { base, links } = entry.state
       const next = typeof found === 'string' ? missing(entry.type) : detached(links[0]!, base)
       return { remote: { ...schemaOf(entry), base: next, isRestored: false } }
@@ -106,9 +106,11 @@ export class Sender {
       const edits = request.edits.map((edit) => withValue(edit, entries.get(edit.key)))
       answers = await this.#store.kv.merge(edits, { ...call, idempotencyKey: request.id, ordered: false })
     } catch (error) {
-      // Another release has encoded this request differently, and the store has already answered it.
+      // This error means that another release sent the same request in a different encoding, and the store has already
+      // answered it.
       if (codeOf(error) === 'IDEMPOTENCY_CONFLICT') return this.#investigate(all, call)
-      // After a repetition, an earlier attempt can have been merged whatever became of this one.
+      // Only the failure of a first attempt proves that nothing was merged. If this is a repetition, an earlier attempt
+      // may have been merged.
       if (isFirst && (error as { outcome?: unknown }).outcome === 'not-applied') this.assumeLost(all)
       throw error
     }
@@ -158,7 +160,10 @@ export class Sender {
     this.#state.change({ request: undefined, txns: this.#state.txns.filter(({ id }) => id !== txn) })
   }
 
-  /** The store can no longer say whether the request was merged, but the versions of its keys may. */
+  /**
+   * Called when the store can no longer report whether the request was merged. The versions of the request's keys may
+   * still show that it was not.
+   */
   async #investigate(all: readonly CopyEntry[], call: CallOptions): Promise<'unknown'> {
     if (await this.#isSurelyLost(all, call)) this.assumeLost(all)
     else {
@@ -179,7 +184,7 @@ export class Sender {
     return Math.max(age, this.#ports.monotonicMs() - this.#latest.atMs) < RETRY_WINDOW_MS
   }
 
-  /** A request is atomic, so one edited key with an unchanged version proves that none was merged. */
+  /** A request is atomic. If even one of its edited keys still has its old version, none of its edits was merged. */
   async #isSurelyLost(all: readonly CopyEntry[], call: CallOptions): Promise<boolean> {
     for (const entry of all) {
       const { base, links } = entry.state

@@ -67,7 +67,9 @@ export class Syncing {
     )
   }
 
-  /** Continues after the outcome `unknown`, by the application's word on whether the request was merged. */
+  /**
+   * Continues after the outcome `unknown`. `belief` is the application's decision on whether the request was merged.
+   */
   async settle({ kind, state: { sent } }: CopyEntry, belief: 'merged' | 'lost', call: CallOptions): Promise<void> {
     // A copy can be marked as sent without a request, if the workspace's own record was removed.
     const isInFlight = this.#state.request?.edits.some(({ key }) => key === kind.key) === true
@@ -107,7 +109,8 @@ export class Syncing {
   async #sendEdits(all: readonly CopyEntry[], call: CallOptions, withPulls: boolean): Promise<Outcomes> {
     if (all.some(({ state }) => state.sent !== undefined)) return unknownOf(all)
     const pulled = new Map<CopyEntry, SyncOutcome>()
-    // While one copy is pulled, the application can edit the others and undo their edits.
+    // Repeat until no copy needs a pull, because while one copy is pulled, the application can edit the others or undo
+    // their edits.
     for (let isDone = !withPulls; !isDone;) {
       isDone = true
       for (const entry of all) {
@@ -185,7 +188,10 @@ function isOutdated({ state }: CopyEntry, answer: MergeAnswer, attempt: number):
   return 'needLca' in answer || ('changed' in answer && state.links[0]?.isRead !== true)
 }
 
-/** After a pull with a conflict, whether only links that this request does not include have it. */
+/**
+ * After a pull has found a conflict, returns whether the first link is free of conflicts. The conflict then lies only
+ * in later links, which this request does not include.
+ */
 function isFirstLinkClean(entry: CopyEntry): boolean {
   const { type, state, theirs } = entry
   const first = joinedHead(state).links[0]

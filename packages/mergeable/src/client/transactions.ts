@@ -86,7 +86,7 @@ export class Transactions {
 
   /** Runs a transaction on the present state of the copies, and saves it. */
   async run<T>(work: (t: Txn) => Promise<T> | T, note: Json): Promise<T> {
-    // Fail now rather than at the first conflict, which can be in a later process.
+    // Check now that there is an `onConflict` handler. The first conflict may occur much later, in another process.
     this.#handler()
     if (this.#state.txns.length >= MAX_PENDING_TXNS)
       throw new CopiesError('TOO_LARGE', `${MAX_PENDING_TXNS} transactions are waiting for the store; sync first`)

@@ -169,7 +169,7 @@ export class Workspace {
         })
         if (entry !== undefined) await sync([entry])
       }
-      // Nothing counts as reported before every call has succeeded.
+      // Dropped edits are marked as reported only now that every call has succeeded and the outcomes will be returned.
       const reported = [...this.#syncing.report(outcomes)].map(
         ([
           {

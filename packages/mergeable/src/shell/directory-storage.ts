@@ -39,7 +39,7 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
   return {
     read: (name) => readRecord(dir, name),
     async write(records) {
-      // Another process can have the directory now.
+      // The lock has been lost, so another process may be using the directory.
       if (lost !== undefined) throw new CopiesError('STORAGE', lost)
       await writeAll(dir, records)
     },

@@ -13,7 +13,7 @@ export interface Chars {
 }
 
 /**
- * The text that a valid delta makes of `base`.
+ * The text that results from applying a valid delta to `base`.
  * @internal
  */
 export class DeltaChars implements Chars {

@@ -20,7 +20,10 @@ export function unionOf(
   return united(stored, wanted, shows)
 }
 
-/** Returns the type to which `stored` migrates: `wanted`, with the record fields that only `stored` has as hidden ones. */
+/**
+ * Returns the type to which `stored` migrates. It is `wanted`, plus the record fields that only `stored` has, which are
+ * hidden.
+ */
 export function migratedType(stored: MergeType, wanted: MergeType): MergeType {
   return united(stored, wanted, 'migrated')!
 }

@@ -22,8 +22,8 @@ export class MemberIndex {
   }
 
   /**
-   * Returns the index of the text that `delta` makes of the indexed one. The delta must come from `patchText`, or be a
-   * composition of such deltas, because those never copy the key of a member to another object.
+   * Returns the index of the text that results from applying `delta` to the indexed text. The delta must come from
+   * `patchText`, or be a composition of such deltas, because those never copy the key of a member to another object.
    */
   moved(delta: Delta): MemberIndex {
     const pieces: { readonly from: number; readonly end: number; readonly shift: number }[] = []

@@ -19,7 +19,10 @@ export interface Range {
   readonly end: number
 }
 
-/** A member of an object, from the comma before its key to the end of its value. A missing one is the empty range where it would be. */
+/**
+ * A member of an object, from the comma before its key to the end of its value. A missing member is represented by the
+ * empty range at the position where it would be.
+ */
 interface Member extends Range {
   readonly key: string
   /** The start of the value, or undefined if the member is missing. */

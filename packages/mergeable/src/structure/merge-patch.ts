@@ -56,7 +56,8 @@ export function mergePatch({ type, ancestor, current, patch, isFirst, limits }: 
   const merged = isAlone
     ? incoming
     : type.merge(lca, present, isFirst ? promoted(type, lca, present, incoming) : incoming)
-  // The merge of a custom type can produce a value that the type rejects, and nobody could read the key after that.
+  // Validate the result. The merge of a custom type can produce a value that the type itself rejects, and nobody could
+  // read the key after that.
   if (!isAlone) type.fromJson(type.toJson(merged, 'short'))
   const forward = diff(type, present, merged)
   return {

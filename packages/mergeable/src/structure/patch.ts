@@ -95,8 +95,9 @@ export function patched(type: MergeType, value: unknown, patch: Json, limits: Pa
 }
 
 /**
- * Applies a patch to plain JSON. An application can wrap a built-in map or record in a type of the same
- * name, which has no traits, while the store describes the changes by the built-in type.
+ * Applies a patch to plain JSON. This is needed when an application wraps a built-in map or record in its own type of
+ * the same name. That type has no traits, but the store still sends patches that follow the structure of the built-in
+ * type.
  */
 function patchedJson(json: Json | undefined, patch: Json, limits: PatchLimits): Json {
   if (typeof patch !== 'object' || patch === null) return patch

@@ -51,7 +51,7 @@ export function supersededEdits(type: MergeType, base: unknown, mine: unknown, m
     if (after === result || (before !== undefined && at.equals(before, after))) return
     const report = (reason: SupersededReason, view: unknown): void =>
       void found.push({ path, reason, mine: jsonOfView(view, () => at.toJson(after)) })
-    // The lost edit can be in a field that only another version of the application shows.
+    // The lost edit may be in a field that only another version of the application shows, so report all fields.
     if (result === undefined) return report('deleted', withAllFields(at).view(after))
     const from = before === undefined ? at.empty : before
     const { container, order, losses } = traitsOf(at)
@@ -75,7 +75,10 @@ export function jsonOfView(view: unknown, stored: () => Json): Json {
   }
 }
 
-/** A move is lost if its element is gone, or if the element is back on the old side of a new neighbour. */
+/**
+ * Reports the moves that a merge has dropped. A move was dropped if its element is gone, or if the element is no longer
+ * on the side of a new neighbour to which it was moved.
+ */
 function reportLostMoves(
   base: readonly Element[],
   mine: readonly Element[],
@@ -147,8 +150,8 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
     if (!(result instanceof MergeError)) return result
     const { container, mergeRegions } = traitsOf(at)
     if (container !== undefined) {
-      // The children are merged one by one. The container then merges without them, which decides
-      // which keys it has and in which order.
+      // Merge the children one by one. Then merge the container with those children left unchanged, which decides which
+      // keys it has and in which order.
       const [children, unchanged] = [new Map<Step, unknown>(), new Map<Step, unknown>()]
       container.compare(ancestor, m, (step, a, b) => {
         const [child, other] = [container.typeAt(step)!, container.get(t, step)]
@@ -211,7 +214,10 @@ export function mergeWithoutAncestor(
   return { ancestor, merged, contradictions: [...undecided, ...contradictions] }
 }
 
-/** Lists the keys, elements and characters that only one of two values has. Each can be a removal that their union undoes. */
+/**
+ * Lists the keys, elements and characters that only one of two values has. The other side may have removed them
+ * deliberately, in which case the union of the values brings them back.
+ */
 export function oneSidedParts(type: MergeType, theirs: unknown, mine: unknown): OneSided[] {
   const found: OneSided[] = []
   const visit = (at: MergeType, t: unknown, m: unknown, path: Path): void => {
@@ -222,7 +228,8 @@ export function oneSidedParts(type: MergeType, theirs: unknown, mine: unknown): 
     const { container, subtract } = traitsOf(at)
     container?.compare(t, m, (step, a, b) => visit(container.typeAt(step)!, a, b, [...path, step]))
     if (container !== undefined) return
-    // Any other difference in a type without `subtract` is listed as a conflict.
+    // For a type without `subtract`, only a value whose counterpart is empty counts as one-sided. Any other difference
+    // is listed as a conflict.
     const onlyInStore = subtract === undefined ? at.empty : subtract(t, m)
     const onlyInCopy = subtract === undefined ? (at.equals(t, at.empty) ? m : at.empty) : subtract(m, t)
     if (!at.equals(onlyInStore, at.empty)) report('store', onlyInStore)

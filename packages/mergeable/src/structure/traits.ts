@@ -10,7 +10,10 @@ export type Step = string | number
 /** A type whose values consist of values of other types. A missing child is `undefined`. */
 export interface Container<V = unknown> {
   readonly kind: 'map' | 'record' | 'option' | 'listOf' | 'tuple'
-  /** The child types. For a record they correspond to `fields`; the other kinds but tuple have one. */
+  /**
+   * The child types. A record has one per name in `fields`, a tuple has one per position, and every other kind has
+   * exactly one.
+   */
   readonly types: readonly MergeType[]
   /** All field names of a record, and those that its views and drafts show. */
   readonly fields?: { readonly all: readonly string[]; readonly visible: readonly string[] }
@@ -44,8 +47,8 @@ export interface Traits<V = unknown> {
   /** Merges, takes `theirs` in each conflicting region, and reports those regions. */
   mergeRegions?(base: V, theirs: V, mine: V, report: (region: Conflict) => void): V
   /**
-   * Returns the content that two values have in common. Used as the ancestor of a merge, it yields their
-   * union. Returns undefined if the values do not reveal it.
+   * Returns the content that two values have in common. A merge that uses this content as its ancestor yields the union
+   * of the two values. Returns undefined if the common content cannot be determined.
    */
   intersect?(a: V, b: V): V | undefined
   /** Returns the content of `value` that `other` lacks. A type with `intersect` must have it. */

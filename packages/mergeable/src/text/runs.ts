@@ -99,7 +99,7 @@ function segmentsOf(texts: readonly Runs[]): readonly Runs[] {
       { cuts: [...offsets].sort((x, y) => x - y), segments: [] as (TextRun | undefined)[] },
     ]),
   )
-  // Segments with the id of another one but different characters, which only a reused token can cause.
+  // Segments that have the id of another segment but different characters. That can happen only if a token was reused.
   const reused = new Map<string, TextRun>()
   return texts.map((runs) =>
     runs.flatMap(([writer, offset, text]) => {

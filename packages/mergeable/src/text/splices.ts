@@ -12,7 +12,7 @@ export interface Splice {
   readonly text: string
 }
 
-/** The characters on either side of a position that are examined, unless a space is nearer. */
+/** The number of characters that are examined on either side of a position. The search stops earlier at a space. */
 const CONTEXT = 2_048
 
 let segmenter: Intl.Segmenter | undefined

@@ -47,7 +47,8 @@ export function text(): MergeType<string, string, TextDraft> {
             splice(at, length, inserted) {
               const before = now.slice(0, at)
               const after = now.slice(at + length)
-              // The rest is known to be well formed, apart from a surrogate pair that the range cuts.
+              // Check only the inserted text and its edges. The rest is known to be well formed, unless the range cuts
+              // a surrogate pair.
               checkedText(
                 before.slice(-1).replace(/[^\ud800-\udbff]/, '') +
                   inserted +

@@ -16,7 +16,10 @@ const BEFORE_NUMBER = String.raw`(?:[-+\u2212]?\.?(?=${DIGIT}))?`
 const EXTEND = String.raw`(?:\u200d[^\s]?|[\u0300-\u036f\u1ab0-\u1aff\u1dc0-\u1dff\u200c\u20d0-\u20ff\u302a-\u302f\u3099\u309a\ufe00-\ufe0f\ufe20-\ufe2f\uff9e\uff9f\u{1f3fb}-\u{1f3ff}\u{e0020}-\u{e01ef}])`
 /** A national flag is a pair of regional indicators. */
 const FLAG = String.raw`[\u{1f1e6}-\u{1f1ff}]{2}`
-/** Repetitions are bounded, because the engine's backtracking stack is, and its size differs between platforms. */
+/**
+ * Repetitions are bounded, because the regular expression engine has a limited backtracking stack whose size differs
+ * between platforms.
+ */
 const REPEAT = '{0,1000}'
 
 const WORDS = new RegExp(

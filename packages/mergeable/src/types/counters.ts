@@ -54,7 +54,8 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
     name: 'pncounter',
     empty: { inc: 0, dec: 0 },
     merge(l, c, i) {
-      // A total falls only if the counter was deleted and created again. If both sides did that, both started from zero.
+      // A total decreases only if the counter was deleted and created again. If both sides did that, both count from
+      // zero instead of from the ancestor.
       const isReset = ({ inc, dec }: CountsOfBoth): boolean => inc < l.inc || dec < l.dec
       return merge(isReset(c) && isReset(i) && !isLegacy() ? { inc: 0, dec: 0 } : l, c, i)
     },

@@ -34,9 +34,9 @@ export function mvreg(): MergeType<Relation, readonly Element[], RegisterDraft> 
 }
 
 /**
- * A last-writer-wins register. Each write has a logical timestamp one above the last that its copy has
- * seen, so a wrong clock cannot affect the result. The first write of a copy that has never synced
- * counts as the newest.
+ * A last-writer-wins register. Each write has a logical timestamp that is one above the last timestamp that its copy
+ * has seen, so a wrong clock cannot affect the result. The first write of a copy that has never synced counts as the
+ * newest.
  */
 export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft> {
   return mergeType<Stamped, Element | undefined, RegisterDraft>(
@@ -76,7 +76,7 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
       },
     },
     {
-      // With the empty ancestor, the register's own rule decides between the two.
+      // For two different values, the empty ancestor is returned, so that the register's own rule decides between them.
       intersect: (a, b) => (order(a, b) === 0 ? a : null),
       subtract: (a, b) => (a !== null && b !== null && isSame(a.value, b.value) ? null : a),
       promote: (theirs, mine) =>

@@ -1,6 +1,6 @@
-// Merges two orders of unique elements. The members merge as a set, and so do the pairs "x before y".
-// The result repeatedly takes the smallest element that no remaining element must precede. When the
-// merged pairs form a cycle, some pairs must be given up, but never one on which both sides agree.
+// Merges two orders of unique elements. The members merge as a set, and so do the pairs "x before y". The result is
+// built by repeatedly taking the smallest element that has no remaining predecessor. If the merged pairs form a cycle,
+// some pairs must be dropped, but never a pair on which both sides agree.
 import { spend } from '../effort.js'
 import type { Element } from '../elements/element.js'
 import { longestIncreasing } from '../elements/increasing.js'
@@ -133,17 +133,20 @@ function sortByPairs(unsorted: Sequence, three: Three): Sequence {
 /** An element that only one side has, and its constraints in terms of the merged order of shared elements. */
 interface Insertion {
   readonly element: Element
-  /** The number of shared elements that must be placed before all of its predecessors are. */
+  /**
+   * The number of shared elements that must be placed first, so that all predecessors of this element have been placed.
+   */
   readonly after: number
-  /** The same, counting only the predecessors that the other side has not moved. */
+  /** Like `after`, but counting only the predecessors that the other side has not moved. */
   readonly afterUnmoved: number
   /** The position of the first shared element that follows it on its side. */
   readonly before: number
 }
 
 /**
- * Puts the insertions of both sides among the shared elements. If the other side has moved a neighbour
- * of an insertion, so that its constraints form a cycle, it stays with the neighbours that did not move.
+ * Places the insertions of both sides among the shared elements. If the other side has moved a neighbour of an
+ * insertion, the insertion's constraints can form a cycle. The insertion then stays with the neighbours that did not
+ * move.
  */
 function placeInsertions(shared: Sequence, left: Sequence, right: Sequence): Sequence {
   const positions = positionsOf(shared)

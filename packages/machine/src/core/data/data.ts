@@ -16,7 +16,10 @@ export type Data =
   | ReadonlyMap<Atom, Data>
   | ReadonlySet<Atom>
 
-/** The deepest nesting of an input or a result. A fixed limit fails alike on every replica; a stack overflow does not. */
+/**
+ * The deepest nesting of an input or a result. Exceeding a fixed limit fails in the same way on every replica, whereas
+ * a stack overflow does not.
+ */
 export const MAX_DEPTH = 200
 /** Extra nesting allowed in internal messages, which wrap the application's data. */
 export const ENVELOPE_DEPTH = 20

@@ -91,7 +91,7 @@ class Handler implements ProxyHandler<unknown[]> {
     const removed = target.slice(from, from + count)
     for (const each of removed) this.#draft.removed(each)
     const placed = values.map((value, i) => this.#draft.place(target, from + i, value))
-    // A large array is copied by `splice`, but not by these three methods.
+    // Prefer `push`, `shift` and `pop`, because `splice` copies a large array and they do not.
     if (from === target.length) target.push(...placed)
     else if (placed.length === 0 && removed.length === 1 && from === 0) target.shift()
     else if (placed.length === 0 && removed.length === 1 && from === target.length - 1) target.pop()

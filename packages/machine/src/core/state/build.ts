@@ -64,7 +64,8 @@ export class StateBuild {
       return isDate(value) ? storedDate(value.getTime()) : value
     }
     from.u8()
-    // A snapshot is an array whose first element is the root object.
+    // Check whether these bytes belong to the application's state. A snapshot is an array whose first element is the
+    // root object, so the root is at nesting level 1.
     this.storesBytes ||= this.#open[1]?.key === 'state'
     const bytes = new Uint8Array(from.bytes())
     return Mark.add(tag === TAG.buffer ? asBuffer(bytes) : bytes)

@@ -259,7 +259,11 @@ export class Commit {
     return builder.finish()
   }
 
-  /** Listing the keys of long arrays would be too slow. A match array is stored without `index`, `input` and `groups`. */
+  /**
+   * Throws if an array or a collection has extra properties, which cannot be stored. Long arrays are not checked,
+   * because listing their keys would be too slow. The result of a regular expression match is accepted, and is stored
+   * without `index`, `input` and `groups`.
+   */
   #checkProperties(source: object): void {
     if (
       source instanceof Uint8Array ||

@@ -19,7 +19,10 @@ const DIRTY = 1
 const DETACHED = 2
 /** The stored object has a position in the new state. */
 const CLAIMED = 4
-/** A descendant was claimed for another position, so the stored object can only be copied. */
+/**
+ * A descendant was moved to another position, so the stored object can no longer be moved as a whole and must be
+ * copied.
+ */
 const SPLIT = 8
 /** The draft is a collection that was cleared, which detaches all its children. */
 const CLEARED = 16
@@ -138,7 +141,7 @@ export abstract class ProxyDraft<Base extends object> extends Draft<Base> implem
   protected abstract write(name: string, value: unknown): void
 
   set(_: object, name: string | symbol, value: unknown, receiver: object): boolean {
-    // The view is the prototype of the object that is assigned to.
+    // If the receiver only inherits from this view, the assignment goes to the receiver and does not change the state.
     if (receiver !== this.view) return Reflect.set({}, name, value, receiver)
     if (name === '__proto__' && this.has(_, name) && this.getOwnPropertyDescriptor(_, name) === undefined)
       throw new StateError('assigning to __proto__ would change a prototype in the state: use a Map for arbitrary keys')

@@ -23,7 +23,10 @@ interface Cursor extends Contents {
   written: number
 }
 
-/** Replaces the saved contents of a container that the walk has reached, and that needs no further saving. */
+/**
+ * Stored in place of a container's saved contents once the walk has reached the container, which then need not be saved
+ * again.
+ */
 const REACHED: Contents = {}
 
 export class StateWalk {
@@ -96,7 +99,8 @@ export class StateWalk {
 
   #reach(container: object): Contents {
     const contents = this.#saved.get(container) ?? contentsOf(container)
-    // Saving a small container again is cheaper than remembering every container of the state.
+    // Mark only large containers as reached. Saving a small container needlessly is cheaper than remembering every
+    // container of the state.
     if ((contents.keys ?? contents.values)!.length > 1_000) this.#saved.set(container, REACHED)
     return contents
   }
