@@ -132,7 +132,7 @@ export class CoppiceJobs implements JobRepository {
     })
   }
 
-  /** A job without a next run time is running, and stays locked. */
+  /** Unlocks a job, unless it has no next run time. Such a job is running and must stay locked. */
   async unlockJob({ _id }: JobParameters): Promise<void> {
     if (_id !== undefined) await this.#table.change(_id, (job) => (isSet(job.nextRunAt) ? unlocked(job) : undefined))
   }
@@ -181,7 +181,7 @@ export class CoppiceJobs implements JobRepository {
   }
 
   async #changeAll(filter: Filter, change: Change): Promise<number> {
-    // A job may have changed since it was selected.
+    // Apply the filter again, because a job may have changed since it was selected.
     const changeIfSelected: Change = (job) => (passes(job, filter) ? change(job) : undefined)
     let count = 0
     for await (const jobs of this.#table.select(filter)) {

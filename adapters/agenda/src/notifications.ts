@@ -71,7 +71,7 @@ export class CoppiceNotifications extends BaseNotificationChannel {
       }
     } catch (error) {
       if (stop.signal.aborted) return
-      // Messages are lost until the watch is back. No job is lost, because Agenda also polls.
+      // Messages are lost until the watch has been restarted. No job is lost, because Agenda also polls.
       this.#stop = undefined
       this.emit('error', error)
       this.scheduleReconnect()

@@ -61,7 +61,7 @@ export class Keys {
   parseOfName(key: string): { readonly name: string | undefined; readonly id: string; readonly after: string } {
     const [, name, id] = key.split('/') as [string, string, string]
     const decoded = name === '' ? '' : isHashedKey(name) ? undefined : decodeURIComponent(name)
-    // "0" is the character after "/".
+    // "0" is the character after "/", so `after` sorts just after all keys of this name.
     return { name: decoded, id: decodeURIComponent(id), after: `${this.names}${name}0` }
   }
 

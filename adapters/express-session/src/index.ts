@@ -87,7 +87,10 @@ export class CoppiceStore extends session.Store {
     return this.#close()
   }
 
-  /** A cookie that lasts until the browser closes has `false` or nothing as its expiry date. */
+  /**
+   * Returns the time until the session's cookie expires. A cookie that lasts until the browser closes has `false` or
+   * nothing as its expiry date, and its session gets the default ttl.
+   */
   #ttlMsOf({ cookie }: Partial<SessionData>): number {
     const expiresAt = cookie?.expires ? new Date(cookie.expires).getTime() : NaN
     return Number.isNaN(expiresAt) ? this.#ttlMs : expiresAt - Date.now()

@@ -35,7 +35,10 @@ type ByVersion<Keyv5, Keyv6> = Awaited<ReturnType<Keyv['deleteMany']>> extends b
 
 /** Stores Keyv's entries in a Coppice cluster: `new Keyv({ store: new KeyvCoppice(url) })`. */
 export class KeyvCoppice extends EventEmitter {
-  /** Keyv 5 offers an iterator only for the dialects that it knows by name. */
+  /**
+   * The adapter reports the dialect `etcd`, because Keyv 5 offers an iterator only for the dialects that it knows by
+   * name.
+   */
   readonly opts: { readonly dialect: string; readonly prefix: string }
   /** Keyv sets this property. */
   namespace?: string | undefined

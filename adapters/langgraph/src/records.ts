@@ -42,7 +42,7 @@ const part = encodeURIComponent
  * would have been too long for them to store.
  */
 const MAX_THREAD_PART = 983
-/** Starts a hashed thread id. `part` never produces this character. */
+/** The first character of a hashed thread id. `part` never produces this character. */
 const HASHED = '#'
 
 /** Whether a thread's id is replaced by its hash, so that its keys stay short and sorted. */

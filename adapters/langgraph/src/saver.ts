@@ -122,7 +122,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     for (;;) {
       const head = await this.#head(place)
       const continues = head === undefined || head.id === parent || head.id === id
-      // A fork is LangGraph's explicit way to branch.
+      // A fork is always allowed, because it is LangGraph's explicit way to branch.
       if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(place, parent, head.id)) {
         const conflict = overtaken(place, head.id, parent)
         this.#fence.rejected(place, conflict)

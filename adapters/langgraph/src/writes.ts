@@ -10,7 +10,10 @@ import {
 } from '@langchain/langgraph-checkpoint'
 import { decode, encode, keys, type AboutWrite, type Place } from './records.js'
 
-/** Each write takes a check and a put in a transaction of at most 16,384 steps. More are packed into one record. */
+/**
+ * The maximum number of a task's writes that are stored as separate keys. Each takes a check and a put, and a
+ * transaction has at most 16,384 steps. If a task has more writes, they are packed into one record.
+ */
 const MAX_UNPACKED_WRITES = 8_000
 
 type Write = readonly [index: number, channel: string, value: unknown]

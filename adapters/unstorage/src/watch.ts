@@ -19,10 +19,10 @@ export async function watchItems(store: AdapterStore, callback: WatchCallback): 
         for await (const { type, key } of store.changes(watch)) report(type === 'put' ? 'update' : 'remove', key)
         return
       } catch (error) {
-        // A storage may be disposed of while it is watched.
+        // A closed connection is not an error, because a storage may be disposed of while it is watched.
         if (stop.signal.aborted || (error instanceof CoppiceError && error.code === 'CLOSED')) return
         if (error instanceof CompactedError || (error instanceof CoppiceError && error.retryable)) continue
-        // unstorage has no channel for the errors of a watch.
+        // Emit a warning, because unstorage offers no way to report the error of a watch.
         return process.emitWarning(`storage.watch has stopped: ${String(error)}`, 'CoppiceWarning')
       }
     }

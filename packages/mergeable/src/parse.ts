@@ -44,8 +44,8 @@ const generics = new Map<string, (...types: MergeType[]) => MergeType>([
   ['tuple', tuple],
 ])
 /**
- * A name is any run of characters other than punctuation, because the set of letters depends on the
- * platform's version of Unicode.
+ * Matches a name, which is any run of characters other than punctuation. The pattern does not test for letters, because
+ * the set of letters depends on the platform's version of Unicode.
  */
 const WORD = /^[^\s<>{}:,"]+/
 /** Limits the nesting of types, so that no expression can exhaust the stack. */

@@ -21,7 +21,10 @@ const MANY_FAILOVERS = 3
 /** Disk and memory usage is extrapolated this far, from the last HOURS_BACK hours. */
 const DAYS_AHEAD = 3
 const HOURS_BACK = 6
-/** A process allocates most of its memory in its first hour, which must not enter the extrapolation. */
+/**
+ * The minimum uptime of a process whose usage is extrapolated. A process allocates most of its memory in its first
+ * hour, so that hour must be outside the measured period.
+ */
 const SETTLED_S = (HOURS_BACK + 1) * 3_600
 const MIN_HEADROOM = 1.2
 /**

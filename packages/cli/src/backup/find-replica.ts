@@ -5,7 +5,7 @@ import { askServer } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
-/** Busy servers answer slowly, and a backup can wait. */
+/** The timeout of a request to a server. It is long, because busy servers answer slowly and a backup is not urgent. */
 export const ASK_TIMEOUT_MS = 10_000
 
 /**

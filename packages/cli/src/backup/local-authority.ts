@@ -19,7 +19,7 @@ export async function localAuthority(settings: Settings): Promise<Pick<BackupMan
   // host's.
   for (const dir of [data, ...configDirsIn(data), ...configDirsIn(dirname(data))]) {
     const authority = await Authority.open(dir)
-    // A former config server can hold a CA that has been replaced since.
+    // Compare the root certificates, because a former config server may hold a CA that has been replaced since.
     if (authority.texts !== undefined && authority.roots.trim() === credentials.roots.trim())
       return { ca, authority: { ...authority.texts, leftOut: [...authority.texts.leftOut] } }
   }

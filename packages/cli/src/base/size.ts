@@ -1,4 +1,4 @@
-// Sizes as people write them: 64MiB, 1.5 GiB, 0.
+// Parses sizes in human-readable form, such as 64MiB, 1.5 GiB or 0.
 const UNITS: Readonly<Record<string, number>> = { '': 1, B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 }
 
 /** Returns the size in bytes, or undefined if it is not a valid size. */

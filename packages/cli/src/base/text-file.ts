@@ -102,7 +102,8 @@ function placeOf(text: string, offset: number): string {
   return `line ${lines.length}, column ${lines.at(-1)!.length + 1}`
 }
 
-// Also matches whole strings, so that comment markers inside a string are skipped.
+// Matches common mistakes in hand-written JSON. It also matches whole strings, so that comment markers inside a string
+// are skipped.
 const SUSPICIOUS = /"(?:[^"\\\n]|\\.)*"|"|\/\/|\/\*|#|,(?=\s*[\]}])|(?<=[{[,:]\s*)['‘’“”]/g
 
 /**

@@ -1,4 +1,4 @@
-// Fetches the config leader's view of all servers, which tells a failed server from one that only this
+// Fetches the config leader's view of all servers. That view distinguishes a failed server from one that only this
 // client cannot reach.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Liveness } from '@coppice/protocol'

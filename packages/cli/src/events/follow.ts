@@ -75,7 +75,7 @@ export class Follower {
         problem = ''
         wait = true
       } catch (error) {
-        // If the server is restarting, its own events will report that when it is back.
+        // Report only the first error. If the server is restarting, its own events will show that once it is back.
         const words = (error as Error).message
         if (problem === '') this.#options.note(`${server.id} at ${server.address} is not returning events: ${words}`)
         problem = words

@@ -5,7 +5,7 @@ import { askHttp, type HttpWay } from '../base/ask-http.js'
 import type { KnownServer } from '../doctor/known-servers.js'
 
 const ASK_MS = 2_000
-/** A server ends a long poll after 30 seconds without events. */
+/** The timeout of a long poll. It exceeds the 30 seconds after which a server ends a poll without events. */
 const WAIT_MS = 35_000
 const NO_PAGE = 426
 const NO_GROUP = 404

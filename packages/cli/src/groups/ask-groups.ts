@@ -7,7 +7,7 @@ import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
 const TIMEOUT_MS = 5_000
-/** Long enough to compile a state machine and load its state. */
+/** The timeout of a request to host a group, which is long enough to compile a state machine and load its state. */
 const HOST_MS = 60_000
 /** The server loads the whole state and writes it to its disk. */
 const RESTORE_TIMEOUT_MS = 3_600_000

@@ -102,7 +102,7 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
       try {
         return [{ ...place, groups: await groupsAt(settings, place) }]
       } catch (error) {
-        // An authorization error concerns this command, not the server.
+        // An authorization error is a problem of this command, so it does not count as a server that failed to respond.
         if (error instanceof ExitError && error.exitCode === EXIT.auth) throw error
         silent.push(messageOf(error))
         return []

@@ -47,7 +47,8 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
     for (const name of names) {
       const named = roles.filter(({ id, address }) => id === name || parseHostPort(address)?.host === name)
       if (named.length > 0) for (const id of await lostAmong(admin, named, roles)) lost.add(id)
-      // A replica that was started for another group is not in the register of the first.
+      // Look in the other groups too, because a replica that was started for another group is not in the first group's
+      // register.
       else if (groups.some(({ ids }) => ids.includes(name))) lost.add(name)
       else if (!state.formerConfigServers.includes(name))
         throw new ExitError(
@@ -100,7 +101,7 @@ async function lostAmong(admin: AdminClient, named: readonly Role[], roles: read
   const lost = await Promise.all(
     candidates.map(async (role) => {
       const answer = await askServer(admin, role.kind, role.address)
-      // A new server may have taken over the address of a lost one.
+      // Compare the ids too, because a new server may have taken over the address of a lost one.
       if ('silence' in answer || answer.id !== role.id) return [role.id]
       if (named.includes(role))
         throw new ExitError(EXIT.conditionNotMet, `${role.id} is still running at ${role.address}: stop it first`)
@@ -125,7 +126,7 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
     if (old !== undefined)
       throw new ExitError(EXIT.conditionNotMet, `${old.error.message}: upgrade the config servers first`)
     const liveness = answers[0]?.value
-    // A leader that was just elected has not decided about every server yet.
+    // Wait until the leader has classified every config server as up or down, which takes a moment after an election.
     const isSettled =
       liveness !== undefined &&
       liveness.configServers.up.length + liveness.configServers.down.length >= configServers.length

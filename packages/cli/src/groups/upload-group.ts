@@ -11,7 +11,10 @@ import { withBackups, type OpenedBackup } from '../backup/read-backups.js'
 import type { Settings } from '../base/settings.js'
 import { uploadPiece, type Place } from './ask-groups.js'
 
-/** A server ends a request that takes more than five seconds to arrive. */
+/**
+ * The size of one piece of the upload. It is small, because a server aborts a request that takes more than five seconds
+ * to arrive.
+ */
 const PIECE_BYTES = 1024 * 1024
 
 /** The group that a backup file offers for a restore. */

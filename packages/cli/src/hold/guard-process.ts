@@ -13,7 +13,7 @@ process.on('message', (told: GuardOrder) => {
   look()
 })
 process.once('disconnect', holderIsGone)
-// Ctrl-Z suspends the holder, but the deadline still applies.
+// Ignore Ctrl-Z. It suspends the holder, but the guard must keep running to enforce the deadline.
 process.on('SIGTSTP', () => undefined)
 
 if (process.connected) look()

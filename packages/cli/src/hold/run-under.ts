@@ -98,7 +98,7 @@ class Running {
     const shared = this.#isOwnSession ? undefined : sharedGroup()
     const [file, ...args] = argv
     const tag = randomUUID()
-    // A command under nested locks carries the tag of each.
+    // Append the tag, so that a command under nested locks carries the tags of all of them.
     const tags = `${process.env['COPPICE_FAMILY'] ?? ''} ${tag}`.trim()
     const env = { ...process.env, ...options.env, COPPICE_FAMILY: tags }
     const ahead = guardAhead(tag, held.leftMs)
@@ -131,7 +131,7 @@ class Running {
         `the command has exited; ${this.#options.what} is held until its child processes exit: pid ${running.join(', ')}`,
       )
     })
-    // The command may have exited after the lock expired, while this process was suspended.
+    // Check the lock again. If this process was suspended, the lock may have expired before the command exited.
     if (this.#held.leftMs <= 0) this.#lost = true
     return { code, lost: this.#lost, interrupted: this.#interrupted }
   }

@@ -6,7 +6,7 @@ import type { Db } from '@coppice/vkv'
 import { note } from '../base/output.js'
 
 const LOCK = 'coppice/restart'
-/** Longer than a failover, so that the failure of a member does not make the lock expire. */
+/** The ttl of the lock. It is longer than a failover, so that the failure of a member does not make the lock expire. */
 const TTL_MS = 30_000
 
 /**

@@ -7,7 +7,7 @@ import type { z } from 'zod'
 import { askHttp, type HttpAnswer } from '../base/ask-http.js'
 import type { Reach } from '../base/http-route.js'
 
-/** Long enough for a busy server to generate its key. */
+/** The timeout of a request, which is long enough for a busy server to generate its key. */
 const CHANGE_MS = 30_000
 const FORBIDDEN = 403
 const NO_PAGE = 426

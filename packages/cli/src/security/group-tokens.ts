@@ -74,7 +74,7 @@ export async function tokenNamesIn(settings: Settings, groups: Iterable<string>)
   const names = new Map<string, string>()
   const known = await groupsNow(settings, TIMEOUT_MS).catch(() => new Map<string, unknown>())
   for (const group of new Set(groups)) {
-    // Without a name, the caller shows the fingerprint.
+    // Errors are ignored, because the caller shows the fingerprint of a token whose name is unknown.
     const tokens = known.has(group) ? await fingerprintsIn(settings, group).catch(() => undefined) : undefined
     for (const { id, fingerprints } of tokens ?? []) for (const each of fingerprints) names.set(`${group} ${each}`, id)
   }

@@ -164,7 +164,7 @@ class CopiedLeases {
     const { grantedTtl } = await this.#source.call('Lease/LeaseTimeToLive', ...types, { id })
     if (grantedTtl <= 0) return
     const renewedAt = monotonicMs()
-    // An import that failed may have left the lease behind.
+    // The lease may already exist, if an earlier import has failed.
     const { status } = await this.#store.write(
       { kind: OP_ETCD_GRANT, id, ttlSeconds: grantedTtl },
       EtcdStatus.LEASE_EXISTS,

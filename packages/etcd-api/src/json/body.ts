@@ -3,7 +3,7 @@ import { invalidArgument, requestTooLarge } from '../errors.js'
 import type { IncomingMessage } from '../node-types.js'
 import { MAX_REQUEST_BYTES, RequestBuffer } from '../request-budget.js'
 
-/** Base64 makes a value a third larger. */
+/** The largest JSON body. It is a third larger than the largest gRPC request, because values are encoded as base64. */
 const MAX_BODY_BYTES = Math.ceil((MAX_REQUEST_BYTES * 4) / 3)
 /** The limit for the requests of a streaming method in one body. */
 const MAX_VALUES = 16_384

@@ -79,7 +79,8 @@ export const bytes: FieldType<Uint8Array> = {
   fromJson: (json) => {
     if (typeof json !== 'string' || json.length % 4 !== 0) return fail('must be base64')
     const padding = json.endsWith('==') ? 2 : json.endsWith('=') ? 1 : 0
-    // A pattern that matches the whole string would overflow the stack on large values.
+    // Search for an invalid character, because a pattern that matches the whole string would overflow the stack on
+    // large values.
     if (/[^A-Za-z0-9+/]/.test(json.slice(0, json.length - padding))) return fail('must be base64')
     return Buffer.from(json, 'base64')
   },
@@ -130,7 +131,10 @@ function bigInteger(signed: boolean): FieldType<bigint> {
   }
 }
 
-/** `Reader.int64` rounds to a double whenever protobufjs fails to load its optional `long` library. */
+/**
+ * Reads a 64-bit varint as two 32-bit halves. `Reader.int64` is not used, because it rounds to a double whenever
+ * protobufjs fails to load its optional `long` library.
+ */
 function readHalves(r: Reader): { low: number; high: number } {
   let low = 0
   let high = 0

@@ -4,9 +4,12 @@ import protobuf, { type Reader, type Writer } from 'protobufjs/minimal.js'
 import { invalidArgument } from '../errors.js'
 import { fail, FieldError, LENGTH_DELIMITED, VARINT, type FieldType } from './fields.js'
 
-/** Each level of a nested transaction is two messages deep. */
+/** The deepest nesting of messages. Each level of a nested transaction takes two levels of messages. */
 const MAX_DEPTH = 2 * MAX_ETCD_TXN_DEPTH
-/** An empty message takes two bytes on the wire but far more in memory, so the number in one request is limited. */
+/**
+ * The maximum number of messages in one request. The limit is needed because an empty message takes two bytes on the
+ * wire but far more in memory.
+ */
 const MAX_MESSAGES_PER_REQUEST = 65_536
 
 /** A field that holds any number of values. */

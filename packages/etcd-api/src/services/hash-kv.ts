@@ -9,7 +9,10 @@ import { readPages } from '../store/run-txn.js'
 import { checked, pause, type Store } from '../store/store.js'
 import type { Call } from './method.js'
 
-/** This replica may apply the newest revision slightly later than the replica that reported it. */
+/**
+ * How long to wait for this replica to catch up. It may apply the newest revision slightly later than the replica that
+ * reported it.
+ */
 const CATCH_UP_TIMEOUT_MS = 1_000
 const CATCH_UP_POLL_MS = 5
 

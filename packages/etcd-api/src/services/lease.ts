@@ -8,7 +8,10 @@ import * as pb from '../schema/kv.js'
 import type { Store } from '../store/store.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
-/** A shorter lease could expire during a failover. etcd has the same minimum with its default timeouts. */
+/**
+ * The minimum TTL of a lease, because a shorter lease could expire during a failover. etcd has the same minimum with
+ * its default timeouts.
+ */
 const MIN_TTL_S = 2
 /** One stream renews up to this many leases concurrently. */
 const MAX_PIPELINED_KEEP_ALIVES = 256

@@ -9,7 +9,10 @@ import { pause, Store } from './store.js'
 
 const IDLE_TIMEOUT_MS = 60_000
 const MAX_TOKENS = 1_024
-/** A group normally changes to vkv/7 within a second of the first request for it. */
+/**
+ * How long a request waits for the group to upgrade to vkv/7. That normally happens within a second of the first
+ * request that needs it.
+ */
 const UPGRADE_TIMEOUT_MS = 10_000
 const UPGRADE_POLL_MS = 50
 
@@ -57,7 +60,7 @@ export class Connections {
     const connecting = this.#connect(token)
     const connection: Connection = { connecting, store: undefined, users: 0, usedSinceCheck: true, timer: undefined }
     this.#byToken.set(token, connection)
-    // Each request that waits for the connection receives the error itself.
+    // The error need not be reported here, because each request that waits for the connection receives it.
     connecting.then(
       (store) => (connection.store = store),
       () => this.#close(token, connection),

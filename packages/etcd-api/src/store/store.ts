@@ -11,7 +11,7 @@ import { Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, time
 const FIRST_BLOCKED_PAUSE_MS = 2
 const MAX_BLOCKED_PAUSE_MS = 50
 
-/** Many callers share one clerk, so a write that waits must not hold up the others. */
+/** Writes are unordered, because many callers share one clerk, and a write that waits must not delay the others. */
 const UNORDERED = { ordered: false }
 
 export interface QueryReply extends EtcdReply {

@@ -60,7 +60,7 @@ const builtIn = <Input, Output>(
   run: (outbox: Outbox, input: Input, context) => run(outbox, input, context as CommandContext),
 })
 
-/** Built into every machine. Applications cannot use names that start with `$`. */
+/** The outbox commands, which are built into every machine. Applications cannot use names that start with `$`. */
 export const OUTBOX_COMMANDS: Readonly<Record<string, AnyCommand>> = {
   $take: builtIn(({ waiting }, { names, most, forMs, takesOver = false }: Take, { now }): Taken => {
     const effects: { id: string; name: string; payload: Data; tries: number }[] = []

@@ -41,7 +41,8 @@ export function queryTask(
   }
 
   const attempt = (scope: TaskScope): Outcome => {
-    // Drafts are slower, but they also catch writes to byte arrays and writes from code in sloppy mode.
+    // Read the frozen state directly if possible. Drafts are slower, but only they catch writes to byte arrays and
+    // writes from code in sloppy mode.
     if (!holder.hasBytes && !ports.isDevelopment) {
       try {
         return look(holder.root, scope)

@@ -46,7 +46,10 @@ export type Answer =
 const MAX_BATCH_CALLS = 64
 const MAX_BATCH_BYTES = 64 * 1024
 
-/** Addresses the calling group itself. It is not a valid group name. */
+/**
+ * The target of a call that a group makes to itself. The empty string is not a valid group name, so it cannot collide
+ * with one.
+ */
 export const OWN_GROUP = ''
 /** The effect that makes the courier deliver a queue. */
 export const DELIVER = '$deliver'

@@ -7,7 +7,10 @@ import type { Failure } from './failure.js'
 
 const CALL = 1
 const SET_CLOCK = 2
-/** Most calls fit, and growing the buffer would cost as much as encoding the call. */
+/**
+ * The initial size of the buffer for a call. Most calls fit, which matters because growing the buffer would cost as
+ * much as encoding the call.
+ */
 const INITIAL_CAPACITY = 256
 
 /**

@@ -8,7 +8,10 @@ type Method = (this: never, ...args: unknown[]) => unknown
 
 const LOCALE = 'en-US'
 const TIME = 'use context.now, the time of the log'
-/** V8 cannot interrupt `Array.prototype.fill`, and ends the process if the array does not fit into the heap. */
+/**
+ * The longest array that user code may fill. V8 cannot interrupt `Array.prototype.fill`, and ends the process if the
+ * array does not fit into the heap.
+ */
 const MAX_FILLED_LENGTH = 2 ** 25
 
 const NativeDate = Date

@@ -12,7 +12,9 @@ import { announceAllocations } from './allocations.js'
 import { awaitInterruption, Monitor } from './monitor.js'
 
 const MiB = 1024 * 1024
-/** Above this, a growing array approaches the length at which V8 ends the process. */
+/**
+ * The maximum memory of one task. Above this size, a growing array approaches the length at which V8 ends the process.
+ */
 const MAX_TASK_BYTES = 768 * MiB
 /** An upper estimate of how fast JavaScript can fill the heap. */
 const MAX_BYTES_PER_MS = 4 * MiB

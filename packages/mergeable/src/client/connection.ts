@@ -51,7 +51,7 @@ export class Connection implements MergeStore {
   async #closeOpened(): Promise<void> {
     const opened = this.#opened
     this.#opened = undefined
-    // A failure to connect was reported to the call that needed the connection.
+    // Ignore a failure to connect, which was already reported to the call that needed the connection.
     const store = await opened?.catch(() => undefined)
     await store?.close?.()
   }

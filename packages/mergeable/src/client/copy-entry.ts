@@ -101,7 +101,7 @@ function hashOf(text: string): string {
     .join('-')
 }
 
-/** Returns the store's value in the entry's present type, which `open` can have changed since it was read. */
+/** Returns the store's value in the entry's present type. `open` may have changed the type since the value was read. */
 export function baseOf(entry: CopyEntry, remote: Remote): Base {
   return carriedBase(remote, schemaOf(entry), entry.migrate, remote.base)
 }

@@ -23,7 +23,10 @@ import type { CopyStorage } from './ports.js'
 export const COPY_PREFIX = 'copy/'
 /** A patch that is longer than this is stored as a separate record, called a part. */
 const MAX_INLINE_CHARS = 16 * 1_024
-/** A value that needs more parts than this, or parts of more than twice its size, is rewritten as one. */
+/**
+ * A value is rewritten as a single part if it needs more parts than this, or if its parts take more than twice its
+ * size.
+ */
 const MAX_PARTS = 256
 
 /** Patches in the order of their application. A number refers to a part. */

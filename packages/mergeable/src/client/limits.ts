@@ -2,17 +2,17 @@
 
 /** The longest stored text of a value, in characters. A store accepts 16 MiB, and a character takes at least one byte. */
 export const MAX_VALUE_CHARS = 16 * 1024 * 1024
-/** The most characters that all unsent steps of a copy can have changed together. */
+/** The maximum total number of characters that the unsent steps of a copy may change. */
 export const MAX_UNSENT_CHARS = 4 * MAX_VALUE_CHARS
 /** The number of edits that can be undone one by one. Older edits are combined into one step. */
 export const MAX_UNDO_STEPS = 1_000
-/** The most transactions that can wait for the store. */
+/** The maximum number of transactions that can wait for the store. */
 export const MAX_PENDING_TXNS = 10_000
 /** A transaction fails if its copies were changed during this many runs of its function. */
 export const MAX_TXN_RUNS = 100
-/** The most edits that a store merges in one request. */
+/** The maximum number of edits that a store merges in one request. */
 export const MAX_EDITS_PER_REQUEST = 256
-/** The most requests that one sync makes while the store's value keeps changing under them. */
+/** The maximum number of requests that one sync makes while other clients keep changing the store's value. */
 export const MAX_ATTEMPTS = 8
 /** The number of recent versions whose stamps a copy keeps, to recognise one after a restore. */
 export const MAX_STAMPS = 512

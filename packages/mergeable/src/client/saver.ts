@@ -26,7 +26,7 @@ export class Saver {
 
   /** Resolves when all changes so far are durable. */
   async saved(): Promise<void> {
-    // The write in flight can have begun before the last change. If it fails, it is repeated below.
+    // The write in flight may have begun before the last change. If it fails, it is repeated below.
     await this.#writing?.catch(() => undefined)
     if (this.#isPending) await this.#write()
   }

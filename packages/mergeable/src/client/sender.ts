@@ -142,7 +142,7 @@ export class Sender {
       if (isSeen || (await this.#reader.includes(entry, base.revision ?? answer, call)))
         return { remote: found, merged: known }
     }
-    // The key was deleted, migrated or restored since the merge. The next sync reports which.
+    // The key was deleted, migrated or restored since the merge. The next sync reports which of these has happened.
     return { remote: { ...merged, base: detached(base, { ...base, isMigrated: state.base.isMigrated }) } }
   }
 
@@ -199,7 +199,7 @@ export class Sender {
 function editOf({ entry: { kind, type, state }, byValue }: Outgoing): MergeEdit {
   const { base, links, recovered } = state
   const link = links[0]!
-  // The value of a missing key is the type's empty value, which the store knows.
+  // A missing key is always sent as version 0, because its value is the type's empty value, which the store knows.
   const version = byValue && base.version !== 0 ? undefined : base.version
   const stamp = version === undefined ? undefined : base.revision?.stamp
   const isExact = link.isRead === true || recovered !== undefined || base.storedAs !== undefined

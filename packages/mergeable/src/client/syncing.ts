@@ -23,7 +23,10 @@ export type RollBack = (
 
 /** The view of a larger value is built when the outcome's `merged` is first read, because that takes linear time. */
 const EAGER_VIEW_CHARS = 32 * 1_024
-/** After this many answers that the store lacks the ancestor, its value is sent. */
+/**
+ * After the store has answered this many times that it lacks the ancestor's version, the ancestor's value is sent
+ * instead.
+ */
 const ATTEMPTS_BY_VERSION = 2
 
 export class Syncing {
@@ -83,7 +86,7 @@ export class Syncing {
   /** Sends all transactions up to the last one that involves these copies. Returns the outcomes that stop them. */
   async #sendTxns(all: readonly CopyEntry[], call: CallOptions): Promise<Outcomes | undefined> {
     const wanted = new Set(all.map(({ kind }) => kind.key))
-    // A failed transaction can add a compensating one at the end.
+    // Check the list again on each iteration, because a failed transaction can append a compensating one.
     while (this.#state.txns.some(({ keys }) => keys.some((key) => wanted.has(key)))) {
       const txn = this.#state.txns[0]!
       const parts = await this.#state.partsOf(txn.keys, txn.id)
@@ -142,7 +145,8 @@ export class Syncing {
     for (let attempt = 1; ; attempt++) {
       const blocked = await this.#refresh(outdated, byValue, call)
       if (blocked.length > 0) return failing(blocked)
-      // The application can have resolved a copy meanwhile, which puts an edit before the transaction.
+      // The application may have called `resolve` on a copy meanwhile, which inserts an edit before the transaction.
+      // That edit must be sent first.
       if (txn !== undefined && all.some(({ state }) => state.links[0]?.txn !== txn)) return new Map()
       const stale = all.filter((entry) => txn !== undefined && isStale(entry))
       if (stale.length > 0) return failing(stale.map((entry) => [entry, { changed: true }]))

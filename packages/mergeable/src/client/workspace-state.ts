@@ -179,7 +179,8 @@ export class WorkspaceState {
   /** Without `opening`, a copy that is not stored is not created. */
   async #load(key: string, opening: Opening | undefined): Promise<CopyEntry | undefined> {
     let entry = this.#entries.get(key)
-    // An earlier lookup without `opening` can have found no copy.
+    // An earlier lookup without `opening` may have found no copy. Discard that cached result, so that the copy is
+    // created now.
     while (entry !== undefined && opening !== undefined && (await entry) === undefined) {
       if (this.#entries.get(key) === entry) this.#entries.delete(key)
       entry = this.#entries.get(key)

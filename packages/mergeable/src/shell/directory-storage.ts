@@ -26,7 +26,7 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
   try {
     const journal = await readRecord(dir, JOURNAL)
     if (journal !== undefined) {
-      // The last process crashed while it wrote these records.
+      // The previous process crashed while it was writing these records, so complete that write.
       const records = JSON.parse(journal) as [string, string | null][]
       await apply(dir, new Map(records.map(([name, text]) => [name, text ?? undefined])))
     }

@@ -17,7 +17,7 @@ import { keyedContainerOf, type Step } from './traits.js'
 export const NO_CHANGE = '{}'
 /** A value with a shorter text is replaced as a whole. */
 const MIN_DELTA_CHARS = 100
-/** Looking for a delta costs time for each new character, so the search ends after this many. */
+/** The search for a delta gives up after this many new characters, because each of them costs time. */
 export const MAX_LITERAL_CHARS = 256 * 1_024
 
 /**

@@ -28,7 +28,7 @@ export function mergeRuns(lca: Runs, current: Runs, incoming: Runs): Runs {
   const positions = new Map(base.map((segment, i) => [segment, i]))
   const [a, b] = [changesOf(left, positions), changesOf(right, positions)]
   const merged: TextRun[] = []
-  // Both sides can have inserted the same segment, if it was recovered twice after a restore.
+  // Both sides may have inserted the same segment, if it was recovered twice after a restore.
   const written = new Set<TextRun>()
   const write = (segment: TextRun): void => {
     if (!written.has(segment)) appendRun(merged, segment)

@@ -96,7 +96,7 @@ function merge(
 
 function regionsOf(three: Three, depth = 0): ReturnType<typeof diff3Merge<number>> {
   const [[first]] = three
-  // The token at a cut is the same in all three versions.
+  // A part that consists only of the token at a cut is the same in all three versions, and needs no comparison.
   if (depth > 0 && three.every((codes) => codes.length === 1 && codes[0] === first)) return [{ ok: [first!] }]
   const steps = stepsOf(three)
   if (steps > FEW_STEPS && depth < MAX_CUT_DEPTH) {

@@ -11,7 +11,7 @@ export type Binary = null | { readonly l: Binary; readonly x: Element; readonly 
 /** An ancestor, the side of it on which a descendant is, and that descendant. Heaps ignore the side. */
 export type Above = readonly [above: Element, side: 'L' | 'R', below: Element]
 
-/** A deeper tree would need more stack than some platforms have. */
+/** The maximum depth of a tree. A deeper tree would need more stack than some platforms have. */
 const MAX_DEPTH = 1_000
 
 /** Checks the limits before one level of a tree is built from this many members and pairs. */
@@ -23,7 +23,7 @@ export function checkBuild(depth: number, elements: number): void {
 
 /** The cost of looking up the elements of one pair, in the steps that `spend` counts. */
 const STEPS_PER_PAIR = 500
-/** The most pairs of ancestor and descendant that a merge examines. */
+/** The maximum number of pairs of ancestor and descendant that a merge examines. */
 const MAX_PAIRS = 2_000_000
 
 /** Returns the members in order: left subtree, node, right subtree. */

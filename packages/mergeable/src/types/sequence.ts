@@ -13,7 +13,10 @@ type Sequence = readonly Element[]
 type Positions = ReadonlyMap<unknown, number>
 type Three = readonly [lca: Positions, current: Positions, incoming: Positions]
 
-/** The most elements that can be merged when both sides have reordered them, which takes quadratic time. */
+/**
+ * The maximum number of elements that can be merged when both sides have reordered them. That merge takes quadratic
+ * time.
+ */
 const MAX_REORDERED = 5_000
 
 /** Returns the position of each element by its `keyOf`. Throws DUPLICATE_ELEMENT for a repeated element. */

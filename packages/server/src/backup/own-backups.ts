@@ -25,7 +25,10 @@ export interface BackupOptions {
   readonly commandFile: string
 }
 
-/** A new cluster has no data to back up until its first epoch. For this long after the start, that is not a failure. */
+/**
+ * A new cluster has no data to back up until its first epoch. For this long after the replica has started, missing data
+ * does not count as a failure.
+ */
 const FORMATION_MS = 60_000
 
 /** The replica whose schedule it is. */

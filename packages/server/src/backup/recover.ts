@@ -16,7 +16,7 @@ import type { GroupSource, RestoreOptions } from './restore-groups.js'
 
 const STAGING_DIR = 'recovery-staging'
 const JOURNAL_FILE = 'recovery.json'
-/** Exists in the directory of the old stores once all of them have been moved there. */
+/** A marker file that is created in the directory of the old stores once all of them have been moved there. */
 const MOVED_FILE = 'complete'
 /** The entries of a data directory that belong to the old cluster. Certificates and logs stay in place. */
 const OLD_DATA = /^(register|replica\.lmdb|log$|groups$|time$)/

@@ -61,7 +61,8 @@ export async function restoreDirectory(
   rmSync(staging, { recursive: true, force: true })
   makeDirectory(staging)
   try {
-    // Files of format 1 have no code, so the operator may have copied the bundles of older versions here.
+    // Keep the bundles that are already in the directory. Backup files of format 1 have no code, so the operator may
+    // have copied the bundles of older versions here.
     const bundles = join(directory, 'machine')
     if (existsSync(bundles)) cpSync(bundles, join(staging, 'machine'), { recursive: true })
     const restored = await restoreGroups(groups, { ...options, directory: staging })

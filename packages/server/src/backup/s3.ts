@@ -6,11 +6,14 @@ import { AwsClient } from 'aws4fetch'
 import { ExitError, EXIT } from '../base/exit.js'
 import { inParts } from './parts.js'
 
-/** S3 allows 10,000 parts, so an object can have 78 GiB. Some servers require parts of equal size. */
+/**
+ * The size of each part of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. The size is fixed, because
+ * some servers require parts of equal size.
+ */
 const PART_BYTES = 8 * 1024 * 1024
 const ATTEMPTS = 4
 const FIRST_RETRY_MS = 250
-/** Applies to a request until its headers arrive, and to each read of a download. */
+/** The timeout for the headers of a response, and for each read of a download. */
 const TIMEOUT_MS = 120_000
 const ABORT_TIMEOUT_MS = 5_000
 

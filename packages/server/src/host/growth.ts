@@ -29,7 +29,8 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
     return { do: 'addConfigServer', adminId: nextName(state, seen) }
   }
   if (machine.settled || members.length === 0 || members.length >= SURVIVING) return undefined
-  // A restored or recovered group already wants its former size, and the config service grows it.
+  // A restored or recovered group already has its former size as its target, and the config service grows it to that
+  // size.
   if (state.wanted > SURVIVING) return undefined
   const spares = answering.filter((id) => !members.includes(id)).sort()
   const to = [...members, ...spares].slice(0, SURVIVING)

@@ -2,7 +2,7 @@
 // the channel closes, and forwards the admin actions of its dashboard.
 import type { DashboardAction, ServerSupervisor } from '@coppice/lookout'
 
-/** Set in the environment of a child: the command that started it. */
+/** The environment variable that tells a child which command has started it. */
 export const FROM_DEV = 'COPPICE_FROM_DEV'
 
 /** A message from a child. */

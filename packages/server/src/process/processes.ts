@@ -64,7 +64,7 @@ export function hasInEnvironment(pid: number, text: string): boolean {
   }
 }
 
-// Clock ticks of /proc; Linux has 100 a second on every platform Node runs on.
+// The length of a clock tick in /proc. Linux has 100 ticks a second on every platform that Node runs on.
 const MS_PER_TICK = 10
 
 /** The CPU time that the process has used so far, in ms, or undefined if the system does not report it. */
@@ -88,7 +88,10 @@ export function allProcesses(): ProcessLine[] {
   return process.platform === 'linux' ? allFromProc() : allFromPs()
 }
 
-/** A host that starts processes continuously must not keep the caller in the loop forever. */
+/**
+ * The maximum number of listings, so that a host that starts processes continuously cannot keep the caller in the loop
+ * forever.
+ */
 const MAX_LISTINGS = 100
 
 function allFromProc(): ProcessLine[] {

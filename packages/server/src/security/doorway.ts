@@ -65,7 +65,8 @@ export class Doorway {
     const doorway = new Doorway(options)
     const { certificates, dataDir } = options
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
-    // The server crashed after it had stored its first certificate and before it had stored the mode.
+    // A certificate with the mode `open` means that the server crashed after storing its first certificate and before
+    // storing the new mode.
     if (credentials?.door === 'open') credentials.setDoor('both')
     if (credentials !== undefined) await doorway.#use(credentials)
     return doorway
@@ -153,7 +154,8 @@ export class Doorway {
       ...endpoint,
       handle: async (exchange) => {
         await endpoint.handle(exchange)
-        // Wait for the response, because its connection belongs to the old listener.
+        // Switch the transport only after the response has been sent, because its connection belongs to the old
+        // listener.
         await finished(exchange.response).catch(() => undefined)
         // The caller has its response, so a failure to switch the listener is left to end the process.
         if (installed !== undefined) void this.#use(installed)

@@ -5,7 +5,10 @@ import type { Duration } from '@coppice/protocol'
 
 const JOIN_LIFE = '24h'
 const JOIN_USES = 8
-/** A new or upgraded group must first switch to a version that supports tokens. */
+/**
+ * How long to wait until the group accepts token requests. A new or upgraded group must first switch to a version that
+ * supports tokens.
+ */
 const READY_MS = 60_000
 const AGAIN_MS = 500
 

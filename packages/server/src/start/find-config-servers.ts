@@ -25,7 +25,10 @@ export interface NamedServer {
  */
 const STORES = ['replica.lmdb', 'register']
 const FIND_TIMEOUT_MS = 60_000
-/** A server whose store knows the config servers need not find one before it starts. */
+/**
+ * How long a server with an existing store searches for config servers. The time is short, because the store already
+ * lists them and the server can start without an answer.
+ */
 const FIND_WITH_STORE_MS = 3_000
 /** The delay before the server reports which addresses it is waiting for. */
 const QUIET_MS = 5_000

@@ -45,7 +45,9 @@ import { Table } from './table/table.js'
 /** Limits for all clients together. */
 const MAX_HOLDERS = 10_000
 const MAX_LEASES = 1_000_000
-/** For a larger value, returning it through the log would cost more than caching saves. */
+/**
+ * The largest value that can be leased. Returning a larger value through the log would cost more than caching saves.
+ */
 export const MAX_LEASED_VALUE_BYTES = 32 * 1024
 /** A waiting writer prevents new leases for this long after its last attempt. */
 const MARK_MS = 5_000

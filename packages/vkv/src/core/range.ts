@@ -34,7 +34,8 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
     } else if (bounded && table.compareKey(handle, b, toAt, toEnd) >= 0) return false
     const valueBytes = keysOnly ? 0 : table.valueLengthOf(handle)
     const full = out.length - first + valueBytes + table.keyLengthOf(handle) > MAX_PAGE_BYTES
-    // The reply also depends on the first key beyond the page, because it reports that there are more.
+    // The reply also depends on the first key beyond the page, because that key decides whether the reply reports more
+    // keys.
     version = Math.max(version, table.versionOf(handle))
     if (count === limit || (count > 0 && full)) {
       more = true

@@ -108,7 +108,7 @@ async function linesFor(
 ): Promise<{ join: string; url: string; token?: string; appToken?: string }> {
   try {
     const join = await newJoinLine(admin, url)
-    // A restored cluster may already have tokens.
+    // `token` is undefined if a restored cluster already has its first token.
     const token = await firstToken(admin)
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {

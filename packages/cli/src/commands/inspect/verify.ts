@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { print, printJson, table } from '../../base/output.js'
 
-/** Enough to hash several GiB of state on a busy host. */
+/** The default timeout, which is long enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000
 /**
  * The number of attempts, each at a new index. A member may restart, or the primary may change, while hashes are

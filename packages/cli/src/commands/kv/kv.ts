@@ -20,7 +20,7 @@ import { addUndo } from './kv-undo.js'
 import { addWatch } from './kv-watch.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
-/** Long enough for an import or export to continue through a failover. */
+/** The timeout of an import or export, which is long enough to continue through a failover. */
 const TRANSFER_TIMEOUT_MS = 60_000
 const CONCURRENCY = 64
 

@@ -9,7 +9,7 @@ import { runUnder, type Ended } from '../../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
-/** The timeout that stands in for an unlimited wait. */
+/** The timeout that is used for an unlimited wait. */
 export const FOREVER_MS = 24 * 3_600_000
 const DEFAULT_GRACE_MS = 10_000
 

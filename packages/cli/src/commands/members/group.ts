@@ -12,7 +12,7 @@ import { createGroup, extendGroup } from '../../groups/create-group.js'
 import { removeGroup } from '../../groups/remove-group.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
-/** Every member copies the whole state before a restored group starts. */
+/** The timeout of a restore. It is long, because every member copies the whole state before a restored group starts. */
 const RESTORE_TIMEOUT_MS = 600_000
 
 interface CreateFlags {

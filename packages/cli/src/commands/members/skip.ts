@@ -4,7 +4,10 @@ import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
 
-/** Every member first runs the entry until its time limit, which is 10 seconds by default. */
+/**
+ * The default timeout. It is long, because every member first runs the entry until its time limit, which is 10 seconds
+ * by default.
+ */
 const DEFAULT_TIMEOUT_MS = 60_000
 
 export function addSkip(program: Command): void {

@@ -154,7 +154,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
-  // A config server in reserve has a certificate but is not in the register.
+  // An unregistered id is only a warning, because a standby config server has a certificate but is not in the register.
   for (const id of without ?? [])
     if (!known.includes(id)) note(`${id} is not a registered server; it is excluded from the new CA anyway`)
   const [, pending] = credentials.rootFingerprints

@@ -120,7 +120,7 @@ export class Encoder {
   }
 
   #double(value: number): void {
-    // The bits of a computed NaN depend on the CPU.
+    // Write every NaN in one canonical form, because the bits of a computed NaN depend on the CPU.
     double[0] = Number.isNaN(value) ? NaN : value
     this.#out.raw(doubleBytes)
   }

@@ -182,7 +182,7 @@ function adaptOtherMethods(view: { prototype: object }, native: new (entries: ne
     if (Object.hasOwn(view.prototype, name)) continue
     const method = (native.prototype as Record<string, Method>)[name]!
     define(view, name, function (this: Collection, ...args: unknown[]) {
-      // These two methods of Map write.
+      // `getOrInsert` and `getOrInsertComputed` modify the Map, so they cannot run on a copy.
       if (!name.startsWith('getOrInsert')) return method.apply(new native(this as never), args)
       const map = this as Map<unknown, unknown>
       if (!map.has(args[0])) map.set(args[0], method.apply(new Map(), args))

@@ -8,7 +8,10 @@
 import { putOwn, StateError } from '../data/data.js'
 import { NativeDate } from '../data/dates.js'
 
-/** Above these sizes, replacing a container on every write would cost more than a write should. */
+/**
+ * The size limits of small containers, which are replaced on every write. Replacing a larger container would make
+ * writes too slow.
+ */
 export const MAX_SMALL_OBJECT = 64
 export const MAX_SMALL_ARRAY = 512
 

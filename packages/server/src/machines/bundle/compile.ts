@@ -5,7 +5,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { build, stop, type Metafile, type OutputFile } from 'esbuild'
 
-/** Bundled packages may have been written for CommonJS. */
+/** Defines `require` in the bundle, because bundled packages may have been written for CommonJS. */
 const WITH_REQUIRE = `import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);`
 
 export interface Bundle {
@@ -77,7 +77,8 @@ export function installedPackageOf(path: string): { name: string; directory: str
 function inputsOf({ inputs, outputs }: Metafile, base: string): { own: string[]; packages: Map<string, string[]> } {
   const entry = Object.values(outputs).find((each) => each.entryPoint !== undefined)!.entryPoint!
   const packageOf = (path: string) => installedPackageOf(resolve(base, path).replaceAll(sep, '/'))
-  // The user's application may itself be installed below node_modules.
+  // Files in the entry point's own package count as the user's code, because the application may itself be installed
+  // below node_modules.
   const home = packageOf(entry)?.directory
   const own: string[] = []
   const packages = new Map<string, string[]>()

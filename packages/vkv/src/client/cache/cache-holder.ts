@@ -32,7 +32,7 @@ import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 
 /** The number of keep-alives per ttl. */
 const KEEPS = 3
-/** A holder is closed after it has been unused for IDLE_TTLS of its ttls, and at least for MIN_IDLE_MS. */
+/** A holder is closed after it has been unused for IDLE_TTLS times its ttl, or for MIN_IDLE_MS if that is longer. */
 const IDLE_TTLS = 10
 const MIN_IDLE_MS = 10_000
 /** The leases of evicted entries are returned in batches of this size, or with the next keep-alive. */

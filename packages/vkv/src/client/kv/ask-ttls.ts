@@ -5,7 +5,7 @@ import type { ClerkLike, ReadAnswer, ReadOptions } from '@coppice/clerk/core'
 import { encodeEntry, encodeGet } from '../../core/wire/queries.js'
 import { decodeEntryReply, decodeGetReply, type Found } from '../../core/wire/replies.js'
 
-/** After a replica has rejected the newer query, it is not tried again for this long. */
+/** After a replica has rejected the newer query, the client uses the older query for this long. */
 const OLDER_MS = 60_000
 
 const olderUntil = new WeakMap<ClerkLike, Millis>()

@@ -32,7 +32,7 @@ export async function getChangesSince(
   const { lineage, stamp, changes, found } = await writing.clerk.read(query, options).then(
     (reply) => decodeChanges(reply, writing.text),
     async (error: unknown) => {
-      // A server of an older release does not know the query.
+      // A server of an older release rejects this query, so fall back to reading the whole value.
       if (!(error instanceof CoppiceError) || error.code !== 'INVALID_ARGUMENT') throw error
       const reply = await writing.clerk.read(encodeGetMergeable(key), options)
       const older = decodeMergeable(reply, writing.text)

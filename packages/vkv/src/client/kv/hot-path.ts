@@ -29,8 +29,8 @@ import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
 
 /**
- * Larger byte values take the general path, which copies the value for the result when the reply arrives instead of
- * holding a copy during the call.
+ * The largest byte value that a put on the hot path accepts. Larger values take the general path, which copies the
+ * value for the result when the reply arrives, instead of holding a copy during the call.
  */
 const HOT_VALUE_BYTES = 8 * 1024
 /** Up to this length, encoding characters in JavaScript is faster than a call into native code. */

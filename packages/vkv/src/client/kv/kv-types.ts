@@ -116,7 +116,7 @@ export interface SpanOptions<K> {
 }
 /** Options of a scan in the byte order of keys. */
 export interface RangeOptions<K> extends SpanOptions<K>, ReadOptions {
-  /** The most entries to return. */
+  /** The maximum number of entries to return. */
   readonly limit?: number | undefined
   /** Scans in descending order. */
   readonly reverse?: boolean | undefined

@@ -55,7 +55,7 @@ async function completed(
   if (long !== true) return answer
   if (delta !== undefined && incoming.value !== undefined)
     return { ...answer, value: applyDelta(incoming.value, delta) }
-  // A working copy reads the changes itself.
+  // An edit with `lineage` comes from a working copy, which fetches the changes itself.
   if (lineage !== undefined) return { ...answer, partial: true }
   const { signal, timeoutMs } = budget.next('merge')
   const stored = await getMergeable(writing, key, { signal, timeoutMs })

@@ -7,8 +7,8 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../values/byte-name.js'
 
 /**
- * A compare-and-swap by value sends both values. At most this many bytes are sent before the queue waits for the
- * replies.
+ * The queue sends at most this many bytes before it waits for the replies. A compare-and-swap by value sends both the
+ * old and the new value.
  */
 const ROUND_BYTES = 256 * 1024
 

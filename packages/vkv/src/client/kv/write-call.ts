@@ -64,7 +64,7 @@ export class WriteCall {
     this.#revokeForBacklog()
   }
 
-  /** `continues` tells whether a reply calls for another operation of this write. */
+  /** Submits one operation of this write. `continues` returns whether a reply requires another operation to follow. */
   async submit<Reply extends { readonly kind: string }>(
     operation: Uint8Array,
     decode: Decode<Reply>,

@@ -21,7 +21,8 @@ import type { LifetimeOptions, OnceOptions, WriteOptions } from './kv-types.js'
 const DEFAULT_KEEP_MS = 24 * 3_600_000
 
 /**
- * A version that no key ever has. A write that requires it only retrieves the earlier reply under its idempotency key.
+ * A version that no key ever has. A write that requires this version changes nothing, and is used to retrieve the
+ * earlier reply under an idempotency key.
  */
 export const NO_VERSION: Index = Number.MAX_SAFE_INTEGER
 

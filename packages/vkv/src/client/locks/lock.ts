@@ -111,7 +111,7 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
-      // Acquiring a free lock needs no session.
+      // The first attempt uses no session, because acquiring a free lock needs none.
       const first = await this.#try(() => Promise.resolve(0))
       if (first !== undefined) return first
       if (this.#waitMs === 0) throw this.#busy()

@@ -11,7 +11,7 @@ export async function readLock(
   name: Uint8Array,
   options: CallOptions,
 ): Promise<{ readonly lock: LockRecord; readonly minIndex: Index }> {
-  // The name itself sorts first among all names with this prefix.
+  // A prefix scan with a limit of one finds the lock, because its name sorts first among all names that begin with it.
   const query = encodeRange({ table: TABLE_LOCKS, prefix: name, after: EMPTY_BYTES, limit: 1 })
   const { bytes, minIndex } = await clerk.readAnswer(query, options)
   const entry = decodeRangeReply(bytes).entries[0]

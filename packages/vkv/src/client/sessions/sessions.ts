@@ -49,7 +49,7 @@ export interface SessionInfo {
 }
 
 const DEFAULT_TTL_MS = 10_000
-/** A session with a shorter ttl would be lost at the first network delay. */
+/** The minimum ttl. A session with a shorter one would be lost at the first network delay. */
 const MIN_TTL_MS = 200
 const MAX_TTL_MS = 24 * 3_600_000
 const PAGE = 1_000

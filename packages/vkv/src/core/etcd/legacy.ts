@@ -22,7 +22,7 @@ export const RESERVED_END = ascii('\0etcd0')
 export const SIDE_KEY_PREFIX = ascii('\0etcd/key/')
 const COMPACTED_KEY = ascii('\0etcd/compacted')
 
-/** No valid record or session name is longer. */
+/** The maximum size of a valid side record or session name, in bytes. */
 const MAX_TEXT_BYTES = 256
 
 export function isReserved(b: Uint8Array, start: number, end: number): boolean {

@@ -82,7 +82,8 @@ export class TxnEvaluation {
     out.u53(draft?.revision ?? etcd.revision)
     const span = spanOf(range)
     const isPast = range.revision !== 0 && range.revision < etcd.revision
-    // An operation must not depend on the history, which differs between replicas.
+    // Leave a read of the past to the gateway if this transaction is a log operation. Its result must not depend on the
+    // history, which differs between replicas.
     if (isPast && draft !== undefined) return this.#deferRange(range.revision)
     if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
     const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true

@@ -19,7 +19,10 @@ import {
 import type { Lifetimes } from './lifetimes.js'
 import { BOUND_KEY, type SessionTable } from './session-table.js'
 
-/** With more overdue items than this, a range read is deferred unchecked, because the check would delay a failover. */
+/**
+ * If more than this many items are overdue, a range read is deferred without checking them, because the check would
+ * delay a failover.
+ */
 const MAX_LOOKS = 1_000
 
 interface Ending {

@@ -34,7 +34,7 @@ const MIN_STAMPS = 256
 /** Added to the id of a version that does not expire, so that it sorts after all versions that do expire. */
 const LASTING = 2 ** 52
 const TRAIL = Number.MAX_SAFE_INTEGER
-/** The most expired versions that one merge drops. */
+/** The maximum number of expired versions that one merge drops. */
 const MAX_DROPS = 1_000
 
 interface PastVersion {

@@ -17,7 +17,7 @@ import { decodeMergeable, type FoundMergeable, writeMergeable, writeMergeableHea
 const FLAG_STAMP = 1
 /** In a query: the whole value is wanted. */
 const FLAG_WHOLE = 2
-/** In a reply: it has patches instead of the value. */
+/** In a reply: the reply has patches instead of the value. */
 const FLAG_PATCHES = 2
 
 /** Whether the key's history includes the reader's version. It is `unknown` if that version is too old. */

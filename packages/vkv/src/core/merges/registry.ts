@@ -11,7 +11,7 @@ export type Mergeable = MergeType | MergeRule
 
 const nameOf = (version: number): string => `vkv/${version}`
 
-/** The most parsed types that are cached. */
+/** The maximum number of parsed types that are cached. */
 const MAX_PARSED = 1_000
 
 export class MergeRegistry {

@@ -28,7 +28,7 @@ export function writeVersions(store: KeyStore, key: Uint8Array, before: Index, n
   const newest = history.newestOf(history.keys.find(key, 0, key.length))
   for (let record = newest; record !== NO_RECORD; record = history.previousOf(record)) {
     const index = history.indexOf(record)
-    // The log may have dropped some of the changes of its oldest entry.
+    // Stop at the undo log's oldest entry, because some changes of that entry may have been dropped.
     if (index <= undo.oldest || !add(index, undo.timeAt(history.positionOf(record)))) break
     history.read(record, state)
   }

@@ -20,8 +20,8 @@ const TWO_32 = 0x1_0000_0000
 export const MAX_SLOT_BYTES = 16_384
 
 /**
- * Slot sizes: steps of 16 B to 256 B, 64 B to 1 KiB, 256 B to 4 KiB, 1 KiB to 16 KiB; at most a
- * quarter of a slot is wasted.
+ * The slot sizes. They grow in steps of 16 B up to 256 B, of 64 B up to 1 KiB, of 256 B up to 4 KiB, and of 1 KiB up to
+ * 16 KiB. At most a quarter of a slot is wasted.
  */
 const CLASS_BYTES: number[] = []
 for (let n = 16; n <= MAX_SLOT_BYTES; n += n < 256 ? 16 : n < 1_024 ? 64 : n < 4_096 ? 256 : 1_024) CLASS_BYTES.push(n)

@@ -12,7 +12,7 @@ export const OP_ONCE = 20
 /** Marks an update, which counts as the same operation whatever value its caller computed. */
 const FLAG_ANY_VALUE = 1
 const HEAD_BYTES = 11
-/** Single-key writes have the operation kinds up to this one. */
+/** The highest operation kind that is a single-key write. */
 const LAST_WRITE = 3
 /** The other operations that accept an idempotency key. */
 const NAMED: ReadonlyMap<number, string> = new Map([

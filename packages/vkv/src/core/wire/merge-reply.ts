@@ -12,7 +12,10 @@ import { decodeWriteReply, WRITE_OK, type WriteReply } from './replies.js'
  */
 export type SentAnswer = MergeAnswer & { readonly long?: true; readonly delta?: Delta }
 
-/** Values and the sides of conflicts can take this much of a reply. The rest is reserved for brief answers. */
+/**
+ * The number of bytes of a reply that values and the sides of conflicts may take. The rest is reserved for answers
+ * without such details.
+ */
 export const DETAIL_BYTES = MAX_STORED_REPLY_BYTES / 2
 const BRIEF_CHARS = 100
 
@@ -34,7 +37,7 @@ export function writeAnswers(answers: readonly SentAnswer[], bytes: BytesPort, o
 function brief(answer: MergeAnswer): SentAnswer {
   if ('ok' in answer) return { ok: true, version: answer.version, long: true, stamp: answer.stamp }
   if ('refused' in answer) return { refused: answer.refused.slice(0, BRIEF_CHARS) }
-  // Earlier answers of this reply already show why the request failed.
+  // Shorten a type mismatch to `held`. Earlier answers of this reply already show why the request failed.
   if ('typeMismatch' in answer) return { held: true }
   if (!('conflict' in answer)) return answer
   const { code, message } = answer.conflict
