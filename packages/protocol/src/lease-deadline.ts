@@ -55,7 +55,10 @@ export class LeaseDeadline {
   }
 }
 
-/** @deprecated Use `LeaseDeadline`. */
+/**
+ * @deprecated Use `LeaseDeadline`.
+ * @alias
+ */
 export const Tenure: typeof LeaseDeadline = LeaseDeadline
 
 /** @deprecated Use `LeaseDeadline`. */

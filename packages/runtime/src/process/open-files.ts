@@ -86,5 +86,8 @@ export async function retryWhileOutOfFiles<T>(open: () => Promise<T>): Promise<T
   }
 }
 
-/** @deprecated Use `retryWhileOutOfFiles`. */
+/**
+ * @deprecated Use `retryWhileOutOfFiles`.
+ * @alias
+ */
 export const withPatience: typeof retryWhileOutOfFiles = retryWhileOutOfFiles
