@@ -23,18 +23,12 @@ const SLOW = [
 /** The process and fuzz tests of `npm test`. */
 const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
 
-/** End-to-end tests that take minutes each, or install other programs. Only `npm run test:extended` runs them. */
-const EXTENDED = ['doctor-commands', 'help-examples', 'host-loss', 'released-programs'].map(
-  (name) => `process/${name}.`,
-)
-
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']
 
-/** The first tier that runs a file: `check`, `test`, `full` or `extended`. `file` is relative to the test directory. */
+/** The first tier that runs a file: `check`, `test` or `full`. `file` is relative to the test directory. */
 function tierOf(file, project) {
   const isIn = (list) => list.some((prefix) => file.startsWith(prefix))
-  if (isIn(EXTENDED)) return 'extended'
   if (project !== 'unit') return isIn(SAMPLE) ? 'test' : 'full'
   if (isIn(SLOW)) return 'full'
   return isIn(FAST) ? 'check' : 'test'

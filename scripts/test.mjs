@@ -4,7 +4,6 @@
 //   npm run check        types, lint and the fast unit tests
 //   npm test             all static checks, most unit tests, and a sample of every other kind of test
 //   npm run test:full    the tests that `npm test` leaves out
-//   npm run test:extended  slow end-to-end tests, which CI does not run
 //   npm test -- unit     all tests of the named projects: unit, fuzz, process, suites
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -19,7 +18,7 @@ import { SAMPLE_ADAPTERS, seedFiles, testFiles } from './test-tiers.mjs'
 
 const PROJECTS = ['unit', 'fuzz', 'process', 'suites']
 const args = process.argv.slice(2)
-const mode = ['check', 'full', 'extended'].find((name) => args.includes(`--${name}`)) ?? 'test'
+const mode = ['check', 'full'].find((name) => args.includes(`--${name}`)) ?? 'test'
 const named = args.filter((arg) => arg !== `--${mode}`)
 const unknown = named.filter((name) => !PROJECTS.includes(name))
 if (unknown.length > 0) {
@@ -48,7 +47,6 @@ const PLANS = {
   check: { checks: FAST_CHECKS, projects: ['unit'], tiers: ['check'], flags: ['--no-isolate'] },
   test: { checks: CHECKS, projects: PROJECTS, tiers: ['check', 'test'], adapters: SAMPLE_ADAPTERS },
   full: { checks: [], projects: PROJECTS, tiers: ['full'], adapters: otherAdapters },
-  extended: { checks: [], projects: ['process'], tiers: ['extended'] },
 }
 const plan = named.length > 0 ? { checks: [], projects: named, tiers: ['check', 'test', 'full'] } : PLANS[mode]
 
