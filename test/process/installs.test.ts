@@ -35,8 +35,11 @@ describe.skipIf(!isRepository)('a clone', () => {
   afterAll(() => [clone, home].forEach((each) => each.remove()), SLOW.timeout)
   const npx = (...args: string[]) =>
     clone.run(['coppice', ...args], { command: 'npx', env: { npm_config_cache: home.dir }, ms: SLOW.timeout })
+  /** No server reads `.inputs`, whose modification time records the last check of the build. */
   const modifiedIn = (dir: string) =>
-    readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((file) => [file, statSync(join(dir, file)).mtimeMs])
+    readdirSync(dir, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file !== '.inputs')
+      .map((file) => [file, statSync(join(dir, file)).mtimeMs])
   let tarball = ''
 
   test('npx_beforeAnythingIsInstalled_waitsForAnotherBuild_thenSetsUp', SLOW, async () => {
