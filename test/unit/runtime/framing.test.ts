@@ -89,7 +89,11 @@ test('malformedFragments_areRefusedInWords', () => {
       /first fragment of message \d+ twice/,
     ],
     ['too big', [frame(FRAME_FIRST, 1, MAX_MESSAGE_BYTES + 1)], /above the limit/],
-    ['too many', [1, 2, 3, 4, 5].map((stream) => frame(FRAME_FIRST, stream, 500, 1)), /more than 4 fragmented messages/],
+    [
+      'too many',
+      [1, 2, 3, 4, 5].map((stream) => frame(FRAME_FIRST, stream, 500, 1)),
+      /more than 4 fragmented messages/,
+    ],
     ['too long', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_MIDDLE, 1, undefined, 3)], /exceed its declared size/],
     ['too short', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_LAST, 1, undefined, 1)], /ended after only 9/],
     ['cut header', [new Uint8Array([FRAME_FIRST, 1, 0])], /the data (is truncated|ends in the middle)/],
