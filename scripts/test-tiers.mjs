@@ -14,14 +14,33 @@ const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/
 const SLOW = [
   'scenario/deaths.',
   'scenario/mutants.',
+  'scenario/reads-go-on.',
   'scenario/scenarios.',
   'conformance/etcd-differential.',
+  'conformance/data-dir-lock.',
+  'conformance/etcd-grpc.',
+  'conformance/small-disk.',
+  'conformance/strangers.',
+  'conformance/wire-reads.',
+  'unit/authority/renewing.',
   'unit/cli/machine-bundle.',
+  'unit/embedded/cluster.',
+  'unit/embedded/copies.',
+  'unit/embedded/write-order.',
+  'unit/machine/aborts.',
+  'unit/machine/effects.',
+  'unit/machine/simulate.',
+  'unit/machine/states-differ.',
+  'unit/machine/topic-watch.',
+  'unit/machine/troubled-calls.',
   'unit/mergeable/no-edit-lost.',
+  'unit/replica-shell/crash.',
+  'unit/replica-shell/remains.',
+  'unit/replica-shell/several-groups.',
 ]
 
 /** The process and fuzz tests of `npm test`. */
-const SAMPLE = ['fuzz/sample.', 'process/kill.', 'process/closed-cluster.', 'process/released-data.']
+const SAMPLE = ['fuzz/sample.', 'process/lost-data.', 'process/closed-cluster.', 'process/released-data.']
 
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']

@@ -178,7 +178,12 @@ describe.skipIf(network === undefined)('examples', () => {
     if (line.includes('./coppice-data')) cpSync(devData, join(where.cwd, 'coppice-data'), copy)
     // Nobody is at a terminal to confirm a recovery, which then runs the host's servers.
     if (!/coppice recover (?!.*--dry-run)/.test(line)) return check(line, rule, where)
-    return check(`${line} --yes`, { ...rule, lifetime: line.includes('--data') ? 'serves' : 'exits' }, where)
+    // The hosts were stopped together, so the group may have continued without this one for a moment.
+    return check(
+      `${line} --yes --allow-data-loss`,
+      { ...rule, lifetime: line.includes('--data') ? 'serves' : 'exits' },
+      where,
+    )
   })
 
   test.each(examplesIn('empty'))('%s', (line, rule) => {
