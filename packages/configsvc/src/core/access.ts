@@ -9,7 +9,7 @@ import type { MemberQuestions } from './member-questions.js'
 export interface Judged {
   allowed(): void
   denied(why: Denial, message: string): void
-  /** No member can decide at the moment. */
+  /** Called if no member of the group can check the token at the moment. */
   undecided(): void
 }
 
@@ -40,7 +40,10 @@ export class Access {
     this.#callers.delete(connection)
   }
 
-  /** Calls exactly one callback of `then`, or none if the client has disconnected by then. */
+  /**
+   * Authorizes a request and calls exactly one callback of `then`. No callback is called if the client disconnects
+   * before the verdict arrives.
+   */
   judge(connection: ConnectionId, message: ClientToConfig, then: Judged): void {
     const caller = this.#callers.get(connection)
     if (caller?.kind !== 'token') return then.allowed()
@@ -54,7 +57,10 @@ export class Access {
   }
 }
 
-/** The group whose tokens apply: the one that the request concerns, or the caller's own. */
+/**
+ * Returns the group whose tokens authorize a request: the group that the request concerns, or the caller's own group
+ * for a status request.
+ */
 function groupOf(message: ClientToConfig, own: GroupName = DEFAULT_GROUP): GroupName {
   if (message.kind === 'status') return own
   // A change of the config servers needs a token of `main`, because that group's register lists the config servers of

@@ -8,7 +8,7 @@ import type { Proposer } from './register/proposer.js'
 export class AddressTracker {
   readonly #proposers: ReadonlyMap<GroupName, Proposer>
   readonly #addressByStore = new Map<StoreId, string>()
-  /** A value with the new addresses is proposed and not chosen yet. */
+  /** True while a register value with the new addresses has been proposed but not yet chosen. */
   #proposing = false
 
   constructor(proposers: ReadonlyMap<GroupName, Proposer>) {
@@ -19,7 +19,7 @@ export class AddressTracker {
     if (address !== undefined) this.#addressByStore.set(storeId, address)
   }
 
-  /** Proposes the newest chosen value of `main` with the current addresses, if they differ. */
+  /** Proposes an update of the register of `main` if it lists an outdated address for any config server. */
   follow(main: ConfigState): void {
     if (this.#proposing || main.configServers.every((s) => this.#addressOf(s) === s.address)) return
     this.#proposing = true

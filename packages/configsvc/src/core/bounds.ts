@@ -4,20 +4,32 @@
 export const REPEAT_MS = 50
 /** The duration of an ENTER that changes only metadata, on a busy disk, in ms. */
 export const ENTER_MS = 20
-/** The time allowed for the largest record to reach a target while writes are paused: 32 MiB at 16 MiB/s, in ms. */
+/**
+ * The time allowed for transferring the largest log record to a new member while writes are paused, in ms (32 MiB at 16
+ * MiB/s).
+ */
 export const LARGEST_RECORD_MS = 2_000
 /** The interval between `learn` messages, whose answers report progress, in ms. */
 export const LEARN_REPEAT_MS = 100
 /**
- * A learner that completes a round within this many ms is close enough to join. The value allows for a few
- * retransmissions and for the age of a report.
+ * A learner is close enough to join if it completes a catch-up round (see prepare.ts) within this many ms. The value
+ * allows for a few retransmissions and for the delay of the learner's progress report.
  */
 export const SHORT_ROUND_MS = 300
-/** After this many consecutive rounds without improvement, the learner is considered unable to catch up further. */
+/**
+ * A learner is considered unable to catch up further after this many consecutive catch-up rounds that are no shorter
+ * than its best round.
+ */
 export const LONGER_ROUNDS = 3
-/** A learner that cannot catch up further still joins if its rounds take at most this multiple of T_fail. */
+/**
+ * A learner that cannot catch up further still joins if its catch-up rounds take at most this multiple of the failure
+ * timeout T_fail.
+ */
 export const MAX_ROUND_FACTOR = 3
-/** The time for which an indispensable target (minReplicas) may install without visible progress, in ms. */
+/**
+ * How long a new member may install the state without visible progress, in ms, if the group would have fewer than
+ * minReplicas members without it.
+ */
 export const INSTALL_TIMEOUT_MS = 30_000
 /** A learner that makes no progress for this long has failed, in ms. */
 export const LEARN_TIMEOUT_MS = 15_000
@@ -27,16 +39,16 @@ export const LEARN_TIMEOUT_MS = 15_000
  */
 export const LEARNER_SILENCE_FACTOR = 10
 /**
- * How long the leader waits, in ms, before it writes an epoch's measured pauses to the register, so that it can combine
- * them with another update. The wait is longer than the time needed to admit the queued requests.
+ * How long the leader delays writing an epoch's measured pauses to the register, in ms. The delay lets the leader
+ * combine that write with another update. It is longer than the new primary needs to admit the queued requests.
  */
 export const MEASURED_AFTER_MS = 100
 /** The first and the longest backoff between consecutive failed attempts, in ms. */
 export const RETRY_MIN_MS = 50
 export const RETRY_MAX_MS = 2_000
 /**
- * The initial and the maximum time, in ms, for which a server is excluded from automatic changes after it was replaced
- * because of a fault or failed to join.
+ * The initial and the maximum rejoin backoff, in ms. A server that was replaced because of a fault, or that failed to
+ * join, is not made a member automatically during the backoff.
  */
 export const DISTRUST_MIN_MS = 1_000
 export const DISTRUST_MAX_MS = 30_000
@@ -53,8 +65,8 @@ export const RETURN_MS = 10_000
 /** The number of times that an operator's request is retried after a failover has interrupted it. */
 export const OPERATOR_TRIES = 5
 /**
- * The primary moves to a zone that has this many times as many writes as the primary's zone. The window is divided into
- * AFFINITY_PARTS equal parts, and the condition must hold in each part.
+ * The primary role moves to a zone that sends at least this many times as many writes as the current primary's zone.
+ * The measurement window is divided into AFFINITY_PARTS equal parts, and the condition must hold in each part.
  */
 export const AFFINITY_FACTOR = 2
 export const AFFINITY_PARTS = 3
@@ -86,11 +98,11 @@ export const MAX_FORMER_CONFIG_SERVERS = 1_000
  */
 export const SLOW_DISK_MS = 50
 export const SLOW_DISK_FACTOR = 5
-/** The time for which a disk must be slow without interruption, in ms. */
+/** How long a disk must be continuously slow before the leader treats it as slow, in ms. */
 export const SLOW_DISK_AFTER_MS = 10_000
 /** The time for which a request waits for a member to check its token, in ms. */
 export const ASK_ACCESS_MS = 1_000
 /** The maximum number of requests that wait for a token check. */
 export const MAX_ASKING_ACCESS = 10_000
-/** The interval at which a rejected registration is logged, in ms. */
+/** The minimum interval between two log messages about the same rejected registration, in ms. */
 export const UNKNOWN_STORE_LOG_MS = 30_000

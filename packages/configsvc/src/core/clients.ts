@@ -40,7 +40,9 @@ export interface Knowledge {
   learned(group: GroupName): ConfigState | undefined
 }
 
-/** Returns the answer, or undefined if the leader has accepted the request and will answer later. */
+/**
+ * Returns the answer to a client's request, or undefined if the leader has accepted the request and will answer later.
+ */
 export function answerClient(
   k: Knowledge,
   connection: ConnectionId,
@@ -57,7 +59,8 @@ export function answerClient(
         const ended = hasEnded(state) ? { ended: true as const } : {}
         return { kind: 'config', requestId, leader, configuration: configurationOf(state), ...ended }
       }
-      // A leader cannot know that a group does not exist until it has recommitted the adopted values (P3).
+      // A new leader cannot be sure that a group does not exist until it has recommitted the register values that it
+      // adopted from earlier leaders (P3).
       const isSure = k.leadership?.lacks(message.group) ?? true
       return { kind: 'config', requestId, leader: isSure ? leader : '', configuration: null }
     }
@@ -67,12 +70,12 @@ export function answerClient(
       const taken = k.leadership?.onAdmin(connection, message) ?? 'notYet'
       if (taken === 'taken') return undefined
       const refusal = { requestId: message.adminId, ok: false, message: `group ${message.group} is unknown`, epoch: 0 }
-      const result = taken === 'unknownGroup' ? refusal : null // P6: null means ask the leader
+      const result = taken === 'unknownGroup' ? refusal : null // P6: a null result makes the client ask the leader
       return { kind: 'adminAnswer', requestId, leader, result }
     }
     case 'changeConfigServers': {
       const taken = k.leadership?.onChangeConfigServers(connection, message) ?? false
-      return taken ? undefined : { kind: 'adminAnswer', requestId, leader, result: null } // P6: a leader hint
+      return taken ? undefined : { kind: 'adminAnswer', requestId, leader, result: null } // P6: redirect the client to the leader
     }
     default:
       return unreachable(message)

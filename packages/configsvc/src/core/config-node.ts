@@ -1,5 +1,6 @@
-// The core of a config server (PROTOCOL 1–3): the acceptor, the election and, on the leader, the leadership. `step`
-// takes one input and returns effects. Messages that the server sends to itself are handled in the same step.
+// The core of a config server (PROTOCOL 1–3). It contains the Paxos acceptor, the leader election and, while this
+// server is the leader, the leader's state. `step` takes one input and returns effects. Messages that the server sends
+// to itself are handled in the same step.
 import { DEFAULT_GROUP, NEWEST_PROTOCOL, SeededRandom, assert, configurationOf, unreachable } from '@coppice/protocol'
 import type {
   Accepted,
@@ -38,8 +39,8 @@ import { Outbox } from './outbox.js'
 import type { ConfigView } from './view.js'
 
 /**
- * The core of a config server: register, election, leases, failure detector and reconfigurations of
- * all groups (PROTOCOL 1–3). Pure.
+ * The pure core of a config server (PROTOCOL 1–3). For all groups, it implements the Paxos register that stores the
+ * configuration, leader election, leases, failure detection and reconfiguration.
  */
 export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   wakeAt: Millis
@@ -181,7 +182,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         return
       case 'stand':
         // Accept this message only from the current leader, so that a delayed message from a former leader does not
-        // disturb its successor.
+        // disturb the current one.
         if (
           message.ballot.node === from.id &&
           sameBallot(message.ballot, this.#acceptor.promised) &&
@@ -218,13 +219,15 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #onPreVote(from: Sender, round: number, standing: LatestVoters): void {
     this.#meet(standing?.configServers ?? [])
     this.#election.onPreVote(this.#now, from, round, standing)
-    // P6: notify a sender that is not a voter, because it may not know that.
+    // P6: if the sender is not a voter, send it the current list of voters, because the sender may not know that it has
+    // no vote.
     if (!isVoter(this.#votersBy(standing), from))
       this.#tell(from.id, this.#learned.refusal(this.#election.leaderHint(this.#now)))
   }
 
   #onPrepare(from: Sender, ballot: Ballot, standing: LatestVoters): void {
-    // A wiped store, a removed server or an unknown server must not take the leadership from the voters.
+    // Ignore a candidate that is not a voter. A server that was wiped, was removed or is unknown must not become the
+    // leader.
     if (ballot.node !== from.id || !isVoter(this.#votersBy(standing), from)) return
     const answer = this.#acceptor.onPrepare(ballot, this.#options.address)
     if (answer.reply.kind === 'promise') {
@@ -246,11 +249,11 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   }
 
   #onBallotRefused(from: Sender, ballot: Ballot, promised: Ballot): void {
-    // Only the promises of voters matter.
+    // Ignore the rejection unless it comes from a voter.
     if (!(this.#leadership?.counts(from) ?? isVoter(this.#voters, from))) return
     this.#election.onRefused(this.#now, ballot, promised)
-    // An acceptor with a higher promise will never confirm this leader's rounds, so this server must use a higher
-    // ballot or follow.
+    // An acceptor that has promised a higher ballot will never confirm this leader again. This server must therefore
+    // step down, and then either follow or run again with a higher ballot.
     if (this.#isOurs(ballot)) this.#stepDown(`${from.id} promised a higher ballot`, true)
   }
 
@@ -260,7 +263,10 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     return this.#acceptor.acceptedByGroup.get(DEFAULT_GROUP)
   }
 
-  /** The voters in the newest value of `main` that this server has accepted or knows to be chosen. */
+  /**
+   * The current voters. They come from the newest register value of `main` that this server has accepted or knows to be
+   * chosen.
+   */
   get #voters(): Voters {
     const accepted = this.#accepted?.value
     const told = this.#learned.main
@@ -353,8 +359,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     this.#started = true
     for (const { value } of this.#acceptor.acceptedByGroup.values()) {
       for (const s of value.servers) this.#out.address(s.id, s.address)
-      // Open the links in advance. If another voter exits now, the leader needs this server's answer sooner than a link
-      // could be dialed again.
+      // Connect to the other config servers in advance. If one voter exits, the leader needs this server's answer
+      // immediately, and there is no time to open a connection.
       for (const s of value.configServers) this.#out.dial(s.id, s.address)
     }
     // Addresses in the options take precedence over stored ones.

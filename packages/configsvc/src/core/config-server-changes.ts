@@ -1,5 +1,6 @@
-// Changes the set of config servers (PROTOCOL P6). One server is added or removed at a time, as a chosen value of
-// `main` after P3. Each step is derived from the newest chosen value, so another leader can continue the change.
+// Changes the set of config servers (PROTOCOL P6). Each step adds or removes one server by choosing a new register
+// value of `main`, and runs only after the leader's recommit (P3). Each step is derived from the newest chosen value,
+// so another leader can continue the change.
 import { DEFAULT_GROUP, assert } from '@coppice/protocol'
 import type {
   AdminResult,
@@ -48,12 +49,15 @@ interface Pending {
 }
 
 export class ConfigServerChanges {
-  /** True once the chosen value no longer lists this server and a confirm round has announced that value. */
+  /**
+   * True once this server has been removed from the config servers, and has sent the other servers the register value
+   * that removes it.
+   */
   removedSelf = false
   readonly #host: ChangesHost
   #pending: Pending | undefined
   readonly #addresses: AddressTracker
-  /** Groups whose copy of the list is being brought up to date. */
+  /** The groups whose copy of the list of config servers is being updated. */
   readonly #copying = new Set<GroupName>()
   /**
    * The list of config servers that all groups were last found to have, and the number of groups at that time. This
@@ -66,7 +70,7 @@ export class ConfigServerChanges {
     this.#addresses = new AddressTracker(host.proposers)
   }
 
-  /** Whether a change is in progress, or a group's copy of the list is outdated. */
+  /** Whether a change of the config servers is in progress, or a group's copy of their list is being updated. */
   get busy(): boolean {
     return this.#pending !== undefined || this.#copying.size > 0
   }
@@ -96,15 +100,15 @@ export class ConfigServerChanges {
     this.advance()
   }
 
-  /** Makes as much progress as possible. Called after every acceptance, confirmation and heartbeat. */
+  /** Advances the pending change as far as possible. Called after every acceptance, confirmation and heartbeat. */
   advance(): void {
     const main = this.#host.proposers.get(DEFAULT_GROUP)?.chosen
     if (main === undefined) return
     this.#copyToGroups(main)
     const p = this.#pending
     if (p === undefined) this.#addresses.follow(main)
-    // P6 requires P3 first: the values of all groups must be recommitted and held by a quorum of the current voters.
-    // This ensures that the quorums that chose those values intersect the quorums of the next voters.
+    // P6: before the voters change, every group's value must be recommitted (P3) and held by a quorum of the current
+    // voters. The quorums that chose those values then intersect every quorum of the next voters.
     if (p === undefined || p.proposing || !this.#settled) return
     const { add, remove } = p.change
     if (add !== null && !main.configServers.some((s) => s.id === add.id)) return this.#bringUp(p, add)
@@ -112,7 +116,10 @@ export class ConfigServerChanges {
     this.#conclude(p, this.#resultOf(p.adminId, true, `config servers: ${namesOf(main)}`))
   }
 
-  /** Records the learner's store when it answers. If another store answers later, learning starts again. */
+  /**
+   * Records the sender's address. If the sender is the config server that is being added, also records its store id. If
+   * that server later answers with a different store id, it must catch up again.
+   */
   onHeard(from: Sender): void {
     this.#addresses.onHeard(from)
     const { learner } = this.#host.electorate
@@ -125,7 +132,10 @@ export class ConfigServerChanges {
     if (at >= 0) askers.splice(at, 1)
   }
 
-  /** This server is no longer the leader. Waiting clients retry at the next leader with the same request id. */
+  /**
+   * Called when this server stops being the leader. Waiting clients are told to retry at the next leader, with the same
+   * request id.
+   */
   stop(leader: NodeId): void {
     for (const { connection, requestId } of this.#pending?.askers ?? [])
       this.#host.out.reply(connection, { kind: 'adminAnswer', requestId, leader, result: null })
@@ -143,7 +153,10 @@ export class ConfigServerChanges {
     return true
   }
 
-  /** Adds the new server, under the store id with which it answered, once it holds every chosen value. */
+  /**
+   * Brings the new config server up to date, and adds it once it holds every chosen value. The server is added under
+   * the store id with which it answered.
+   */
   #bringUp(p: Pending, add: { readonly id: NodeId; readonly address: string }): void {
     const { electorate, now, proposers } = this.#host
     if (electorate.learner?.id !== add.id) {
@@ -198,7 +211,7 @@ export class ConfigServerChanges {
       () => {
         p.proposing = false
         this.#host.out.event('configServersChanged', { configServers: next.configServers.map((s) => s.id) })
-        // This round notifies the removed server.
+        // Start a confirm round, from which the removed server learns of its removal.
         this.#host.beginRound()
         electorate.forgetLeft()
         this.removedSelf = !next.configServers.some((s) => s.id === options.id)
@@ -236,7 +249,7 @@ export class ConfigServerChanges {
     return { requestId, ok, message: message.slice(0, 2_000), epoch: this.#main.epoch }
   }
 
-  /** Whether the store has recently acknowledged a round of this leader. */
+  /** Whether the config server with this store has recently acknowledged one of this leader's confirm rounds. */
   #answers(store: StoreId): boolean {
     const { now, rounds, options } = this.#host
     return now - rounds.heardAt(store) <= options.election.stepDownMs
@@ -310,8 +323,8 @@ export function changeProblem(
   if (remove !== null && !has(remove) && !s.formerConfigServers.includes(remove))
     return `${remove} is not a config server; the config servers are ${present}`
   if (add !== null) {
-    // A former id must not be reused. Ballots contain their server's id, so a new store with that id could issue a
-    // ballot that was used before.
+    // The id of a former config server must not be reused. A ballot contains its server's id, so a new server with the
+    // same id could issue a ballot that was used before.
     if (add.id === remove || s.formerConfigServers.includes(add.id))
       return `the id ${add.id} was used before; start the new config server with an id that has never been used`
     if (replicas.includes(add.id)) return `the id ${add.id} is already used by a replica`

@@ -32,14 +32,14 @@ export interface RecoveredRegister {
 /** An input to a config server's core. */
 export type ConfigInput =
   | CommonInput<ToConfigServer, ClientToConfig>
-  /** The first input after the process was stalled for this long. The failure detector restarts its timers. */
+  /** The first input after the process was stalled for `sleptMs`. The failure detector then restarts its timers. */
   | { readonly kind: 'slept'; readonly sleptMs: number }
   /**
    * The connection to this server has closed, and its port refuses connections. Either the process is dead, or a proxy
    * in front of it is refusing the connections.
    */
   | { readonly kind: 'serverGone'; readonly server: ServerStore }
-  /** The process is shutting down, and waits briefly for `left`. */
+  /** The process is shutting down. It waits briefly for the effect `left` before it exits. */
   | { readonly kind: 'leave' }
 /** An effect that a config server's core asks its driver to carry out. */
 export type ConfigEffect =
@@ -57,7 +57,10 @@ export interface ConfigOptions {
    */
   readonly peers: readonly { readonly id: NodeId; readonly address: string }[]
   readonly election: ElectionParams
-  /** The wanted number of members, and the timing, of groups that this server forms as the leader. */
+  /**
+   * The wanted number of members (`wanted`) and the timing parameters (`params`) for groups that this server creates
+   * while it is the leader.
+   */
   readonly wanted: number
   readonly params: Params
   /** The cluster's id if this server forms the cluster. Random in production. */
@@ -66,6 +69,9 @@ export interface ConfigOptions {
   /** When the process started. */
   readonly startedAt: Millis
   readonly version: string
-  /** Seed of the core's own jitter: random in production, from the run's seed in the simulator. */
+  /**
+   * The seed for the core's random timeouts. It is random in production, and derived from the simulation's seed in the
+   * simulator.
+   */
   readonly seed: number
 }

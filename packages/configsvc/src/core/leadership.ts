@@ -35,24 +35,29 @@ import { withRestoredStart } from './register/restored-start.js'
 import { ConfirmRounds } from './register/rounds.js'
 import { refusalOfSecondGroup } from './several-groups.js'
 
-/** Up to this many groups, every round announces the chosen versions of all groups. */
+/**
+ * With up to this many groups, every heartbeat (confirm round) announces the chosen register versions of all groups.
+ */
 const FEW_GROUPS = 16
 /**
- * The number of registers that are recommitted at a time. Recommitting hundreds at once would delay the new leader's
- * confirm round.
+ * The number of registers that a new leader recommits (proposes again in its own ballot) at a time. Recommitting
+ * hundreds at once would delay the leader's first confirm round.
  */
 const BEGUN_AT_ONCE = 32
 /** With more than FEW_GROUPS groups, the versions of all groups are announced only at this interval, in ms. */
 const TELL_ALL_MS = 1_000
 
 export interface LeadershipHost {
-  /** Time of the running step. */
+  /** The time at which the current step of the core began. */
   readonly now: Millis
   readonly options: ConfigOptions
   readonly out: Outbox
-  /** A value is chosen in this leader's ballot. */
+  /** Called when a value has been chosen in this leader's ballot. */
   onChosen(value: ConfigState): void
-  /** Answers a report that this leader cannot handle, with the newest known chosen value. */
+  /**
+   * Answers a replica's report that this leader cannot handle. The answer carries `reason` and the newest configuration
+   * that is known to be chosen.
+   */
   answerReport(to: NodeId, report: Report, reason: string): void
 }
 
@@ -62,7 +67,7 @@ export class Leadership {
   readonly #host: LeadershipHost
   readonly #electorate: Electorate
   readonly #rounds: ConfirmRounds
-  /** Registers whose adopted value waits to be proposed. */
+  /** The proposers that have not yet started to recommit the value that this leader adopted at its election. */
   readonly #toBegin: Proposer[] = []
   readonly #proposerByGroup = new Map<GroupName, Proposer>()
   /** The proposers that are waiting for a quorum. */
@@ -72,13 +77,13 @@ export class Leadership {
   readonly #alarm = new AlarmClock(this.#controllerByGroup, this.#processes)
   readonly #changes: ConfigServerChanges
   readonly #pace: IdlePace
-  /** The groups with a new value since the last full announcement. */
+  /** The groups whose register has changed since the leader last announced the versions of all groups. */
   readonly #news = new Set<GroupName>()
   #tellAllAt: Millis = -Infinity
   #heartbeatAt: Millis
   /**
-   * The time of the next retransmission of proposals. Retransmissions do not use the heartbeat timer, because rounds
-   * that requests start can postpone the heartbeat indefinitely.
+   * The time of the next retransmission of proposals. Retransmissions cannot use the heartbeat timer: every confirm
+   * round resets that timer, and frequent lease requests could postpone it indefinitely.
    */
   #repeatAt: Millis
   /** The time at which this leader next announces itself to silent servers. */
@@ -100,7 +105,8 @@ export class Leadership {
     }
     this.#rounds = new ConfirmRounds(host.now, this.#electorate)
     this.#changes = this.#makeChanges()
-    // The first round starts before the recommits, which take a while with many groups.
+    // Start the first confirm round before recommitting the registers, because recommitting takes a while with many
+    // groups.
     this.#beginRound()
     if (won.kind === 'adopt') {
       for (const value of won.values.values()) this.#toBegin.push(this.#addProposer(value)) // P3: recommit first
@@ -113,12 +119,15 @@ export class Leadership {
     }
   }
 
-  /** P6: whether this server has been removed and has notified the others. */
+  /** P6: whether this server has been removed from the config servers and has notified the other config servers. */
   get removed(): boolean {
     return this.#changes.removedSelf
   }
 
-  /** P5: whether no round has been confirmed for a while, so that another server may already be the leader. */
+  /**
+   * P5: whether no quorum has confirmed this server's leadership for `stepDownMs`, so that another server may already
+   * be the leader.
+   */
   get lostTouch(): boolean {
     return this.#host.now - this.#rounds.confirmedSince > this.#host.options.election.stepDownMs
   }
@@ -206,14 +215,14 @@ export class Leadership {
     for (const c of awake) c.onTick()
   }
 
-  /** There is no other config server. */
+  /** Whether this server is the only config server. */
   get alone(): boolean {
     return this.#electorate.servers.length === 1
   }
 
   /**
-   * P5: asks the most recently responsive voter that holds every chosen value to start an election at once. Returns
-   * whether there is such a voter.
+   * P5: asks another voter to start an election at once. Among the voters that hold every chosen value, the one that
+   * answered most recently is asked. Returns false if there is no such voter.
    */
   handOver(): boolean {
     const host = this.#host
@@ -236,7 +245,7 @@ export class Leadership {
     for (const [group, c] of this.#controllerByGroup) if (c.onStall(sleptMs)) this.#alarm.touch(group)
   }
 
-  /** The server's process appears to be dead. */
+  /** Called when a replica's process appears to be dead. */
   onServerGone(server: ServerStore): void {
     this.#alarm.touchAll()
     for (const c of this.#controllerByGroup.values()) c.onServerGone(server)
@@ -249,7 +258,8 @@ export class Leadership {
 
   onConfirmed(from: Sender, round: number, missing: readonly GroupName[]): void {
     this.#changes.onHeard(from)
-    // A wiped store receives the chosen values too, and so learns that it has no vote.
+    // A config server whose store was wiped is sent the chosen values too. It learns from those values that it has no
+    // vote.
     if (this.#electorate.audience.includes(from.id))
       for (const group of missing) this.#proposerByGroup.get(group)?.onMissing(from.id)
     if (this.#electorate.notes(from) && this.#rounds.onConfirmed(this.#host.now, from, round)) this.#beginRound()
@@ -270,7 +280,7 @@ export class Leadership {
     this.#pace.onMessage(this.#host.now, message)
     if (message.kind !== 'report') return controller?.onMessage(from, message)
     const { server } = message
-    // A report is valid only for its sender.
+    // Ignore a report that describes a server other than its sender.
     if (server.id !== from.id || server.storeId !== from.storeId) return
     const elsewhere = controller?.knows(server) === true ? undefined : this.#groupOfOther(server, message.group)
     if (elsewhere !== undefined) {
@@ -284,14 +294,14 @@ export class Leadership {
     if (controller !== undefined) return controller.onMessage(from, message)
     this.#maybeAddGroup(message)
     const isFull = this.#proposerByGroup.size >= MAX_GROUPS && !this.#proposerByGroup.has(message.group)
-    // P3: nothing before the recommit.
+    // P3: the leader serves a group only after it has recommitted the group's register.
     const reason = isFull ? `a cluster has at most ${MAX_GROUPS} groups over its lifetime` : 'the group is being set up'
     this.#host.answerReport(from.id, message, reason)
   }
 
   /**
-   * Queues an operator's request. Returns `unknownGroup` if this leader has recommitted and does not know the group,
-   * and `notYet` before the recommit.
+   * Queues an operator's request and returns `taken`. Returns `unknownGroup` if the group does not exist, and `notYet`
+   * if this new leader has not yet recommitted the registers (P3).
    */
   onAdmin(connection: ConnectionId, request: AdminRequest): 'taken' | 'unknownGroup' | 'notYet' {
     this.#alarm.touch(request.group)
@@ -303,7 +313,10 @@ export class Leadership {
     return this.lacks(request.group) ? 'unknownGroup' : 'notYet'
   }
 
-  /** Whether this leader has recommitted and the group does not exist. */
+  /**
+   * Whether the group is known not to exist. A new leader knows this only after it has recommitted the register of
+   * `main` (P3).
+   */
   lacks(group: GroupName): boolean {
     return this.chosen(DEFAULT_GROUP) !== undefined && !this.#proposerByGroup.has(group)
   }
@@ -327,7 +340,10 @@ export class Leadership {
     for (const c of this.#controllerByGroup.values()) c.stop(leader)
   }
 
-  /** P4, P5: every round is also a heartbeat, and announces the chosen versions to followers. */
+  /**
+   * P4, P5: starts a confirm round. Every round also serves as a heartbeat, and announces the chosen register versions
+   * to followers.
+   */
   #beginRound(): void {
     const { now, options } = this.#host
     this.#heartbeatAt = now + options.election.heartbeatMs
@@ -366,7 +382,7 @@ export class Leadership {
     return undefined
   }
 
-  /** Whether a server with this id is in another group than this one. */
+  /** Whether a server with this id is registered in any group except `other`. */
   #isInOtherThan(id: NodeId, other: GroupName): boolean {
     return [...this.#proposerByGroup.values()].some(
       ({ group, chosen }) => group !== other && chosen?.servers.some((s) => s.id === id) === true,
@@ -434,7 +450,10 @@ export class Leadership {
     })
   }
 
-  /** P3: leases and attempts begin only when the adopted value is chosen again. */
+  /**
+   * P3: creates the group's controller, which grants leases and runs reconfigurations. This happens only after the
+   * value that the leader adopted at its election has been chosen again in the leader's own ballot.
+   */
   #maybeAddController(group: GroupName): void {
     if (this.#controllerByGroup.has(group)) return
     const { ballot, electedAt } = this
@@ -462,7 +481,7 @@ export class Leadership {
     this.#controllerByGroup.set(group, controller)
     this.#alarm.touch(group)
     controller.onTick()
-    // The servers that followed the previous leader are notified, so that they need not discover this one.
+    // Notify the replicas that reported to the previous leader, so that they need not search for the new leader.
     controller.callSilent()
   }
 }

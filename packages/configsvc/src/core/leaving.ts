@@ -33,7 +33,7 @@ export class Leaving {
       if (leadership.handOver() || (!leadership.alone && waited < LEAVE_ATTEMPT_MS)) return undefined
       return this.#end('no other config server could take over as leader immediately')
     }
-    // The next leader may need the promise that is being written.
+    // Do not exit during a disk write, because the next leader may need the promise that the write contains.
     return writing ? undefined : this.#end('it is not the leader')
   }
 

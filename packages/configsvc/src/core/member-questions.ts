@@ -7,15 +7,15 @@ import { ASK_ACCESS_MS, MAX_ASKING_ACCESS, REPEAT_MS } from './bounds.js'
 
 /** A member's answer about a token. */
 export type AccessAnswer = Extract<ReplicaToConfig, { readonly kind: 'access' }>
-/** Called once, with undefined if no member could decide in time. */
+/** Receives a member's answer about a token, or undefined if no member could decide in time. Called exactly once. */
 type Told = (answer: AccessAnswer | undefined) => void
 
 export interface QuestionsHost {
-  /** Time of the running step. */
+  /** The time at which the current step of the core began. */
   readonly now: Millis
   /** Members of the group, as far as this server knows. */
   membersOf(group: GroupName): readonly NodeId[]
-  /** Whether this is the registered store of a server of the group. */
+  /** Whether the sender is registered in the group with the same id and store. */
   speaksFor(group: GroupName, from: Sender): boolean
   send(to: NodeId, message: FromConfigServer): void
 }
@@ -25,7 +25,7 @@ interface Waiting {
   readonly told: Told
 }
 
-/** One secret and one scope. */
+/** The waiting requests that can share a query, because they have the same group, token secret and scope. */
 interface Subject {
   readonly key: string
   readonly group: GroupName

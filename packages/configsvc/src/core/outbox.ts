@@ -51,7 +51,7 @@ export class Outbox {
     this.#effects.push({ kind: 'write', token, writes })
   }
 
-  /** Answer to `leave`. */
+  /** Emits the effect `left`, which allows a process that is shutting down to exit. */
   left(reason: string): void {
     this.#effects.push({ kind: 'left', reason })
   }

@@ -1,11 +1,11 @@
-// A server may join several groups only when every config server supports servers in several groups. If an older config
-// server became the leader, it would reject the reports of every server that is in two registers.
+// A replica may join more than one group only if every config server supports that feature. If an older config server
+// became the leader, it would reject the reports of every replica that is registered in two groups.
 import { GROUPS_PROTOCOL, type GroupName, type StoreId } from '@coppice/protocol'
 import type { Electorate } from './register/electorate.js'
 import type { Proposer } from './register/proposer.js'
 import type { ConfirmRounds } from './register/rounds.js'
 
-/** Returns the reason why no server may join a second group now, or undefined if a server may. */
+/** Returns the reason why replicas may not join a second group now, or undefined if they may. */
 export function refusalOfSecondGroup(
   { servers }: Electorate,
   rounds: ConfirmRounds,
@@ -16,7 +16,8 @@ export function refusalOfSecondGroup(
   const namesOf = (some: typeof servers): string => some.map(({ id }) => id).join(', ')
   if (old.length > 0)
     return `a server cannot join a second group while any config server runs an older version: upgrade ${namesOf(old)}`
-  // All config servers were heard when the first server joined a second group, so a lost one need not block new hosts.
+  // If a replica is already in two groups, the versions of all config servers were checked when it joined the second
+  // group. A config server that has gone silent since then need not block new hosts.
   if (unheard.length > 0 && !hasSharedServer(proposers))
     return `a server can join a second group only when all config servers respond: start or replace ${namesOf(unheard)}`
   return undefined

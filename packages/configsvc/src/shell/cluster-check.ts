@@ -1,6 +1,6 @@
-// Detects a data directory that belongs to another cluster. A server that started with such a directory would serve
-// that cluster at an address where clients expect this one. The configured peers are asked for their cluster id, and
-// the directory is considered wrong if most of them name another.
+// Detects a data directory that belongs to another cluster. A server that started with such a directory would serve the
+// other cluster at an address where clients expect this cluster. The check asks the configured peers for their cluster
+// id. The directory is considered wrong if most peers answer with a different id.
 import type { ClientToConfig, ClusterId, ConfigToClient, NodeId } from '@coppice/protocol'
 import { clearTimeout, setTimeout, wsDialer, type Dial } from '@coppice/runtime'
 
@@ -64,7 +64,8 @@ export class ClusterCheck {
     if (theirs === this.#own) return this.stop()
     this.#endByPeer.delete(id)
     this.#foreign.set(id, theirs)
-    // A single peer with another id may itself be the misconfigured one.
+    // Require a majority of the peers, because a single peer with a different cluster id may be the misconfigured
+    // server.
     if (this.#foreign.size * 2 <= this.#peers.length) return
     this.stop()
     const named = [...this.#foreign].map(([peer, cluster]) => `${peer} (cluster ${cluster})`).join(', ')

@@ -178,8 +178,8 @@ class ConfigHost implements LivingServer {
   }
 
   /**
-   * Throws if this server's cluster has been replaced (P8). Such a server must not complete a handshake with any
-   * client, because the client would then stay with the old cluster.
+   * Throws if this server's cluster has been replaced by a rebuilt one (P8). Such a server must not complete a
+   * handshake with any client, because the client would then stay with the old cluster.
    */
   async #refuseReplaced(): Promise<void> {
     const { id, dataDir } = this.#options
@@ -213,7 +213,9 @@ class ConfigHost implements LivingServer {
     this.#lookout.close()
   }
 
-  /** The cluster id comes from the disk until the core exists. A new server learns it later. */
+  /**
+   * The cluster id, read from the disk until the core exists. It is '' on a new server that has not learned the id yet.
+   */
   get #clusterId(): ClusterId {
     return this.#core?.view.clusterId ?? this.store.recovered.accepted[0]?.value.clusterId ?? ''
   }

@@ -14,8 +14,9 @@ export interface StartConfigServerOptions {
   /** host:port to listen on; port 0 takes a free one. */
   readonly listen: string
   /**
-   * The host:port at which others reach this server. Default: its address in `peers`, otherwise `listen`. If that is a
-   * wildcard, the local address of its connections to the peers is used.
+   * The host:port at which other servers and clients reach this server. Default: this server's address in `peers`,
+   * otherwise `listen`. If the default is a wildcard address, the server uses the local address of its connections to
+   * the peers.
    */
   readonly advertise?: string
   /**
@@ -29,8 +30,8 @@ export interface StartConfigServerOptions {
    */
   readonly join?: boolean
   /**
-   * The wanted number of members, and the timing, of groups that are formed while this server is the leader. Omitted
-   * fields of `params` take their defaults.
+   * The wanted number of members (`wanted`) and the timing parameters (`params`) for groups that are created while this
+   * server is the leader. Omitted fields of `params` take their defaults.
    */
   readonly wanted?: number
   readonly params?: Partial<Params>

@@ -6,7 +6,10 @@ import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runti
 import type { RecoveredRegister } from '../core/io.js'
 import { entryOf, readAll, REMEDY, TABLE } from './register-store.js'
 
-/** Returns undefined if the directory has no register. Rejects with a StartupError if the register cannot be used. */
+/**
+ * Opens a stopped config server's register to read or change its cluster id. Returns undefined if the directory has no
+ * register. Rejects with a StartupError if the register cannot be used.
+ */
 export async function openRegisterCluster(dir: string): Promise<StoredCluster | undefined> {
   const path = join(dir, 'register')
   if (!existsSync(path)) return undefined

@@ -135,7 +135,7 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
   if (format.kind !== 'configsvc' || format.version !== FORMAT_VERSION) {
     throw unusable(`store ${path} has an unsupported format (${format.kind}, version ${format.version})`)
   }
-  // The store's promises were made under another id.
+  // A store must not be used under another server's id, because its promises were made under the original id.
   if (id !== undefined && format.id !== id)
     throw unusable(`store ${path} belongs to config server ${format.id}, not to ${id}`)
   const promised = table.get(KEY_PROMISED)

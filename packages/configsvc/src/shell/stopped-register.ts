@@ -8,17 +8,18 @@ import { foundingRegister, type Founding } from '../core/register/founding.js'
 import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.js'
 
 /**
- * The newest accepted value of each group, and the id of the server that holds them.
+ * The content of a stopped config server's register: the newest accepted value of each group, and the server's id.
  * @internal
  */
 export interface StoppedRegister {
-  /** Undefined if no value names this server's store. */
+  /** The config server's id, or undefined if no accepted value lists this server's store. */
   readonly id: NodeId | undefined
   readonly values: readonly ConfigState[]
 }
 
 /**
- * Returns undefined if the directory has no register. Rejects with a StartupError if it is in use or damaged.
+ * Reads the register of a stopped config server. Returns undefined if the directory has no register. Rejects with a
+ * StartupError if the directory is in use or the register is corrupt.
  * @internal
  */
 export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {

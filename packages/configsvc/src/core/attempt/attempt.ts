@@ -38,7 +38,10 @@ export interface AttemptPlan {
   readonly bySpares?: boolean
   /** The wanted number of members after this attempt. */
   readonly wanted: number
-  /** The operator request that this attempt carries out. The result is chosen together with the activation. */
+  /**
+   * The id of the operator request that this attempt carries out. The request's result is stored in the same register
+   * value that activates the new epoch.
+   */
   readonly adminId?: string
 }
 
@@ -89,13 +92,13 @@ export interface AttemptEnv {
   readonly leases: Leases
   readonly pauses: Pauses
   readonly out: Outbox
-  /** Reports that the attempt has reached a stage, which `view` also shows. */
+  /** Reports that the attempt has reached a stage. The stage also appears in the config server's `view`. */
   stage(stage: Stage, fields: Readonly<Record<string, unknown>>): void
   /** Reports that a member of the previous epoch has lost data. */
   lostData(id: NodeId): void
   /**
-   * The reason to interrupt the attempt, if any: the old epoch has failed during preparation, or spares no longer need
-   * to copy the state.
+   * Returns the reason to interrupt the attempt, if there is one. For example, the old epoch has failed during
+   * preparation, or spares no longer need to copy the state.
    */
   interrupted(): string | undefined
 }
@@ -112,7 +115,7 @@ export interface Repeated {
   /** Returns the unanswered messages. They are sent immediately, and again every `everyMs`. */
   readonly pending: () => Iterable<readonly [NodeId, ConfigToReplica]>
   readonly onMessage: (from: NodeId, message: ReplicaToConfig) => void
-  /** Checked after every input, and when `wakeAt` is reached. */
+  /** Returns true when resending can stop. Called after every input, and at the time `wakeAt`. */
   readonly finished: () => boolean
   readonly wakeAt: () => Millis
 }

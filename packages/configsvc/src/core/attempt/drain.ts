@@ -7,7 +7,7 @@ import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import type { SealReply } from './seal.js'
 
-/** The timeouts for the target and for the primary, as fractions of T_fail. */
+/** The drain timeouts for the next primary and for the old primary, as fractions of the failure timeout T_fail. */
 const TARGET_PART = 1 / 8
 const DRAIN_PART = 1 / 2
 
@@ -40,7 +40,7 @@ export function* drain(
     group,
     attempt: tag,
     epoch: prev.epoch,
-    // Only the primary knows the commit index without delay.
+    // New members copy from the primary, because only the primary knows the commit index without delay.
     source: entryOf(prev, primary),
   }
   const learners = plan.next.filter((id) => !prev.members.includes(id))
@@ -82,7 +82,10 @@ export function* drain(
   return { kind: 'drained', since, sealed }
 }
 
-/** Notifies the servers that wait for an abandoned attempt, so that they resume before their own timeouts. */
+/**
+ * Notifies the old and the next primary that the attempt was abandoned, so that they end their drain without waiting
+ * for its timeout.
+ */
 export function resume(env: AttemptEnv, plan: AttemptPlan, prev: ConfigState, r: Epoch): void {
   const waiting = new Set([plan.next[0]!, prev.members[0]!])
   for (const id of waiting) env.out.send(id, { kind: 'resume', group: prev.group, epoch: r })

@@ -1,6 +1,6 @@
-// ENTER (PROTOCOL 2.4): every target makes its log end exactly at `start`, makes the new epoch durable and
-// acknowledges. All targets must succeed. If a target fails, or would delay a failover, the result names it so that the
-// next attempt leaves it out.
+// ENTER (PROTOCOL 2.4): every target (a member of the new epoch) makes its log end exactly at `start`, makes the new
+// epoch durable and acknowledges. All targets must succeed. If a target fails, or would delay a failover, the result
+// names that target, and the next attempt leaves it out.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Params, ReplicaToConfig } from '@coppice/protocol'
 import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, REPEAT_MS } from '../bounds.js'
@@ -15,11 +15,11 @@ export interface Entered {
   readonly replies: ReadonlyMap<NodeId, EnterReply>
   /** For each target, the time from the first ENTER to its acknowledgement. */
   readonly tookMs: ReadonlyMap<NodeId, Millis>
-  /** The servers that relinquished their leases meanwhile. */
+  /** The servers that relinquished their leases during ENTER. */
   readonly released: ReadonlySet<NodeId>
 }
 
-/** How long a target is waited for. */
+/** How long the leader waits for a member of the new epoch (a target) to acknowledge ENTER. */
 export type Patience =
   /** Writes are paused, and the failover can succeed without this target. */
   | 'brief'
@@ -62,8 +62,8 @@ export function* enter(
   const problems = (): [NodeId, string][] =>
     [...targets]
       .map(([id, t]): [NodeId, string | undefined] => {
-        // Silence counts only before the first reply, because a target that is installing may be busy rebuilding its
-        // state.
+        // Silence counts as a failure only before the target's first reply. After that reply, the target may be silent
+        // because it is rebuilding its state.
         if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'does not respond']
         return [id, problem(env.now, t, patience, message.params)]
       })
@@ -123,14 +123,16 @@ function problem(now: number, t: Target, patience: Patience, params: Params): st
   const { reply } = t
   if (reply?.ok === true) return undefined
   if (reply !== undefined && !reply.busy) return `refused to enter the new epoch: ${reply.reason}`
-  // Writes would be paused for the whole state transfer, so this target joins later in a planned change.
+  // Writes would be paused for the whole state transfer, so this target is left out now. It joins later, in a planned
+  // change.
   if (reply?.how === 'full' && patience === 'brief') return 'needs a full copy of the state'
   const silence =
     patience === 'brief' ? params.failMs / 2 : patience === 'normal' ? 2 * params.failMs : 5 * params.failMs
   // A target that has received a whole state is silent while it loads that state.
   const loadingMs = reply?.how === 'full' && patience !== 'brief' ? reply.bytes / LOADED_BYTES_PER_MS : 0
   if (now - t.answeredAt >= silence + loadingMs) return 'did not answer the request to enter the new epoch'
-  // Writes are paused meanwhile. Progress is visible only per record, so the timeout must allow for the largest record.
+  // Writes are paused during this wait. A target reports progress only after a whole log record, so the timeout must be
+  // long enough to transfer the largest record.
   const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : params.failMs + LARGEST_RECORD_MS
   return now - t.progressAt >= stuck ? 'makes no progress installing the state' : undefined
 }

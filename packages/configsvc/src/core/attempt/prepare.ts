@@ -45,7 +45,10 @@ interface Learner {
   noShorter: number
 }
 
-/** A round covers the entries from the learner's end of log to the commit index at the round's start. */
+/**
+ * One round of catching up. It covers the entries from the end of the learner's log to the commit index, both taken at
+ * the start of the round.
+ */
 interface Round {
   readonly begunAt: Millis
   readonly from: Index
@@ -69,7 +72,8 @@ export function* prepare(
   for (const id of plan.next) {
     const report = env.detector.report(id)
     if (digest === undefined || report === undefined || prev.members.includes(id)) continue
-    // The learner's state may use an older version; the log will switch it to the group's version.
+    // The learner's state may still use an older version of the state machine. Replaying the log will switch that state
+    // to the group's version.
     const has = report.versions ?? [report.digest]
     if (has.includes(digest)) continue
     return abandoned(`server ${id} runs state machine ${has.join(', ')}, but the group runs ${digest}`, [id])
@@ -96,7 +100,8 @@ export function* prepare(
     pending: () => {
       const sources = sourcesOf(env, prev)
       const message = { kind: 'learn', group: prev.group, attempt: tag, epoch: prev.epoch } as const
-      // Learners that are ready continue too, so that they do not fall behind while the others learn.
+      // Learners that are already ready keep fetching, so that they do not fall behind while the other learners catch
+      // up.
       const learn = [...learners.keys()].map((id, i) => {
         return [id, { ...message, source: entryOf(prev, sources[i % sources.length]!) }] as const
       })
@@ -143,8 +148,8 @@ export function* prepare(
 }
 
 /**
- * The sources that are assigned to learners in turn, to spread the load. Backups are preferred because they are less
- * busy than the primary, and their commit index lags by only one message.
+ * Returns the members from which learners copy the state. The members are assigned round-robin, to spread the load.
+ * Backups are preferred because they are less busy than the primary, and their commit index lags by only one message.
  */
 function sourcesOf(env: AttemptEnv, prev: ConfigState): readonly NodeId[] {
   const [primary, ...backups] = prev.members
@@ -152,7 +157,10 @@ function sourcesOf(env: AttemptEnv, prev: ConfigState): readonly NodeId[] {
   return running.length > 0 ? running : [primary!]
 }
 
-/** Starts the next round if the current one is complete. Returns a reason if the learner will never be close enough. */
+/**
+ * Starts the learner's next catch-up round if the current round is complete. Returns a failure reason if the learner
+ * will never catch up enough to join.
+ */
 function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | undefined {
   const { round, nextIndex } = l
   const begin = (): void => {
@@ -160,8 +168,8 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   }
   // The round restarts on the first reply, after a truncation, and while no commit index has been reported.
   if (nextIndex < round.from || round.to === 0) begin()
-  // The learner's old entries may differ from the group's log, so they count as progress only once the learner has
-  // appended new entries after them.
+  // The entries that the learner already had may differ from the group's log. Those entries count as progress only
+  // after the learner has appended new entries to them.
   if (nextIndex <= l.round.from || nextIndex < l.round.to) return undefined
   const tookMs = env.now - round.begunAt
   begin()
@@ -170,8 +178,8 @@ function endRound(env: AttemptEnv, prev: ConfigState, l: Learner): string | unde
   l.noShorter = tookMs < l.shortestMs ? 0 : l.noShorter + 1
   l.shortestMs = Math.min(l.shortestMs, tookMs)
   if (l.noShorter < LONGER_ROUNDS) return undefined
-  // The learner is no longer gaining on the primary. If it joins, ENTER must transfer about one round's entries while
-  // writes are paused. That is acceptable if the round is short enough for clerks to wait.
+  // The learner is no longer gaining on the primary. If the learner joins, ENTER must transfer about one round's worth
+  // of entries while writes are paused. That pause is acceptable if a round is short enough for clerks to wait it out.
   l.ready ||= tookMs <= MAX_ROUND_FACTOR * prev.params.failMs
   return l.ready
     ? undefined

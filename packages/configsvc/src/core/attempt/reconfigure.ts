@@ -26,7 +26,7 @@ interface Beginning {
 }
 
 export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): Step<AttemptResult> {
-  // 1 RESERVE: the number belongs to this attempt alone.
+  // 1 RESERVE: reserve an epoch number that no other attempt can use.
   env.stage('reserve', { cause: plan.cause, next: plan.next })
   const prev = yield* choose((s) =>
     s.epoch === from && areRegistered(s, plan.next) ? { ...s, reservedEpoch: s.reservedEpoch + 1 } : undefined,
@@ -35,7 +35,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const r = prev.reservedEpoch
   const checkpointId = `e${r}-b${env.ballot.round}-${env.ballot.node.slice(0, 32)}`
 
-  // 2 PREPARE: writes continue.
+  // 2 PREPARE: new members copy the state while writes continue.
   let learned: ReadonlyMap<NodeId, Learned> = new Map()
   let stoppedAt = env.now
   let answer: SealReply | undefined
@@ -54,7 +54,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     return result
   }
 
-  // 3 SEAL: the old epoch ends; epoch 1 has none before it (P7).
+  // 3 SEAL: end the old epoch. Epoch 1 has no predecessor to seal (P7).
   if (prev.epoch > 0) env.pauses.writesStopped(stoppedAt)
   const begun = prev.epoch === 0 ? bootstrap(env, plan) : yield* sealPrevious(env, plan, prev, r, answer)
   if ('kind' in begun) return giveUp(begun)
@@ -62,11 +62,11 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const { next, start, shippers } = begun
   if (losesRestoredState(prev, start))
     return abandoned(`group ${prev.group} starts from a backup, so its first primary must be the restored replica`)
-  // In this case ENTER changes only metadata.
+  // If every new member already has the complete log, ENTER changes only metadata and is quick.
   const isShort = next.every((id) => shippers.some((shipper) => shipper.id === id))
   const outlasted = isShort ? yield* outlast(env, prev, r, next) : []
 
-  // 4 ENTER: all targets, or none.
+  // 4 ENTER: every member of the new epoch must enter it, or the attempt is abandoned.
   env.stage('enter', { epoch: r, next, start })
   const message: EnterMessage = {
     kind: 'enter',
@@ -91,7 +91,8 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   // 5 RELINQUISH: from now on, no lease is granted for the old epoch.
   yield* relinquish(env, prev, r, [...next, ...outlasted, ...entered.released])
 
-  // 6 ACTIVATE: the proposal cannot be withdrawn. The proposer repeats it until it is chosen.
+  // 6 ACTIVATE: propose the new configuration. The proposal cannot be withdrawn, and the proposer resends it until it
+  // is chosen.
   env.stage('activate', { epoch: r })
   const summary = summaryOf(plan, r, next, start, learned, entered)
   const chosen = yield* choose((s) => activation(s, prev, r, start, checkpointId, summary, plan))
@@ -99,12 +100,13 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
 
   env.pauses.activated(chosen)
 
-  // 7 The activation is sent at once. Every later grant and answer repeats it.
+  // 7 Send the new configuration to the members at once. Every later lease grant and every answer to a report carries
+  // the configuration again.
   const configuration = configurationOf(chosen)
   for (const id of next) {
     env.out.send(id, { kind: 'activate', group: prev.group, configuration })
-    // The Paxos round that chose the activation began after the ENTER acknowledgements arrived, so it also serves as
-    // the confirm round for the lease requests in them.
+    // The ENTER acknowledgements contain lease requests. The Paxos round that chose the activation began after those
+    // requests arrived, so it confirms the leadership for them, and the leases can be granted at once.
     const nonce = entered.replies.get(id)?.nonce ?? ''
     if (nonce === '') continue
     env.leases.granted(env.now, id)
@@ -118,8 +120,8 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
 }
 
 /**
- * Whether these servers are still registered, which is false if the group was removed meanwhile. The epoch cannot show
- * a removal, because it is 0 both before the group starts and after it is removed.
+ * Whether these servers are still registered. They are not if the group was removed during the attempt. The epoch
+ * number cannot reveal a removal, because the number is 0 both before the group starts and after the group is removed.
  */
 function areRegistered({ servers }: ConfigState, ids: readonly NodeId[]): boolean {
   return ids.every((id) => servers.some((s) => s.id === id))
@@ -141,7 +143,7 @@ function* sealPrevious(
   plan: AttemptPlan,
   prev: ConfigState,
   r: Epoch,
-  /** The answer of the drained primary. */
+  /** The old primary's seal reply, if that primary sealed itself at the end of a drain. */
   drained: SealReply | undefined,
 ): Step<Beginning | (AttemptResult & { kind: 'abandoned' })> {
   env.stage('seal', { epoch: r, prev: prev.epoch, members: prev.members })
@@ -150,8 +152,8 @@ function* sealPrevious(
   if (sealed.kind === 'abandoned') return sealed
   const unfit = plan.next.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))
-  // If the failover can succeed without a member that did not answer, that member is left out even though it is not
-  // known to be dead. It joins later.
+  // If the failover can succeed without a member that did not answer SEAL, that member is left out even though it is
+  // not known to be dead. The member can rejoin later.
   const answered = able.filter((id) => sealed.fit.includes(id))
   const targets = plan.cause === 'failover' && answered.length >= plan.least ? answered : able
   // A server that has lost its store or its data can return only as a new member.
@@ -178,7 +180,10 @@ function patienceFor(plan: AttemptPlan, next: readonly NodeId[]): Patience {
   return next.length > plan.least ? 'brief' : 'long'
 }
 
-/** The value that activates epoch r, or undefined if the register has changed in a way that forbids it. */
+/**
+ * Returns the register value that activates epoch `r`, or undefined if the register has changed in a way that forbids
+ * the activation.
+ */
 function activation(
   s: ConfigState,
   prev: ConfigState,
@@ -233,7 +238,7 @@ function summaryOf(
     cause: plan.cause,
     detail: plan.detail.slice(0, 500),
     catchUp,
-    // The pause is filled in once the new primary admits writes.
+    // Both pauses are filled in once the new primary admits writes.
     writePauseMs: null,
     readPauseMs: null,
   }

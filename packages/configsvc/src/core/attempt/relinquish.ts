@@ -1,4 +1,5 @@
-// RELINQUISH (PROTOCOL 2.5): the leases of the old epoch end. The leases of dead members must expire (L4).
+// RELINQUISH (PROTOCOL 2.5): the members of the old epoch give up their leases. For a dead member, the leader must wait
+// until the lease has expired (L4).
 import type { ConfigState, Epoch, Millis, NodeId } from '@coppice/protocol'
 import { ENTER_MS, REPEAT_MS } from '../bounds.js'
 import { repeatUntil } from './attempt.js'
@@ -21,8 +22,8 @@ export function* relinquish(env: AttemptEnv, prev: ConfigState, r: Epoch, done: 
 
 /**
  * Delays ENTER until the leases of dead members have nearly expired. The leader must wait for that expiry in any case,
- * and the other members can keep serving reads until they enter the new epoch. Returns the members that came back
- * meanwhile and relinquished their leases.
+ * and the live members can keep serving reads until they enter the new epoch. Returns the members that seemed dead but
+ * responded during the delay and relinquished their leases.
  */
 export function* outlast(env: AttemptEnv, prev: ConfigState, r: Epoch, next: readonly NodeId[]): Step<NodeId[]> {
   const dead = prev.members.filter((id) => !next.includes(id) && env.detector.silent(env.now, id))
@@ -37,7 +38,7 @@ export function* outlast(env: AttemptEnv, prev: ConfigState, r: Epoch, next: rea
   return [...back]
 }
 
-/** Adds the servers in `ids` to `released` as they relinquish. */
+/** Asks the servers in `ids` to relinquish their leases, and adds each server that confirms to `released`. */
 function askToRelinquish(
   env: AttemptEnv,
   prev: ConfigState,

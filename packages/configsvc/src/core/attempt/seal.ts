@@ -1,6 +1,6 @@
-// SEAL (PROTOCOL 2.3): the members of the old epoch freeze their logs. One answer is enough for
-// safety, because every member has every committed operation. The leader waits a little for the
-// others, so that the source is the member with the longest log.
+// SEAL (PROTOCOL 2.3): the members of the old epoch freeze their logs. One answer is enough for safety, because every
+// member has every committed operation. The leader still waits briefly for more answers, so that the new epoch can
+// start from the longest log. The member with that log is called the source.
 import type { ConfigState, Epoch, Index, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import { lastOf } from '@coppice/protocol'
 import { REPEAT_MS } from '../bounds.js'
@@ -17,8 +17,8 @@ export interface Sealed {
   readonly source: NodeId
   readonly answer: SealReply
   /**
-   * The sealed members whose logs end at the same index as the source's, with the source first. Each can supply [base,
-   * start).
+   * The sealed members whose logs are as long as the log of `source`, with `source` first. Each of these members can
+   * supply the entries from its `base` up to the start of the new epoch.
    */
   readonly shippers: readonly { readonly id: NodeId; readonly base: Index }[]
   /** Members that answered and may be part of the next epoch, best first. */
@@ -29,10 +29,10 @@ export interface Sealed {
 }
 
 /**
- * Derives the result of SEAL from the drained primary's answer alone (PROTOCOL 2.3). Only that primary proposes in the
- * previous epoch, and all its proposals are committed. No member can therefore have a longer log, and a member with a
- * shorter log fetches the rest. Returns undefined if the primary cannot be the source; the other members are then
- * asked.
+ * Derives the result of SEAL from the drained primary's answer alone (PROTOCOL 2.3). Only that primary adds entries in
+ * the previous epoch, and all its entries are committed. No member can therefore have a longer log, and a member with a
+ * shorter log fetches the missing entries. Returns undefined if the new epoch cannot start from the primary's log; the
+ * caller then seals the other members.
  */
 export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealReply): Sealed | undefined {
   const source = prev.members[0]!
@@ -45,8 +45,9 @@ export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealRe
 }
 
 /**
- * `next` lists the intended members of the new epoch. The leader waits longer for those of them that are members of the
- * previous epoch, because the attempt needs them for ENTER anyway. `least` is the minimum number of members.
+ * Seals the previous epoch. `next` lists the intended members of the new epoch, and `least` is the minimum number of
+ * members. The leader waits longer for an old member that is also in `next`, because the attempt needs that member for
+ * ENTER anyway.
  */
 export function* seal(
   env: AttemptEnv,
@@ -79,9 +80,9 @@ export function* seal(
     },
     finished: () => {
       if (overtakenBy !== undefined || env.now >= giveUpAt) return true
-      // PROTOCOL 2.3: the leader waits up to sealWaitMs for every member that is not known to be dead. It waits longer
-      // for members of the next epoch, because a source chosen without their answers could force them to truncate and
-      // rebuild.
+      // PROTOCOL 2.3: the leader waits up to sealWaitMs for every member that is not known to be dead. The leader waits
+      // longer for members of the next epoch. Without their answers, it might start the new epoch from a shorter log,
+      // and they would have to truncate their logs and rebuild their state.
       const waited = prev.members.every((id) => {
         const untilAt = next.includes(id) ? nextOverAt : overAt
         return answers.get(id)?.ok === true || env.detector.silent(env.now, id) || env.now >= untilAt
@@ -90,7 +91,7 @@ export function* seal(
     },
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
   })
-  // An attempt with a higher number has made more progress, so this one cannot succeed.
+  // An attempt with a higher epoch number has already sealed a member, so this attempt cannot succeed.
   if (overtakenBy !== undefined) return abandoned(`${overtakenBy} is already sealed for a later epoch`)
   const fit = ranked(env, prev, answers)
   const unfit = [...answers.keys()].filter((id) => !fit.includes(id))
@@ -128,17 +129,17 @@ function hasLost(prev: ConfigState, answer: SealReply): boolean {
 }
 
 /**
- * The members that may be a source, by descending (last epoch, next index). Ties keep their order in the previous
- * epoch.
+ * Returns the members from whose logs the new epoch may start, best first: by the log's last epoch, then by its length.
+ * Members that tie keep the order that they had in the previous epoch.
  */
 function ranked(env: AttemptEnv, prev: ConfigState, answers: ReadonlyMap<NodeId, SealReply>): NodeId[] {
   const committed = Math.max(0, ...[...answers.values()].filter((a) => a.ok).map((a) => a.commitIndex))
   const fit = prev.members.filter((id) => {
     const a = answers.get(id)
-    if (a === undefined || !a.ok) return false // A member that refused the seal is never a source.
-    if (a.ownEpoch < prev.epoch) return false // A member that has forgotten its epoch is never a source.
+    if (a === undefined || !a.ok) return false // The log of a member that refused the seal is never used.
+    if (a.ownEpoch < prev.epoch) return false // The log of a member that has forgotten its epoch is never used.
     if (a.nextIndex < committed) return false // The member has lost entries that another member knows to be committed.
-    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // The member has lost reported entries.
+    if (a.nextIndex < env.detector.leastNext(prev.epoch, id)) return false // The member has lost entries that were reported as durable or committed.
     return true
   })
   return fit.sort((x, y) => order(answers.get(y)!, answers.get(x)!)) // the greatest (last epoch, next) first

@@ -13,7 +13,10 @@ export interface HeardReply {
   readonly at: Millis
 }
 
-/** One member's estimate of the log's time, and the primary's timestamp on which it is based. */
+/**
+ * One member's estimate of the log's time (`elapsedMs`), and the primary's timestamp from which the member extrapolated
+ * (`wordMs`).
+ */
 interface Counted {
   readonly elapsedMs: Millis
   readonly wordMs: Millis
@@ -22,8 +25,8 @@ interface Counted {
 const latestFirst = (a: Counted, b: Counted): number => b.elapsedMs - a.elapsedMs
 
 /**
- * Lower bounds for the log's time and for true time now, at the end of the log of `source`. Undefined if no member can
- * estimate them; the log's time then does not advance.
+ * Returns lower bounds for the current log time and for the current real time, for an epoch that continues the log of
+ * `source`. Returns undefined if no member has an estimate; the log's time then does not advance.
  */
 export function vouchedTime(
   prev: ConfigState,
@@ -38,8 +41,8 @@ export function vouchedTime(
   for (const id of prev.members) {
     const heard = answers.get(id)
     const time = heard?.answer.time
-    // Ignore a member that never received a message from the primary of the newest epoch with entries. The log's time
-    // may have stalled before that epoch, and such a member would not know it.
+    // `newest` is the epoch of the log's last entry. Ignore a member that never received a message from the primary of
+    // that epoch. The log's time may have stalled before that epoch, and such a member would not know about the stall.
     if (heard?.answer.ok !== true || time === undefined || time.epoch < newest) continue
     const since = (now - heard.at) / (1 + prev.params.drift)
     sure.push({ elapsedMs: time.sureMs + since, wordMs: time.sureWordMs })

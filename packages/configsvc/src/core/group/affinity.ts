@@ -1,6 +1,7 @@
-// Decides whether the primary should move to the zone with the most writes. That zone must have far more writes than
-// the primary's zone in each part of a time window. After a move, the primary stays for a while, and for longer if an
-// operator chose it. None of this state is stored, so a new leader waits as if the last change had just happened.
+// Decides whether the primary role should move to the zone that sends the most writes. That zone must send far more
+// writes than the primary's zone in each part of a time window. After a move, the role does not move again for a while.
+// The delay is longer if an operator chose the primary. None of this state is stored, so a new leader waits as if the
+// last change had just happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
 import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../bounds.js'
 import type { Detector } from '../liveness/detector.js'
@@ -17,11 +18,11 @@ export interface Favoured {
 export class PrimaryAffinity {
   /** No handover is proposed before this time. */
   #restUntil: Millis
-  /** The totals that the current primary has reported, or undefined before its first report. */
+  /** The total number of writes by zone, as reported by the current primary. Undefined before its first report. */
   #newest: Counts | undefined
-  /** The time and the totals at the start of the current part. */
+  /** The time and the write totals at the start of the current part of the measurement window. */
   #from: { readonly at: Millis; readonly counts: Counts } | undefined
-  /** Operations by zone, in the newest complete parts. */
+  /** The number of writes by zone, for each of the most recently completed parts of the measurement window. */
   #parts: Counts[] = []
 
   /** Called when this server is elected as the leader. */
@@ -49,7 +50,7 @@ export class PrimaryAffinity {
   favoured(now: Millis, chosen: ConfigState, detector: Detector): Favoured | undefined {
     if (chosen.params.affinity.mode === 'off' || now < this.#restUntil || this.#parts.length < AFFINITY_PARTS)
       return undefined
-    // All members must take part in the change.
+    // A handover needs every member, so all members must be healthy.
     if (!chosen.members.every((id) => near(now, chosen, detector, id))) return undefined
     const zoneById = new Map(chosen.servers.map(({ id, zone }) => [id, zone ?? '']))
     const [primary, ...backups] = chosen.members
@@ -63,18 +64,18 @@ export class PrimaryAffinity {
     return { to, detail }
   }
 
-  /** Records the start of a handover. The next one is delayed whether or not this one succeeds. */
+  /** Records the start of a handover. The next handover is delayed whether or not this handover succeeds. */
   begun(now: Millis, chosen: ConfigState): void {
     this.#rest(now + chosen.params.affinity.pauseMs)
   }
 
-  /** Resets the totals, because the primary of a new epoch counts from zero. */
+  /** Resets the write totals, because the primary of a new epoch counts from zero. */
   activated(now: Millis, chosen: ConfigState): void {
     this.#forget()
     if (chosen.history.at(-1)?.cause === 'operator') this.operatorChose(now, chosen)
   }
 
-  /** An operator named the primary. */
+  /** Records that an operator chose the primary, which delays the next automatic handover. */
   operatorChose(now: Millis, chosen: ConfigState): void {
     this.#rest(now + chosen.params.affinity.operatorMs)
   }

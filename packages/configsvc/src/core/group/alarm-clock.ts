@@ -1,5 +1,6 @@
-// Schedules the leader's work on its groups. Most groups of a large cluster are quiescent. The leader skips such a
-// group until a message concerns it or one of the processes that host it stops reporting.
+// Schedules the leader's work on its groups. Most groups of a large cluster are quiescent. The leader skips a quiescent
+// group until a message arrives for the group, or until a process that hosts one of the group's replicas stops
+// reporting.
 import type { GroupName, Millis, StoreId } from '@coppice/protocol'
 import type { GroupController } from './controller.js'
 import type { Processes, Voucher } from '../liveness/processes.js'
@@ -8,11 +9,12 @@ export class AlarmClock {
   readonly #controllerByGroup: ReadonlyMap<GroupName, GroupController>
   readonly #processes: Processes
   /**
-   * The active groups, with the time at which each needs attention. The time is recomputed after an event or a tick,
-   * and only then can the group become quiescent.
+   * The active groups, each with the time at which it next needs a tick. A string stands for a time that must be
+   * recomputed after an event ('touched') or a tick ('looked after'). A group can become quiescent only during that
+   * recomputation.
    */
   readonly #wakeAtByGroup = new Map<GroupName, Millis | 'touched' | 'looked after'>()
-  /** For each process that hosts quiescent groups, the strictest liveness requirement among them. */
+  /** For each process that hosts quiescent groups, the strictest liveness requirement of any of those groups. */
   readonly #voucherByProcess = new Map<StoreId, Voucher>()
 
   constructor(controllerByGroup: ReadonlyMap<GroupName, GroupController>, processes: Processes) {
@@ -48,7 +50,7 @@ export class AlarmClock {
 
   /** The groups that need a tick now. */
   awake(now: Millis): readonly GroupController[] {
-    // Each group determines separately whether one of its processes is silent.
+    // A process may have gone silent. Wake all groups, so that each group can check its own processes.
     if (now >= this.#restUntil) this.touchAll()
     const groups = [...this.#wakeAtByGroup.keys()]
     for (const group of groups) this.#wakeAtByGroup.set(group, 'looked after')
@@ -66,7 +68,10 @@ export class AlarmClock {
     return this.#processes.vouchedAt(process, reportedAt) + failMs
   }
 
-  /** Stops scheduling a quiescent group if the processes that host it are alive. Returns whether it did so. */
+  /**
+   * Stops scheduling a quiescent group if the processes that host its replicas are alive. Returns true if scheduling
+   * was stopped.
+   */
   #lay(vouchers: readonly Voucher[] | undefined, now: Millis): boolean {
     if (vouchers === undefined || vouchers.some((v) => this.#silentAt(v) <= now)) return false
     for (const { process, reportedAt, failMs } of vouchers) {

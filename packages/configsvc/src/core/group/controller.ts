@@ -61,17 +61,17 @@ import {
 import type { Trigger } from './triggers.js'
 
 export interface ControllerHost {
-  /** Time of the running step. */
+  /** The time at which the current step of the core began. */
   readonly now: Millis
   readonly id: NodeId
   readonly ballot: Ballot
   readonly electedAt: Millis
-  /** Newest chosen value of the group, recommitted by this leader (P3). */
+  /** The group's newest chosen register value. This leader has already completed its recommit (P3). */
   readonly chosen: ConfigState
   update(mutate: Mutate, done: Done): void
-  /** Shared by all groups. */
+  /** The liveness of the server processes, shared by all groups. */
   readonly processes: Processes
-  /** P4: runs `run` after a confirm round that began after this call. */
+  /** P4: calls `run` once a quorum has confirmed this server's leadership, in a round that began after this call. */
   afterRound(run: () => void): void
   readonly out: Outbox
 }
@@ -94,7 +94,7 @@ export class GroupController {
   note = ''
   readonly #host: ControllerHost
   readonly #pauses = new Pauses()
-  /** Stores whose registration was rejected, with the time at which that was last logged. */
+  /** The stores whose registration was rejected, each with the time at which the rejection was last logged. */
   readonly #unknownStores = new Map<string, Millis>()
   readonly #measured = new MeasuredLines()
   readonly #rejoinBackoff = new RejoinBackoff()
@@ -108,7 +108,10 @@ export class GroupController {
   /** Members left out of failovers since the last activation. */
   readonly #leftOut = new Set<NodeId>()
   #retryAt: Millis = 0
-  /** When to contact again the servers that have not reported in this term, in case the first message was lost. */
+  /**
+   * The time at which to contact again the servers that have not yet reported to this leader, in case the leader's
+   * first message was lost.
+   */
   #greetAt: Millis
   #failures = 0
   #tooFewSince: Millis | undefined
@@ -146,7 +149,7 @@ export class GroupController {
     return vouchers.length === chosen.servers.length ? vouchers : undefined
   }
 
-  /** Whether the group has been removed. The name is never reused. */
+  /** Whether the group has been removed. The name of a removed group is never reused. */
   get hasEnded(): boolean {
     return hasEnded(this.#host.chosen)
   }
@@ -203,7 +206,10 @@ export class GroupController {
     return true
   }
 
-  /** P6: announces this leader to silent servers, which may know only config servers that no longer exist. */
+  /**
+   * P6: announces this leader to the silent replicas. Such a replica may know only the addresses of config servers that
+   * no longer exist.
+   */
   callSilent(): void {
     for (const { id } of this.#host.chosen.servers)
       if (!this.detector.alive(this.#host.now, id))
@@ -211,8 +217,8 @@ export class GroupController {
   }
 
   /**
-   * Called when the server's process appears to be dead. The failover then starts without waiting for T_fail. The
-   * process may still be alive, however, so its lease must still expire (L4).
+   * Called when a server's process appears to be dead. The failover then starts without waiting for the failure timeout
+   * T_fail. The process may still be alive, however, so the leader still waits for the server's lease to expire (L4).
    */
   onServerGone(server: ServerStore): void {
     if (!this.#isIn(server) || !this.detector.onGone(this.#host.now, server.id)) return
@@ -224,7 +230,8 @@ export class GroupController {
   onMessage(from: Sender, message: ReplicaToConfig): void {
     if (message.kind === 'report') return this.#onReport(from, message)
     const entry = this.#host.chosen.servers.find((s) => s.id === from.id)
-    // Only the registered store counts for its id. Another store with the same id never received the requests.
+    // Ignore a sender whose store is not the one registered for its id. Such a sender never received this leader's
+    // requests.
     if (entry?.storeId !== from.storeId) return
     this.detector.onHeard(this.#host.now, from.id)
     if (this.#running !== undefined && this.#running.until !== undefined)
@@ -243,7 +250,7 @@ export class GroupController {
     return this.#host.chosen.servers.some((s) => s.id === id && s.storeId === storeId)
   }
 
-  /** Whether a live server with this id and another store is registered in this group. */
+  /** Whether this group has a live, registered server that has this id but a different store. */
   hearsOther(id: NodeId, storeId: StoreId): boolean {
     const { now, chosen } = this.#host
     const entry = chosen.servers.find((s) => s.id === id)
@@ -263,13 +270,14 @@ export class GroupController {
     this.#operators.stop(leader)
   }
 
-  /** Registration, heartbeat and lease request in one. */
+  /** Handles a replica's report, which serves as its registration, its heartbeat and its lease request. */
   #onReport(from: Sender, report: Report): void {
     const { now, chosen } = this.#host
     const registration = registrationOf(chosen, report, this.#running !== undefined)
     switch (registration.kind) {
       case 'refused':
-        // An unknown store with a registered id receives the reason, and is otherwise ignored.
+        // The rejected replica, such as an unknown store that uses a registered id, is sent the reason and is otherwise
+        // ignored.
         this.#logUnknownStore(report.server, registration.reason)
         return this.#sayAnswer(from.id, report.nonce, registration.reason)
       case 'register':
@@ -330,8 +338,8 @@ export class GroupController {
   }
 
   /**
-   * Allows a server that is shutting down to exit, once the group runs without that server or if the group cannot run
-   * without it.
+   * Allows a server that is shutting down to exit. The permission is sent when the server is no longer a member, or
+   * when waiting is pointless because the group cannot continue without the server.
    */
   #maybeLetGo(id: NodeId): void {
     const { chosen, now } = this.#host
@@ -340,7 +348,9 @@ export class GroupController {
     if (!chosen.members.includes(id) || cannot) this.#host.out.send(id, { kind: 'mayLeave', group: chosen.group })
   }
 
-  /** Once the new primary admits writes, the measured pauses are added to the epoch's history line. */
+  /**
+   * Once the new primary admits writes, queues the measured write and read pauses for the epoch's entry in the history.
+   */
   #maybeMeasured({ server, epoch, leading }: Report): void {
     const { now, chosen } = this.#host
     if (!leading || epoch !== chosen.epoch || server.id !== chosen.members[0]) return
@@ -377,8 +387,8 @@ export class GroupController {
   }
 
   /**
-   * The reason why the group rejects writes that need space. It is included in every answer to a member, so that the
-   * primary learns it.
+   * The reason why the group rejects writes that need space, if it does. Every answer to a member includes the reason,
+   * so that the primary is sure to receive it.
    */
   get #noSpace(): { readonly noSpace?: string } {
     const noSpace = groupIsFull(this.#host.chosen, this.detector)
@@ -440,10 +450,11 @@ export class GroupController {
     if (planned.tooFew) {
       if (this.#tooFewSince === undefined)
         this.#host.out.event('tooFewServers', { group: this.#host.chosen.group, note: planned.note })
-      // The grace period restarts if enough members were back in between.
+      // The wait before spares are used starts again if the group had enough members at some point since the last
+      // shortage.
       if (this.#tooFewSince === undefined || this.#enoughSince !== undefined) this.#tooFewSince = this.#host.now
       this.#enoughSince = undefined
-      // The members that were left out may be the only ones left.
+      // Reconsider the members that earlier failovers left out, because they may be the only members that remain.
       this.#leftOut.clear()
     } else if (this.#tooFewSince !== undefined) {
       this.#enoughSince ??= this.#host.now
@@ -538,8 +549,8 @@ export class GroupController {
     const host = this.#host
     const pauses = this.#pauses
     const before = leavers(host.chosen, detector, host.now)
-    // A failover interrupts the attempt. So does a member that is shutting down, because that member will not wait long
-    // before it exits.
+    // The attempt is interrupted if a failover is needed. It is also interrupted if a member starts to shut down,
+    // because that member will not wait long before it exits.
     const interrupted = (): string | undefined => {
       const trigger = failoverTrigger(host.chosen, detector, host.now)
       if (plan.bySpares === true) return enoughAgain(trigger)

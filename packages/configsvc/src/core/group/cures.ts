@@ -9,8 +9,8 @@ import { lackOfRoom, type Detector } from '../liveness/detector.js'
 import { membersWithout, minReplicas } from './triggers.js'
 
 /**
- * The next primary needs this multiple of the watermark in free space, so that two nearly full members do not hand over
- * to each other repeatedly.
+ * A member can take over as primary only if its free space is at least this multiple of the low-space watermark. The
+ * margin keeps two nearly full members from handing over to each other repeatedly.
  */
 const ROOMY_FACTOR = 5 / 4
 /** A member whose free space is below this fraction of the watermark is about to exit. */
@@ -32,8 +32,8 @@ export function fullMembers(s: ConfigState, detector: Detector): readonly (reado
 }
 
 /**
- * A handover to a member with free space. Undefined if the primary has enough, or no other member has more. `able`
- * lists the trusted members.
+ * Plans a handover from a full primary to a member with free space. Returns undefined if the primary has enough space
+ * or no other member has enough. `able` lists the members that are not in a rejoin backoff.
  */
 export function handOverFromFull(s: ConfigState, detector: Detector, able: readonly NodeId[]): Cure | undefined {
   const [primary, ...backups] = s.members
@@ -61,7 +61,8 @@ export function replaceFull(s: ConfigState, detector: Detector, spares: readonly
 }
 
 /**
- * Drops the members that are about to exit for lack of space. Undefined if there are none, or if the group needs them.
+ * Plans to remove the members that are about to exit for lack of space. Returns undefined if there are no such members,
+ * or if the group cannot continue without them.
  */
 export function leaveOutFull(s: ConfigState, detector: Detector, now: Millis): Cure | undefined {
   const ending = s.members.filter((id) => lackOfRoom(detector, id) !== undefined && roomAt(detector, id) < ENDING_PART)

@@ -1,9 +1,10 @@
-// The removal of a group (PROTOCOL P7). The register is kept so that the name is never reused, because clients and
-// servers of the old group would mistake a new group of that name for it.
+// The removal of a group (PROTOCOL P7). The group's register is kept so that its name is never reused. Otherwise,
+// clients and servers of the removed group would mistake a new group with the same name for their own.
 import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
 
 /**
- * The register of a removed group. The value is like that before the first epoch, except that no server can register.
+ * Returns the register value of a removed group. It resembles the value of a group that has not started, except that no
+ * server can register.
  */
 export function ended(s: ConfigState): ConfigState {
   const reservedEpoch = Math.max(s.reservedEpoch, 1)

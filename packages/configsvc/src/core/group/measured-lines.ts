@@ -1,5 +1,5 @@
-// Adds an epoch's measured pauses to its summary in the register. The write waits briefly so that it can be combined
-// with another update, because servers and disks are busy right after a change.
+// Adds an epoch's measured write and read pauses to the epoch's summary in the register. Servers and disks are busy
+// right after a reconfiguration, so the update is delayed briefly in the hope of combining it with another update.
 import type { ConfigState, Millis } from '@coppice/protocol'
 import { MEASURED_AFTER_MS } from '../bounds.js'
 import type { MeasuredPauses } from '../liveness/pauses.js'
@@ -7,8 +7,8 @@ import type { MeasuredPauses } from '../liveness/pauses.js'
 export class MeasuredLines {
   #waiting: MeasuredPauses[] = []
   /**
-   * The time at which the pending measurements are proposed separately. Infinity if there are none, or if an update
-   * that includes them is queued.
+   * The time at which the pending measurements get a proposal of their own. Infinity if no measurement is pending, or
+   * if a queued update will include the measurements.
    */
   dueAt: Millis = Infinity
 
@@ -27,7 +27,10 @@ export class MeasuredLines {
     return true
   }
 
-  /** Returns the value with all pending measurements added, and those measurements. Nothing is pending afterwards. */
+  /**
+   * Adds all pending measurements to the register value `s`, and clears them. Returns the new value and the
+   * measurements that were added.
+   */
   write(s: ConfigState): { readonly value: ConfigState; readonly written: readonly MeasuredPauses[] } {
     const written = this.#waiting
     this.#waiting = []

@@ -1,5 +1,5 @@
-// The queue of operator requests for one group. Requests are carried out once each, in order. Every client that sent a
-// request gets the result, and the register stores it under the request's id.
+// The queue of operator requests for one group. Requests are carried out once each, in order. The result is sent to
+// every client that submitted the request, and is stored in the register under the request's id.
 import { MAX_ADMIN_RESULTS } from '@coppice/protocol'
 import type { AdminResult, Affinity, ClientToConfig, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../bounds.js'
@@ -18,7 +18,7 @@ export interface Asker {
 export interface PendingAdmin {
   readonly adminId: string
   readonly to: readonly NodeId[]
-  /** `to` names the next primary only; the members stay. */
+  /** True if `to` names only the next primary, and the set of members does not change. */
   readonly handover: boolean
   /** The affinity mode to set. A request with this field changes nothing else. */
   readonly affinity: Affinity['mode'] | undefined
@@ -119,8 +119,8 @@ export class Operators {
   }
 
   /**
-   * Records an interruption by a failover, and returns whether the request stays queued. Only repeated interruptions
-   * end it.
+   * Records that a failover has interrupted a request. Returns true if the request stays queued, and false after
+   * OPERATOR_TRIES interruptions.
    */
   overtaken(adminId: string): boolean {
     const admin = this.#waiting.find((a) => a.adminId === adminId)
@@ -166,7 +166,7 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 function asAsked(s: ConfigState, { to, handover, affinity, remove, unregister }: PendingAdmin): ConfigState {
   if (remove) return ended(s)
   if (unregister !== undefined) {
-    // P7: a member is never unregistered, because sealing its epoch needs its address.
+    // P7: a member is never unregistered, because the leader needs the member's address to seal the epoch.
     return { ...s, servers: s.servers.filter(({ id }) => !unregister.includes(id) || s.members.includes(id)) }
   }
   if (affinity !== undefined)

@@ -54,10 +54,10 @@ export interface Planned {
   /** The result of an operator's request that needs no attempt. */
   readonly answer: AdminResult | undefined
   readonly note: string
-  /** The group cannot continue without help. */
+  /** True if too few members are left for the group to continue. */
   readonly tooFew: boolean
   readonly troubled: readonly NodeId[]
-  /** The time since which the chosen epoch cannot commit, or undefined if it can. */
+  /** The time since which the current epoch has been unable to commit, or undefined if the epoch can commit. */
   readonly stoppedAt: Millis | undefined
   /** The time at which to plan again even if nothing happens. */
   readonly waitUntil: Millis | undefined
@@ -94,8 +94,8 @@ export function nextPlan(at: Situation): Planned {
 }
 
 /**
- * Plans to replace a member that will soon fail with a spare. If no automatic repair is possible, the result has a
- * notice for the operator.
+ * Plans to use a spare in place of a member that is nearly full or has a slow disk. If no automatic repair is possible,
+ * the result has a notice for the operator.
  */
 function replaceIll(at: Situation): Planned {
   const { chosen, detector, now } = at
@@ -136,7 +136,8 @@ function bootstrap(at: Situation): Planned {
   const { wanted, group } = at.chosen
   if (hasEnded(at.chosen)) return NOTHING
   const restored = restoredServers(at.chosen, at.detector)
-  // Each restore picks its own first index, so different indexes come from different restores.
+  // Each restore from a backup file picks its own first log index, so servers with different indexes come from
+  // different restores.
   if (new Set(restored.map((id) => at.detector.report(id)!.nextIndex)).size > 1) {
     const note = `group ${group} cannot start: ${restored.join(' and ')} were each restored from a backup; give all but one an empty data directory`
     return { ...NOTHING, note }
@@ -172,7 +173,10 @@ function bootstrap(at: Situation): Planned {
   return planOf({ cause: 'bootstrap', detail, next, least: wanted, planned: false, wanted })
 }
 
-/** A failover uses only members of the previous epoch and waits for no state transfer, unless too few are left. */
+/**
+ * Plans a failover. The new epoch normally has only members of the previous epoch, so no state transfer is needed.
+ * Spares are used only if too few members are left.
+ */
 function failover(at: Situation, trigger: Trigger): Planned {
   const { chosen, detector, now } = at
   const least = fewestAfterFailover(chosen)
@@ -207,8 +211,9 @@ function failover(at: Situation, trigger: Trigger): Planned {
 }
 
 /**
- * Plans to replace the missing members with spares. One surviving member has every acknowledged write, so the spares
- * can copy its state. The group is stalled during the copy, so the missing members first get some time to return.
+ * Plans to replace the missing members with spares. Any surviving member has every acknowledged write, so the spares
+ * can copy the state from that member. The group is stalled during the copy, so the missing members first get some time
+ * to return.
  */
 function bySpares(at: Situation, { detail }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
@@ -220,7 +225,10 @@ function bySpares(at: Situation, { detail }: Trigger, left: readonly NodeId[], l
   return planOf({ cause: 'failover', detail, next, least, planned: false, bySpares: true, wanted: chosen.wanted })
 }
 
-/** Spares and returning servers join in a second, planned attempt. */
+/**
+ * Plans to bring the group back to its wanted size. Spares and returning servers join in this planned change, which
+ * follows the failover.
+ */
 function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
@@ -243,8 +251,8 @@ function restore(at: Situation): Planned {
 }
 
 /**
- * Plans to remove the members that are shutting down, before they stop responding. `restore` adds them again when they
- * return.
+ * Plans to remove the members that are shutting down, before they stop responding. `restore` adds those servers again
+ * when they return.
  */
 function leaving(at: Situation): Planned | undefined {
   const { chosen, detector, now } = at
@@ -265,8 +273,8 @@ function followWriters({ now, chosen, affinity, detector }: Situation): AttemptP
 }
 
 /**
- * A new leader does not have reports from all servers yet. Returns the next time at which one of `ids` will count as
- * silent, or undefined if the leader knows the state of all of them.
+ * A new leader does not have reports from all servers yet. Returns the earliest time at which a server in `ids` that
+ * has not reported will count as silent. Returns undefined if every server in `ids` has reported or is already silent.
  */
 function heardBy({ detector, now }: Situation, ids: readonly NodeId[]): Millis | undefined {
   const unheard = ids.filter((id) => !detector.heard(id) && !detector.silent(now, id))
@@ -313,8 +321,8 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     const why = stays ? unable(at.detector, at.now, id) : unwell(at.detector, at.now, id)
     if (why !== undefined) return answer(false, `server ${id} ${why}, so it cannot become a member`)
   }
-  // Only a new primary needs free space. The current primary may stay even if it is full, because the change may be
-  // meant to relieve it.
+  // Only a new primary needs free space. The current primary may stay even if it is full, because the operator's change
+  // may be meant to fix that shortage.
   const full = running && to[0] !== chosen.members[0] ? lackOfRoom(at.detector, to[0]!) : undefined
   if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot become the primary`)
   return planOf({
@@ -329,8 +337,8 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
 }
 
 /**
- * Plans to remove lost replicas from the register (P7). If any of them is a member, an epoch without it must start
- * first. `wanted` does not change.
+ * Plans to remove lost replicas from the register (P7). If a lost replica is still a member, an epoch without that
+ * replica must start first. `wanted` does not change.
  */
 function unregistration(
   at: Situation,
@@ -340,7 +348,7 @@ function unregistration(
 ): Planned {
   const { chosen, detector, now } = at
   const { group, members, wanted } = chosen
-  // An empty register at epoch 0 would look like that of a removed group.
+  // A register at epoch 0 that lists no servers would be mistaken for the register of a removed group.
   if (chosen.epoch === 0 && chosen.servers.every(({ id }) => lost.includes(id)))
     return answer(false, `group ${group} is not formed yet and has no other replica`)
   const registered = lost.filter((id) => chosen.servers.some((server) => server.id === id))

@@ -1,19 +1,20 @@
-// Registers replicas in a group's register (PROTOCOL P7). A server is identified by (id, storeId). If an id returns
-// with another store, it counts as a different server, and it cannot take over the id while the lost server is still a
-// member.
+// Registers replicas in a group's register (PROTOCOL P7). A server is identified by (id, storeId). A replica that
+// reports a known id with a different store counts as a different server. That replica cannot take over the id while
+// the original server is still a member.
 import type { ConfigState, Epoch, GroupName, Report, ServerEntry } from '@coppice/protocol'
 import { MAX_SERVERS } from '../bounds.js'
 import { hasEnded } from './ended.js'
 
 export type Registration =
   | { readonly kind: 'known' }
-  /** The register needs this entry. */
+  /** The entry must be added to the register, or must replace an outdated entry. */
   | { readonly kind: 'register'; readonly entry: ServerEntry }
   | { readonly kind: 'refused'; readonly reason: string }
 
 /**
- * `busy` means that a running attempt has already looked up the stores of its targets, so no id may change its store
- * now.
+ * Decides how to handle the registration in a replica's report. `busy` is true while a reconfiguration attempt runs.
+ * The attempt has already looked up the stores of the new members, so no id may change its store until the attempt
+ * ends.
  */
 export function registrationOf(s: ConfigState, report: Report, busy: boolean): Registration {
   const { server } = report
@@ -31,7 +32,7 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
       ? { kind: 'known' }
       : { kind: 'register', entry: server }
   }
-  // P7: an empty store never stands in for a lost one.
+  // P7: an empty store must not take the place of a member's lost store.
   if (s.members.includes(server.id))
     return refused(
       `${server.id} is registered as a member with a different data directory; that member must be replaced first`,
@@ -41,8 +42,8 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
 }
 
 /**
- * The register with the entry added, or undefined if the entry is present or no longer allowed. `wanted` sets the
- * number of members if this is the first server of a new group.
+ * Returns the register value with the entry added, or undefined if the entry is already present or no longer allowed.
+ * `wanted` sets the number of members if this is the first server of a new group.
  */
 export function register(s: ConfigState, entry: ServerEntry, wanted?: number): ConfigState | undefined {
   const held = s.servers.find((e) => e.id === entry.id)
@@ -57,7 +58,8 @@ export function register(s: ConfigState, entry: ServerEntry, wanted?: number): C
 }
 
 /**
- * P7: the message depends on whether the server missed the removal, or tries to create a new group with the same name.
+ * P7: returns the rejection message for a server that reports to a removed group. The message depends on whether the
+ * server missed the removal or is trying to create a new group with the same name.
  */
 function endedWords(group: GroupName, epoch: Epoch): string {
   return epoch > 0

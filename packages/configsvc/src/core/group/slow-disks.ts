@@ -22,7 +22,7 @@ export class SlowDisks {
   }
 }
 
-/** Whether a server's disk is clearly better than that of `slow`. */
+/** Whether the disk of server `id` is clearly faster than the disk of server `slow`. */
 export function isClearlyFaster(detector: Detector, id: NodeId, slow: NodeId): boolean {
   const own = detector.report(id)?.diskMs
   const other = detector.report(slow)?.diskMs

@@ -4,8 +4,9 @@ import type { Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
 /**
- * The notice for a group in which every member has lost epochs that were active. This happens when old copies of the
- * data directories are put back. No member may then be a source, so no reconfiguration can help.
+ * Returns the operator notice for a group in which every member's data is older than the current epoch. This happens
+ * when the data directories are replaced by old copies. No member then has a log from which a new epoch may start, so
+ * no reconfiguration can help.
  */
 export function tooOldNote({ group, epoch, members }: ConfigState, detector: Detector): string | undefined {
   const remembered = members.map((id) => detector.report(id)?.epoch ?? Infinity)
@@ -20,9 +21,9 @@ export function tooOldNote({ group, epoch, members }: ConfigState, detector: Det
 }
 
 /**
- * The notice for a group in which some members have lost epochs that were active, while others have the newest epoch.
- * Only the members' current reports are considered, even if a member was outdated a moment ago, because SEAL checks the
- * members again.
+ * Returns the operator notice for a group in which some members' data is older than the current epoch, while other
+ * members are up to date. Only each member's latest report is considered, even if an earlier report showed outdated
+ * data. This is safe because SEAL checks the members again.
  */
 export function partlyOldNote(
   { group, epoch, members }: ConfigState,

@@ -15,8 +15,8 @@ export interface Trigger {
    */
   readonly troubled: readonly NodeId[]
   /**
-   * The time since which no entry can have been committed, as far as this leader knows. This is the time of a silent
-   * member's last message, or the time at which a waiting operation started.
+   * The time at which commits stopped, as far as this leader knows. This is the time of a silent member's last message,
+   * or the time at which a stalled operation started.
    */
   readonly stoppedAt: Millis
 }
@@ -37,8 +37,8 @@ export function membersLeft(s: ConfigState, detector: Detector, { condemned }: T
 }
 
 /**
- * The reason why the chosen epoch cannot continue, or undefined. Called while no attempt runs, or while one is only
- * preparing.
+ * Returns the reason why the current epoch needs a failover, or undefined if it needs none. Called while no
+ * reconfiguration attempt is running, or while an attempt is only preparing.
  */
 export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis): Trigger | undefined {
   const condemned = new Set<NodeId>()
@@ -65,7 +65,8 @@ export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis)
   for (const id of s.members) {
     const report = detector.report(id)
     if (report === undefined || condemned.has(id)) continue
-    // The member has metadata of an attempt that was never activated, because its controller died or abandoned it.
+    // The member has entered, or is sealed for, an epoch that was never activated. The leader that ran the attempt died
+    // or abandoned the attempt.
     if (report.epoch > s.epoch) reasons.push(`${id} has entered epoch ${report.epoch}`)
     else if (report.sealedFor > s.epoch) reasons.push(`${id} is sealed for epoch ${report.sealedFor}`)
     // PROTOCOL 2.7: a restarted primary never proposes again in its epoch.
@@ -76,7 +77,7 @@ export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis)
   return { detail: reasons.join('; '), condemned, troubled: [...troubled], stoppedAt }
 }
 
-/** The members to blame for one member's report of a stuck fsync or of missing acknowledgements. */
+/** Returns the members to blame when the member `reporter` reports a stuck fsync or missing acknowledgements. */
 function blame(
   s: ConfigState,
   detector: Detector,
@@ -87,7 +88,8 @@ function blame(
   const report = detector.freshReport(now, reporter)
   const trouble = report?.trouble
   if (report === undefined || trouble === undefined || condemned.has(reporter)) return []
-  // Trouble in an older epoch, or trouble shorter than T_fail, may resolve without a change.
+  // Ignore a problem that was reported in an older epoch or has lasted less than T_fail, because it may resolve without
+  // a reconfiguration.
   if (report.epoch !== s.epoch || trouble.sinceMs < s.params.failMs) return []
   // A member that has promised a later epoch cannot acknowledge entries of this epoch. The group then needs a new
   // epoch, but the member is not blamed.
@@ -99,7 +101,8 @@ function blame(
     (id) => s.members.includes(id) && !condemned.has(id) && (trouble.kind === 'fsync' || !promised(id)),
   )
   const left = s.members.length - condemned.size - waitingFor.length
-  // A member that waits for too many others is probably partitioned itself.
+  // If the reporting member is waiting for too many other members, the reporting member is probably the one that is
+  // partitioned.
   if (left < minReplicas(s) && !waitingFor.includes(reporter) && waitingFor.length > 1) {
     return [[reporter, `waits for ${waitingFor.join(', ')} for ${Math.round(trouble.sinceMs)} ms`]]
   }
@@ -133,8 +136,9 @@ export function membersWithout(
 }
 
 /**
- * Whether the group certainly cannot continue without `gone`, because too few members would remain or one of them is
- * unhealthy. A member that has not reported to a new leader yet counts as possibly healthy until its timeout.
+ * Whether the group certainly cannot continue without the members in `gone`, because too few members would remain or a
+ * remaining member is unhealthy. A member that has not yet reported to a new leader counts as possibly healthy until
+ * its failure timeout expires.
  */
 export function cannotDoWithout(s: ConfigState, detector: Detector, now: Millis, gone: readonly NodeId[]): boolean {
   const stay = s.members.filter((id) => !gone.includes(id))
@@ -158,7 +162,7 @@ export function unwell(detector: Detector, now: Millis, id: NodeId): string | un
   return unable(detector, now, id) ?? lackOfRoom(detector, id)
 }
 
-/** The reason why a member cannot remain one in a planned change, or undefined. */
+/** Returns the reason why a member cannot stay in the group through a planned change, or undefined if it can. */
 export function unable(detector: Detector, now: Millis, id: NodeId): string | undefined {
   if (!detector.alive(now, id)) return 'is not answering'
   const report = detector.report(id)
@@ -185,9 +189,9 @@ export function bootstrapServers(s: ConfigState, detector: Detector, now: Millis
 }
 
 /**
- * The servers that hold a state although their group has not started, sorted by id. These are the server that was
- * restored from a backup file, and any servers that copied its state during an attempt at the first epoch, which may
- * have been abandoned.
+ * Returns the servers that hold a state although their group has not started, sorted by id. One of these servers was
+ * restored from a backup file. Any others copied the restored state during an attempt to start the first epoch, even if
+ * that attempt was abandoned.
  */
 export function restoredServers({ servers }: ConfigState, detector: Detector): NodeId[] {
   return servers

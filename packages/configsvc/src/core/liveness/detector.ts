@@ -18,14 +18,17 @@ interface Known {
   report: Report | undefined
   reportedAt: Millis
   /**
-   * The time since which this quiescent server must prove its own liveness, because another member is active. The
-   * server's next message clears the field. While the field is undefined, the heartbeats of the server's process count
-   * as proof.
+   * The time since which this quiescent server has had to prove its own liveness, because another member became active.
+   * The server's next message resets the field to undefined. While the field is undefined, any heartbeat from the
+   * server's process proves that the server is alive.
    */
   doubtedAt: Millis | undefined
   /** The time at which the server was last probed. */
   askedAt: Millis
-  /** A SEAL showed that the server lacks entries that it or another member had reported in this epoch. */
+  /**
+   * True if the server's answer to SEAL showed that it has lost entries that were reported as durable or committed in
+   * this epoch.
+   */
   lostData: boolean
   /** The time since which the server has continuously reported an epoch below the chosen one, or undefined. */
   behindSince: Millis | undefined
@@ -43,7 +46,10 @@ export class Detector {
   readonly #failMs: number
   readonly #processes: Processes
   readonly #knownById = new Map<NodeId, Known>()
-  /** The index at which each member of an epoch was allowed to truncate its log. */
+  /**
+   * For each member, the index at which it was allowed to truncate its log, and the epoch to which that permission
+   * applies.
+   */
   readonly #cuts = new Map<NodeId, { readonly epoch: Epoch; readonly at: Index }>()
   /** Silence is measured from this time at the earliest: this leader's election, or the end of its last stall. */
   #countFrom: Millis
@@ -57,12 +63,14 @@ export class Detector {
     this.#processes = processes
   }
 
-  /** This process has stalled and may have missed messages, so every server gets a full T_fail again. */
+  /** Restarts all failure timeouts. Called after this process has stalled, because it may have missed messages. */
   countAnew(now: Millis): void {
     this.#countFrom = now
   }
 
-  /** Records any message from a server with its registered store. */
+  /**
+   * Records that a message has arrived from a server. The caller has checked that the sender has the registered store.
+   */
   onHeard(now: Millis, id: NodeId): void {
     const k = this.#known(id)
     k.heardAt = now
@@ -70,7 +78,9 @@ export class Detector {
     k.doubtedAt = undefined
   }
 
-  /** Treats the server as silent until its next message. Returns whether that is a change. */
+  /**
+   * Treats the server as silent until its next message. Returns false if the server is unknown or was already silent.
+   */
   onGone(now: Millis, id: NodeId): boolean {
     const k = this.#knownById.get(id)
     if (k === undefined || this.silent(now, id)) return false
@@ -86,8 +96,8 @@ export class Detector {
     k.reportedAt = now
     const isMember = chosen.members.includes(report.server.id)
     if (report.rests === undefined && isMember) this.#doubtThoseAtRest(now)
-    // A member that reports an older epoch has lost data, unless the report was sent before the activation and was
-    // delayed. The member therefore counts as having lost data only if such reports continue.
+    // A report of an older epoch can mean that the member has lost data. It can also be a delayed report from before
+    // the activation. The member therefore counts as having lost data only if such reports continue.
     const behind = report.epoch < chosen.epoch && isMember
     k.behindSince = behind ? (k.behindSince ?? now) : undefined
     if (report.cut !== undefined) this.mayCut(report.cut.epoch, report.server.id, report.cut.at)
@@ -119,12 +129,15 @@ export class Detector {
     return this.#knownById.get(id)?.report
   }
 
-  /** The time of the first report from `id` in this term, or Infinity. */
+  /** The time at which this leader received its first report from `id`, or Infinity if it has received none. */
   firstReportAt(id: NodeId): Millis {
     return this.#knownById.get(id)?.firstReportAt ?? Infinity
   }
 
-  /** Whether the server has sent a message in this term and is not silent. Only such a server may become a member. */
+  /**
+   * Whether the server has sent a message to this leader and has not timed out since. Only such a server may become a
+   * member.
+   */
   alive(now: Millis, id: NodeId): boolean {
     return this.#knownById.has(id) && !this.silent(now, id)
   }
@@ -163,7 +176,10 @@ export class Detector {
     return due.map(([id]) => id)
   }
 
-  /** The process that proves the server's liveness while it is quiescent, or undefined if it is not quiescent. */
+  /**
+   * Returns the process whose heartbeats prove that this quiescent server is alive. Returns undefined if the server is
+   * not quiescent or must prove its own liveness.
+   */
   voucherOf(now: Millis, id: NodeId): Voucher | undefined {
     if (!this.rests(now, id)) return undefined
     const { report, reportedAt, doubtedAt } = this.#knownById.get(id)!
@@ -183,12 +199,12 @@ export class Detector {
     return k !== undefined && (now - k.reportedAt < this.#failMs || this.rests(now, id)) ? k.report : undefined
   }
 
-  /** R4: the server has lost data, and cannot be a member until it joins again. */
+  /** R4: records that the server has lost data. The server cannot be a member until it has rejoined. */
   markLost(id: NodeId): void {
     this.#known(id).lostData = true
   }
 
-  /** The server has entered a new epoch with all its data. */
+  /** Records that the server has entered a new epoch with complete data, which clears any suspicion of data loss. */
   markWhole(id: NodeId): void {
     const k = this.#known(id)
     k.lostData = false
@@ -197,8 +213,8 @@ export class Detector {
   }
 
   /**
-   * Whether the server has lost data, or keeps reporting a shorter log than before or an older epoch than the one it
-   * belongs to.
+   * Whether the server counts as having lost data. This is the case if SEAL showed a loss. It is also the case if, for
+   * T_fail, the server has kept reporting an outdated epoch or a log that has shrunk.
    */
   lostData(now: Millis, id: NodeId): boolean {
     const k = this.#knownById.get(id)
@@ -208,9 +224,9 @@ export class Detector {
   }
 
   /**
-   * Records that a member of `epoch` may truncate its log at `start`, because it was sent an ENTER with that index or
-   * has reported such a truncation. The truncation is not a data loss: a sealed member of `epoch` has no entries above
-   * `start` and never will, so no such entry can have been committed.
+   * Records that a member of `epoch` may truncate its log at `start`. Either the member was sent an ENTER with that
+   * index, or it has reported such a truncation. The truncation is not a data loss. Some sealed member of `epoch` has
+   * no entries beyond `start`, and a commit needs all members, so no such entry can have been committed.
    */
   mayCut(epoch: Epoch, id: NodeId, start: Index): void {
     const before = this.#cuts.get(id)
@@ -220,8 +236,9 @@ export class Detector {
   }
 
   /**
-   * The lowest index at which the log of `id` may end in `epoch`; a shorter log has lost data. The index was either
-   * reported as committed by any member, or reported as durable by `id` itself.
+   * Returns the minimum end index of the log of `id` in `epoch`. A log that ends earlier has lost data. The minimum is
+   * the higher of two indexes: the commit index that any member reported, and the durable index that `id` itself
+   * reported.
    */
   leastNext(epoch: Epoch, id: NodeId): Index {
     const k = this.#knownById.get(id)
@@ -237,8 +254,8 @@ export class Detector {
   }
 
   /**
-   * Called when a member is active and may therefore need the quiescent members. Those must now prove their own
-   * liveness, because a replica can fail while its process continues to run.
+   * Called when a member is active and may therefore need the quiescent members. The quiescent members must now prove
+   * their own liveness, because a replica can fail while its process continues to run.
    */
   #doubtThoseAtRest(now: Millis): void {
     for (const k of this.#knownById.values())

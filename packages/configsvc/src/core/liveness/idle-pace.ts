@@ -2,7 +2,9 @@
 // it is quiescent.
 import type { ElectionParams, Millis, ReplicaToConfig } from '@coppice/protocol'
 
-/** An idle leader sends this many heartbeats within the shortest timeout that depends on them. */
+/**
+ * An idle leader sends this many heartbeats within the election timeout or the step-down timeout, whichever is shorter.
+ */
 const HEARTBEATS_PER_TIMEOUT = 3
 
 export class IdlePace {

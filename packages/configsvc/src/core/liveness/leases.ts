@@ -14,8 +14,8 @@ export class Leases {
   }
 
   /**
-   * L2: the reason why no lease may be granted, or undefined. Checked when the request arrives, and again after its
-   * confirm round.
+   * L2: returns the reason why no lease may be granted, or undefined if one may. Called when the lease request arrives,
+   * and again after a quorum has confirmed the leadership.
    */
   refusal(chosen: ConfigState, from: ServerStore, epoch: Epoch): string | undefined {
     if (epoch !== chosen.epoch) return `epoch ${epoch} is not the current epoch ${chosen.epoch}` // L2

@@ -11,7 +11,10 @@ export interface MeasuredPauses {
 interface Open {
   readonly epoch: Epoch
   readonly leaseReads: boolean
-  /** The time at which the last member of the previous epoch gave up its lease, or undefined if there was none. */
+  /**
+   * The time at which the last member of the previous epoch gave up its lease, or undefined if no member gave up a
+   * lease.
+   */
   readonly readsStoppedAt: Millis | undefined
   readsResumedAt: Millis | undefined
 }
@@ -24,7 +27,7 @@ export class Pauses {
    * no such fault.
    */
   #troubleAt: Millis | undefined
-  /** The value of `#troubleAt` for an epoch that was replaced because of that trouble. */
+  /** The value that `#troubleAt` had when the faulty epoch was replaced. */
   #stoppedByTrouble: Millis | undefined
   /**
    * The time at which each member of the chosen epoch permanently gave up its lease, by relinquishing it or by entering
@@ -70,7 +73,10 @@ export class Pauses {
     if (this.#open?.epoch === epoch) this.#open.readsResumedAt ??= at
   }
 
-  /** Records that the primary of `epoch` admits operations. Returns the measured pauses once. */
+  /**
+   * Records that the primary of `epoch` admits operations. Returns the measured pauses once per epoch, as soon as both
+   * are known, and otherwise undefined.
+   */
   leads(at: Millis, epoch: Epoch): MeasuredPauses | undefined {
     const open = this.#open
     if (open === undefined || open.epoch !== epoch) return undefined

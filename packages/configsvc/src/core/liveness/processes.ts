@@ -1,4 +1,5 @@
-// Tracks the last message from each server process, from any of its groups, because quiescent groups send nothing.
+// Tracks when each server process last sent a message for any of its groups. A quiescent group sends nothing, so its
+// replicas count as alive while their processes are alive.
 import { firstStoreOf, type Millis, type StoreId } from '@coppice/protocol'
 
 /** The maximum number of processes that are tracked. A cluster has fewer, but unregistered servers can report too. */
@@ -9,12 +10,12 @@ const MAX_PROCESSES = 4_096
  */
 const MAX_REST_MS = 600_000
 
-/** The liveness of a process, which counts as the liveness of a quiescent member that the process hosts. */
+/** A process whose heartbeats prove that a quiescent member in that process is alive. */
 export interface Voucher {
   readonly process: StoreId
   /**
-   * The time of the member's own last message. The process's liveness counts for the member only for a limited time
-   * after this.
+   * The time of the member's own last message. The process's heartbeats prove the member's liveness only for
+   * MAX_REST_MS after this time.
    */
   readonly reportedAt: Millis
   /** The longest time for which the process may be silent. */
@@ -32,7 +33,8 @@ export class Processes {
   }
 
   /**
-   * The time of the process's last message, if that still proves the liveness of a group that reported at `reportedAt`.
+   * Returns the time of the process's last message, as proof of liveness for a quiescent replica whose last report
+   * arrived at `reportedAt`. Returns -Infinity if that report is too old.
    */
   vouchedAt(storeId: StoreId, reportedAt: Millis): Millis {
     const heardAt = this.#heardAtByFirstStore.get(firstStoreOf(storeId)) ?? -Infinity

@@ -1,6 +1,6 @@
-// The acceptor of the register (PROTOCOL 1): this server's promise and its accepted values, for all groups under one
-// ballot. Each answer lists the writes that must be durable before the reply is sent, and the node delays the reply
-// until then.
+// The Paxos acceptor (PROTOCOL 1). It holds this server's promise, which covers all groups, and the accepted value of
+// each group. Each result lists disk writes and a reply. The caller sends the reply only after those writes are
+// durable.
 import type { Accepted, Ballot, ConfigState, ConfigToConfig, GroupName } from '@coppice/protocol'
 import { compareBallots, sameBallot } from './ballot.js'
 import type { RecoveredRegister, RegisterWrite } from '../io.js'
@@ -29,11 +29,11 @@ export class Acceptor {
   }
 
   /**
-   * Handles a candidate's request for a promise. `address` is this server's address, for the value that forms the
-   * cluster.
+   * Handles a candidate's request for a promise. `address` is this server's address, which the candidate records in the
+   * first register value if it forms a new cluster.
    */
   onPrepare(ballot: Ballot, address: string): AcceptorAnswer {
-    // The leader of a higher promised ballot may rely on this acceptor, so a lower ballot is rejected.
+    // Reject a ballot below the promised one, because the leader with the promised ballot may rely on this acceptor.
     if (compareBallots(ballot, this.promised) < 0) return this.#refuse(ballot)
     const writes = this.#promise(ballot)
     const accepted = [...this.acceptedByGroup.values()]
@@ -59,7 +59,10 @@ export class Acceptor {
     return { writes, reply }
   }
 
-  /** P4: acknowledges a confirm round only while `promised` is its ballot, and learns the chosen versions. */
+  /**
+   * P4: handles the leader's confirm round. The round is acknowledged unless this acceptor has promised a higher
+   * ballot. The acceptor also learns from the round which versions are chosen.
+   */
   onConfirm(
     ballot: Ballot,
     round: number,

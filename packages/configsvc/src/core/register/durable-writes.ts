@@ -7,7 +7,10 @@ import type { RegisterWrite } from '../io.js'
 interface Pending {
   readonly token: number
   readonly begunAt: Millis
-  /** Whether the write contains a promise. Losing it could make this server forget its leader. */
+  /**
+   * Whether the write contains a Paxos promise. If such a write were lost, this server could forget which leader it has
+   * promised to follow.
+   */
   readonly isPromise: boolean
   readonly waiting: (() => void)[]
 }

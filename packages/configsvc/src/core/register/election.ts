@@ -28,13 +28,19 @@ export interface ElectionHost {
   /** Highest ballot this server's own acceptor promised. */
   readonly promised: Ballot
   readonly voters: Voters
-  /** The newest value of `main` that this server has accepted, for servers that missed it. */
+  /**
+   * The voters in the newest value of `main` that this server has accepted. They are sent with vote requests, for
+   * servers that missed that value.
+   */
   readonly standing: LatestVoters
   /** Returns the voters in this server's value of `main` or in the candidate's value, whichever is newer. */
   votersBy(standing: LatestVoters): Voters
   /** The process is shutting down, and must not become the leader. */
   readonly leaving: boolean
-  /** Asks for the chosen values. A server without a vote does this instead of becoming a candidate. */
+  /**
+   * Asks the other config servers for the chosen register values. A server without a vote does this instead of becoming
+   * a candidate.
+   */
   askChosen(): void
   readonly out: Outbox
   /** Makes this server's acceptor promise `ballot`, and calls `then` when that is durable. */
@@ -61,9 +67,9 @@ export class Election {
   #deadline: Millis
   /** The last known leader, and the time of its last message. */
   #heardLeader: { readonly id: NodeId; readonly at: Millis } | undefined
-  /** Whether the leader's last two messages were further apart than its regular heartbeat. */
+  /** Whether the gap between the leader's last two messages was more than twice the regular heartbeat interval. */
   #leaderIsIdle = false
-  /** Highest round seen anywhere; the next candidacy goes above it. */
+  /** The highest ballot round that other acceptors have reported. This server's next candidacy uses a higher round. */
   #highestRound = 0
   readonly #host: ElectionHost
 
@@ -116,7 +122,10 @@ export class Election {
     this.#heardLeader = { id, at: now }
   }
 
-  /** This server has promised another candidate's ballot, and gives that candidate time to win. */
+  /**
+   * Called when this server has promised another candidate's ballot. Restarts the election timeout, to give that
+   * candidate time to win.
+   */
   onPromisedOther(now: Millis): void {
     this.#follow(now)
   }
@@ -151,7 +160,8 @@ export class Election {
 
   onPreVoteReply(now: Millis, from: Sender, round: number, granted: boolean): void {
     if (this.#role.kind !== 'preCandidate' || this.#role.round !== round) return
-    // A store other than the recorded one has lost its promises, so its answer does not count.
+    // Count only votes from voters. A server whose store differs from the recorded one has lost its promises, so it is
+    // not a voter.
     if (!granted || !isVoter(this.#host.voters, from)) return
     this.#role.granted.add(from.id)
     if (this.#role.granted.size >= majorityOf(this.#host.voters)) this.#campaign(now)
@@ -170,7 +180,7 @@ export class Election {
 
   #wouldVote(now: Millis, from: Sender, standing: LatestVoters): boolean {
     if (this.#role.kind === 'leader') return false
-    // A wiped store, or a server that was removed, must not disturb the others.
+    // Deny the pre-vote to a server that was wiped or removed, so that it cannot disturb the voters with an election.
     if (!isVoter(this.#host.votersBy(standing), from)) return false
     // P5: reject the pre-vote while the leader is responsive. The exception is a pre-vote from the leader itself, which
     // may ask after it has stepped down.
@@ -184,12 +194,15 @@ export class Election {
     this.#deadline = now + this.#timeout()
   }
 
-  /** P5: asks whether an election could succeed, before disturbing anybody with a higher ballot. */
+  /**
+   * P5: starts a pre-vote, which asks whether an election could succeed. A pre-vote does not raise any ballot, so it
+   * cannot depose a working leader.
+   */
   #stand(now: Millis): void {
     this.#deadline = now + this.#timeout()
     if (this.#host.leaving) return
-    // This server was removed, is not added yet, or has another store than the recorded one. A server that lost its
-    // store never votes again under this id.
+    // This server has no vote: it was removed, has not been added yet, or has a store other than the recorded one. A
+    // server that has lost its store never votes again under the same id.
     if (!isVoter(this.#host.voters, this.#host.self)) {
       this.#role = { kind: 'follower' }
       return this.#host.askChosen()
@@ -228,7 +241,10 @@ export class Election {
     }
   }
 
-  /** P6: a promise may name config servers that were added meanwhile. */
+  /**
+   * P6: asks additional voters for their promises. A promise can reveal config servers that were added without this
+   * candidate's knowledge.
+   */
   #askMore(now: Millis, voters: Voters): void {
     if (this.#role.kind !== 'candidate') return
     const { asked } = this.#role
@@ -237,7 +253,10 @@ export class Election {
     if (more.length > 0) this.#sayPrepare(now)
   }
 
-  /** P5: uniform in [timeout, 2 × timeout), stretched on a slow disk. */
+  /**
+   * P5: returns a random election timeout, uniform in [timeoutMs, 2 × timeoutMs). The range is scaled up if the disk is
+   * slow.
+   */
   #timeout(): Millis {
     const base = this.#host.params.timeoutMs
     const slow = Math.min(10 * this.#host.fsyncs.worstMs, MAX_TIMEOUT_FACTOR * base)

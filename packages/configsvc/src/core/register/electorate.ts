@@ -4,7 +4,10 @@ import type { ConfigServerEntry, NodeId, Sender, ServerStore, StoreId } from '@c
 import { isVoter, majorityOf } from './formation.js'
 import type { Voters } from './formation.js'
 
-/** A server that catches up before it is added. It receives all messages, but its answers do not count. */
+/**
+ * A new config server that is catching up before it becomes a voter. It receives all messages, but its answers do not
+ * count towards a quorum.
+ */
 export interface Learner {
   readonly id: NodeId
   readonly address: string
@@ -16,8 +19,8 @@ export class Electorate {
   learner: Learner | undefined
   #voters: Voters
   /**
-   * The voters of the previous value. These servers also receive the newest value, so that removed ones learn of their
-   * removal.
+   * The voters before the latest change. These servers still receive the newest value, so that a removed server learns
+   * of its removal.
    */
   #before: readonly ConfigServerEntry[] = []
 
@@ -29,7 +32,7 @@ export class Electorate {
     return this.#voters.servers
   }
 
-  /** A value of `main` is about to be proposed: from now on its config servers count. */
+  /** Makes `servers` the voters. Called just before a value of `main` that lists these config servers is proposed. */
   follow(servers: readonly ConfigServerEntry[]): void {
     if (servers.length === this.servers.length && servers.every((s) => this.counts(s))) return
     this.#before = this.servers
@@ -48,14 +51,17 @@ export class Electorate {
     return [...new Set(this.learner === undefined ? ids : [...ids, this.learner.id])]
   }
 
-  /** Whether a sender's answers count: only the recorded store of a config server does. */
+  /**
+   * Whether a sender's answers count towards a quorum. They count only if the sender is a voter and has the store that
+   * is recorded for it.
+   */
   counts(from: ServerStore): boolean {
     return isVoter(this.#voters, from)
   }
 
   /**
-   * Whether a sender's answers are recorded. They are recorded for voters, and also for the learner, because its
-   * answers count once it becomes a voter.
+   * Whether the leader records a sender's answers. It records the answers of voters. It also records the answers of the
+   * server that is being added, because those answers will count once that server is a voter.
    */
   notes(from: Sender): boolean {
     return this.counts(from) || (this.learner?.id === from.id && this.learner.storeId === from.storeId)
@@ -66,7 +72,10 @@ export class Electorate {
     return this.servers.filter((s) => stores.has(s.storeId)).length >= majorityOf(this.#voters)
   }
 
-  /** Returns the highest number that a majority of the voters has reached. */
+  /**
+   * Given the number that each store has reached, such as a round number, returns the highest number that a majority of
+   * the voters has reached.
+   */
   majorityReached(reachedByStore: ReadonlyMap<StoreId, number>): number {
     const reached = this.servers.map((s) => reachedByStore.get(s.storeId) ?? 0).sort((a, b) => b - a)
     return reached[majorityOf(this.#voters) - 1] ?? 0

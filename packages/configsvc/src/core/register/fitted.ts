@@ -4,7 +4,9 @@ import type { ConfigState } from '@coppice/protocol'
 
 /** Up to this many groups, a register keeps as much as the schema allows. */
 export const UNBOUNDED_GROUPS = 64
-/** The maximum size of a value as JSON, when there are more groups. */
+/**
+ * The maximum size of a register value as JSON, in characters. It applies only with more than UNBOUNDED_GROUPS groups.
+ */
 const MAX_VALUE_CHARS = 16 * 1024
 
 /** Drops the oldest history entries and results until the value fits the limit for a cluster with `groups` groups. */

@@ -30,7 +30,10 @@ export function votersOf(main: ConfigState | undefined, peers: readonly { id: No
   return { formed: false, servers: peers.map((p) => ({ ...p, storeId: '' })) }
 }
 
-/** Whether the sender is a known id with its recorded store. Another store with that id has lost its promises. */
+/**
+ * Whether the sender is a voter, which requires both its id and its store to match. A server with a voter's id but a
+ * different store has lost that voter's promises.
+ */
 export function isVoter(voters: Voters, sender: ServerStore): boolean {
   return voters.servers.some((s) => s.id === sender.id && (!voters.formed || s.storeId === sender.storeId))
 }
@@ -40,8 +43,8 @@ export function majorityOf(voters: Voters): number {
 }
 
 /**
- * Returns the voters of the newer of two values of `main` (P6). This keeps a server that has missed a change of the
- * voters from rejecting a candidate that knows about the change.
+ * P6: returns the voters according to this server's value of `main` or the candidate's value, whichever is newer. A
+ * server that has missed a change of the voters therefore does not reject a candidate that knows about the change.
  */
 export function newerVoters(own: Voters, accepted: Accepted | undefined, standing: LatestVoters): Voters {
   if (standing === null) return own
@@ -65,13 +68,13 @@ export interface Promised {
 
 /** The outcome of counting a candidate's promises. */
 export type Tally =
-  /** `voters` lists the servers to ask, as far as the promises show. */
+  /** More promises are needed. `voters` lists the servers to ask, according to the promises received so far. */
   | { readonly kind: 'waiting'; readonly voters: Voters }
   /** The newest value does not list the candidate as a config server. */
   | { readonly kind: 'noVote' }
   /**
-   * The candidate was elected, and a register already exists. `values` holds the value that rule P2 selects for each
-   * group, which must be recommitted.
+   * The candidate was elected, and a register already exists. For each group, `values` holds the newest accepted value
+   * among the promises (P2). The new leader must propose each of these values again.
    */
   | { readonly kind: 'adopt'; readonly values: ReadonlyMap<GroupName, ConfigState> }
   /** All servers have promised and none has ever accepted a value, so the cluster is formed from these stores. */
@@ -100,9 +103,10 @@ export function tally(
   if (!isVoter(voters, self)) return { kind: 'noVote' }
   const counted = new Map([...promises].filter(([id, p]) => isVoter(voters, { id, storeId: p.storeId })))
   if (counted.size < majorityOf(voters)) return { kind: 'waiting', voters }
-  // Apply P2 to all promises, including those of non-voting servers. This is safe because any value that such a server
-  // has accepted was derived from all values chosen before it. It is also necessary: the voters were just counted by
-  // the newest value of `main`, so that value must be adopted whichever server holds it.
+  // P2: adopt the newest value among all promises, including promises from servers without a vote. This is safe because
+  // any value that such a server has accepted was derived from all earlier chosen values. It is also necessary: the
+  // quorum above was counted with the voters in the newest value of `main`, so that value must be adopted, whichever
+  // server holds it.
   const groups = new Set([...promises.values()].flatMap((p) => p.accepted.map((a) => a.value.group)))
   const values = new Map<GroupName, ConfigState>()
   for (const group of groups) values.set(group, highest(promises.values(), group)!.value)

@@ -33,7 +33,7 @@ export interface Founding {
   readonly configServer: ConfigServerEntry
   /** Config servers of the old cluster. They can never be added to the new one. */
   readonly formerConfigServers: readonly NodeId[]
-  /** The first one is `main`. */
+  /** The groups of the cluster, with `main` first. */
   readonly groups: readonly FoundedGroup[]
   /** Removed groups, whose names stay reserved. */
   readonly removedGroups: readonly GroupName[]

@@ -1,5 +1,5 @@
-// The newest values that this server knows to be chosen. A server without a vote (removed, not
-// added yet, or with an unknown store) asks the others for them (PROTOCOL P6).
+// The newest register values that this server knows to be chosen. A server without a vote (removed, not added yet, or
+// with an unknown store) asks the other config servers for these values (PROTOCOL P6).
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ClusterId, ConfigState, ConfigToConfig, GroupName, NodeId } from '@coppice/protocol'
 
@@ -20,7 +20,7 @@ export class Learned {
     return this.#byGroup.get(group)
   }
 
-  /** Returns whether the value is newer than the known one. */
+  /** Stores a chosen value if it is newer than the known value of its group. Returns whether the value was stored. */
   learn(value: ConfigState): boolean {
     const known = this.#byGroup.get(value.group)
     if (known !== undefined && known.version >= value.version) return false

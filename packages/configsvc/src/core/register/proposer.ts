@@ -1,5 +1,6 @@
-// The proposer of one group's register while this server is the leader (PROTOCOL 1). It first recommits the adopted
-// value. After that it makes one proposal at a time, and repeats each proposal unchanged until it is chosen.
+// The proposer of one group's register while this server is the leader (PROTOCOL 1). The proposer first recommits: it
+// proposes again, in this leader's ballot, the value that the leader adopted at its election. After that, it makes one
+// proposal at a time, and resends each proposal unchanged until the proposal is chosen.
 import { assert, backoffMs } from '@coppice/protocol'
 import type { Ballot, ConfigState, ConfigToConfig, GroupName, Millis, NodeId, Sender, StoreId } from '@coppice/protocol'
 import type { Outbox } from '../outbox.js'
@@ -23,7 +24,7 @@ const AGAIN_AFTER_MS = 50
 const MAX_RESEND_DELAY_MS = 1_600
 
 export interface ProposerHost {
-  /** Time of the running step. */
+  /** The time at which the current step of the core began. */
   readonly now: Millis
   readonly electorate: Electorate
   readonly out: Outbox
@@ -37,7 +38,10 @@ export interface ProposerHost {
 
 export class Proposer {
   readonly group: GroupName
-  /** Newest value chosen in this ballot; undefined until the recommit is chosen (P3). */
+  /**
+   * The newest value chosen in this leader's ballot. Undefined until the leader's first proposal, the recommit, is
+   * chosen (P3).
+   */
   chosen: ConfigState | undefined
   readonly #ballot: Ballot
   readonly #host: ProposerHost
@@ -50,7 +54,10 @@ export class Proposer {
   readonly #queue: { readonly mutate: Mutate; readonly done: Done }[] = []
   readonly #first: ConfigState
 
-  /** `first` is the adopted value, unchanged (P3), or the initial value of a new group. */
+  /**
+   * `first` is the first value to propose. It is either the unchanged value that the leader adopted at its election
+   * (P3), or the initial value of a new group.
+   */
   constructor(ballot: Ballot, first: ConfigState, host: ProposerHost) {
     this.group = first.group
     this.#ballot = ballot
@@ -69,7 +76,7 @@ export class Proposer {
     this.#pump()
   }
 
-  /** P6: the newest proposal is chosen, and a majority of the present voters holds it. */
+  /** P6: whether the newest proposal is chosen and a majority of the current voters has accepted it. */
   get settled(): boolean {
     return this.#inFlight === undefined && this.#host.electorate.isMajority(this.#holders)
   }
@@ -78,7 +85,7 @@ export class Proposer {
     return this.#holders.has(store)
   }
 
-  /** A voter, or the learner, accepted `version`. */
+  /** Records that a voter, or the config server that is being added, has accepted `version`. */
   onAccepted(from: Sender, version: number): void {
     if (version !== this.#newest?.version) return
     this.#holders.add(from.storeId)
@@ -86,8 +93,8 @@ export class Proposer {
   }
 
   /**
-   * P1: resends the same proposal to the servers that have not accepted it. With `chosen`, it does so even if the value
-   * is already chosen.
+   * P1: resends the proposal in flight to the servers that have not accepted it. If `chosen` is true, a value that is
+   * already chosen is resent too, until a majority of the current voters holds it.
    */
   repeat(chosen: boolean): void {
     // A change of the voters can turn the existing acceptances into a quorum.
@@ -98,7 +105,7 @@ export class Proposer {
     for (const id of electorate.audience) if (!holding.includes(id)) this.#sayAgain(id)
   }
 
-  /** A server does not hold the chosen value. */
+  /** Resends the newest value to a server that has reported that it lacks the chosen value. */
   onMissing(to: NodeId): void {
     this.#sayAgain(to)
   }

@@ -1,11 +1,11 @@
-// Records in the register that a group must start from a restored state (PROTOCOL P7). The record is kept in the field
-// `start`, which is otherwise unused in epoch 0. Config servers of older releases therefore store and replicate the
-// record unchanged.
+// Records in the register that a group must start from a restored state (PROTOCOL P7). This mark is kept in the field
+// `start`, which is otherwise unused in epoch 0. Config servers of older releases know that field, so they store and
+// replicate the mark unchanged.
 import { GENESIS_NEXT, type ConfigState, type Index, type Report } from '@coppice/protocol'
 
 /**
- * Adds the record when a replica reports a state before the group's first epoch. A later leader then waits for that
- * state even if the replica is down.
+ * Marks the group as starting from a restored state, if a replica reports a non-empty state before the group's first
+ * epoch. A later leader then waits for that state even if the replica is down.
  */
 export function withRestoredStart(s: ConfigState, { nextIndex }: Pick<Report, 'nextIndex'>): ConfigState {
   return s.epoch === 0 && s.start === 0 && nextIndex > GENESIS_NEXT ? { ...s, start: nextIndex } : s

@@ -1,6 +1,6 @@
-// Confirm rounds (PROTOCOL P4) prove, without a disk write, that no higher ballot was elected before a given moment.
-// All waiting requests share a round. Rounds also serve as the heartbeat, and a leader without a confirmed round steps
-// down (P5).
+// In a confirm round (PROTOCOL P4), a quorum acknowledges the leader's ballot. This proves, without a disk write, that
+// no leader with a higher ballot was elected before the round began. All waiting requests share one round. Rounds also
+// serve as the heartbeat, and a leader steps down if no round is confirmed in time (P5).
 import type { Millis, Sender, StoreId } from '@coppice/protocol'
 import type { Electorate } from './electorate.js'
 
@@ -43,7 +43,10 @@ export class ConfirmRounds {
     return this.#heardAtByStore.get(store) ?? -Infinity
   }
 
-  /** The protocol version in the last message from a store's server, or undefined if there was none. */
+  /**
+   * The protocol version in the last acknowledgement from the server with this store, or undefined if that server has
+   * sent none.
+   */
   versionOf(store: StoreId): number | undefined {
     return this.#versionByStore.get(store)
   }

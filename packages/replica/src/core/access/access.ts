@@ -26,14 +26,15 @@ export class Access {
   }
 
   /**
-   * Returns the connection's current permissions for requests that need `scope`. Null accepts any scope except `join`.
+   * Returns the connection's current permissions for requests that need `scope`. If `scope` is null, any valid token
+   * except a join token is accepted.
    */
   permitOf(connection: ConnectionId, scope: Scope | null = null): Permit {
     const caller = this.callers.of(connection)
     return caller?.kind === 'token' ? this.permitFor(caller.hash, scope) : FREE
   }
 
-  /** Like `permitOf`, for the secret with this hash. */
+  /** Like `permitOf`, but identifies the caller by the hash of a token secret instead of by a connection. */
   permitFor(hash: string, scope: Scope | null): Permit {
     if (hash === '') return refused(0, 'missing', NO_TOKEN)
     const { group } = this.#s.meta
@@ -75,7 +76,7 @@ export class Access {
     return { why: 'scope', message: `this request needs ${needed}; token ${id} has only ${scopes.join(', ')}` }
   }
 
-  /** Returns undefined if the token allows everything. */
+  /** Returns the token's permissions, or undefined if the token allows everything. */
   #allowedBy(token: Token): Allowed | undefined {
     const known = this.#allowed.get(token)
     if (known !== undefined) return isAll(known) ? undefined : known

@@ -48,7 +48,10 @@ export class OtherMembers {
     else open.told({ refusal: verdict === 'denied' ? { why: why ?? 'unknown', message } : undefined })
   }
 
-  /** Questions time out in the order in which they were asked. */
+  /**
+   * The earliest timeout. It is that of the oldest open question, because questions time out in the order in which they
+   * were asked.
+   */
   get wakeAt(): Millis {
     if (this.#open.size === 0) return Infinity
     for (const { until } of this.#open.values()) return until

@@ -1,4 +1,4 @@
-// A caller's permissions (PROTOCOL 10), and the check of one operation or query of the state machine against them.
+// Defines a caller's permissions (PROTOCOL 10), and checks whether they allow a given operation or query.
 import type { Denial, Index } from '@coppice/protocol'
 import type { Allowed, MachineRules } from '../state/state-machine.js'
 
@@ -9,7 +9,7 @@ export interface Refusal {
 }
 
 export interface Permit {
-  /** Undefined if the caller is served. */
+  /** The reason for rejecting the caller, or undefined if the caller is accepted. */
   readonly refusal: Refusal | undefined
   /** The permissions that each operation is checked against, or undefined if everything is allowed. */
   readonly allowed: Allowed | undefined
@@ -22,7 +22,9 @@ export interface Permit {
 /** The permit of a caller that needs no token. */
 export const FREE: Permit = { refusal: undefined, allowed: undefined, token: 0, dep: 0 }
 
-/** Returns the reason why a valid operation or query is not allowed, or undefined if it is. */
+/**
+ * Returns the reason why the permissions do not allow a well-formed operation or query, or undefined if they allow it.
+ */
 export function refusalOf(
   rules: MachineRules,
   what: 'operation' | 'query',
@@ -35,7 +37,7 @@ export function refusalOf(
   return withoutRules(what === 'operation' ? 'write' : 'read', allowed)
 }
 
-/** Returns the reason why a watch is not allowed, or undefined if it is. */
+/** Returns the reason why the permissions do not allow a watch, or undefined if they allow it. */
 export function refusalOfWatch(
   rules: MachineRules,
   stream: number,

@@ -1,6 +1,7 @@
-// Authorizes requests other than reads and operations (PROTOCOL 10). These are control requests to this replica, and
-// questions about tokens from servers that cannot check tokens themselves (config servers and other replicas). Like a
-// read, a verdict needs either a lease that is valid after the question arrived, or a ping round.
+// Authorizes requests other than reads and operations (PROTOCOL 10). There are two kinds: control requests to this
+// replica, and questions from servers that cannot check a token themselves (config servers and other replicas). As for
+// a read, the replica must first confirm that its epoch is current, either with a lease that is valid after the request
+// arrived or by pinging the other members.
 import type { ConfigToReplica, ConnectionId, Index, Millis, NodeId, Scope } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
@@ -84,7 +85,7 @@ export class Questions {
     }
   }
 
-  /** `then` receives undefined if this replica cannot decide. */
+  /** Checks a token and passes the verdict to `then`. The verdict is undefined if this replica cannot decide. */
   #judge(hash: string, scope: Scope | null, then: (judged: Judged | undefined) => void): void {
     const s = this.#s
     // A missing token is rejected whatever the log contains.

@@ -1,5 +1,5 @@
-// Encodes the tokens for snapshots and for the state hash (PROTOCOL 10). Each piece is a JSON list of items. There are
-// no pieces until the first token is created, so older releases can still read the snapshots of a group without tokens.
+// Encodes the access tokens for snapshots and for the state hash (PROTOCOL 10). The encoding is split into pieces, each
+// a JSON array. A group that has never had a token produces no pieces, so older releases can still read its snapshots.
 import { DecodeError } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../state/exactly-once.js'
@@ -39,7 +39,10 @@ export class TokenCapture {
   }
 }
 
-/** Loads one piece, after the pieces of the clerk table. Throws a DecodeError if it is malformed. */
+/**
+ * Loads one piece of the encoded tokens. The clerk table must have been loaded first. Throws a DecodeError if the piece
+ * is malformed.
+ */
 export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkTable, bytes: BytesPort): void {
   for (const item of itemsIn(bytes.utf8(piece, 0, piece.length))) {
     if ('token' in item) tokens.set(item.token)
@@ -57,7 +60,10 @@ export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkT
   }
 }
 
-/** The hash is equal on all members at the same index (I9). It is '' until the first token is created. */
+/**
+ * Returns a hash of the tokens, which is equal on all members at the same index (I9). The hash is '' until the first
+ * token is created.
+ */
 export function hashOfTokens(tokens: TokenTable, clerks: ClerkTable, bytes: BytesPort): string {
   const items = itemsOf(tokens, clerks)
   if (items.length === 0) return ''

@@ -86,14 +86,17 @@ export class TokenRequests {
       this.#held = []
       for (const each of held) this.#goOn(each)
     }
-    // In another epoch, these indexes may hold different entries.
+    // Fail the waiting requests, because in another epoch their log indexes may hold different entries.
     if (this.#waiting.length > 0 && (!s.activated || s.reloading)) {
       for (const { connection, answer } of this.#waiting) s.reply(connection, notLeading(answer.requestId))
       this.#waiting = []
     }
   }
 
-  /** Called when the commit index has advanced, after all other waiting replies have been sent. */
+  /**
+   * Sends the answers for token changes that are now committed. Called when the commit index has advanced, after all
+   * other waiting replies have been sent.
+   */
   release(): void {
     const { commitIndex } = this.#s
     while (this.#waiting.length > 0 && this.#waiting[0]!.index < commitIndex) {

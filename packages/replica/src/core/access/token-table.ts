@@ -9,12 +9,17 @@ type Create = Extract<TokenChange, { kind: 'create' }>
 type Rotate = Extract<TokenChange, { kind: 'rotate' }>
 type Use = Extract<TokenChange, { kind: 'use' }>
 
-/** This many of a token's secrets are remembered, so that a late retry cannot restore an old one. */
+/**
+ * The number of secrets that are remembered per token, so that a late retry of a rotation cannot restore an old secret.
+ */
 const REMEMBERED_SECRETS = 10
-/** This many uses are remembered, so that a retried use counts once. */
+/** The number of recent uses of join tokens that are remembered, so that a retried use is counted only once. */
 const REMEMBERED_USES = 256
 
-/** One use of a secret. The server that requested the use gave it a name, which identifies it. */
+/**
+ * One use of a join token's secret. `name` is chosen by the server that requested the use, and identifies retries of
+ * the same use.
+ */
 export interface TokenUse {
   readonly name: string
   readonly serial: Index
@@ -26,7 +31,7 @@ export interface TokenResult {
   /** The reason why nothing was changed, or '' if the change was applied now or earlier. */
   readonly problem: string
   readonly token?: Token | undefined
-  /** For a use, its ordinal in this group, starting at 1. */
+  /** For the use of a join token, the sequence number of that use in this group, starting at 1. */
   readonly ordinal?: number
 }
 
@@ -40,7 +45,7 @@ export class TokenTable {
   /** The tokens in order of creation. */
   readonly #bySerial = new Map<Index, Token>()
   readonly #serialByHash = new Map<string, Index>()
-  /** A name can be reused once its token is no longer valid. */
+  /** The serial number of the newest token with each name. A name can be reused once its token is no longer valid. */
   readonly #newestById = new Map<string, Index>()
 
   get size(): number {
@@ -56,7 +61,7 @@ export class TokenTable {
     return this.#bySerial.get(this.#serialByHash.get(hash) ?? 0)
   }
 
-  /** Returns the token that the entry `serial` created, if it is still valid. */
+  /** Returns the token that was created by the log entry at index `serial`, if that token is still valid. */
   live(serial: Index, elapsedMs: Millis): Token | undefined {
     const token = this.#bySerial.get(serial)
     return token !== undefined && !isOver(token, elapsedMs) ? token : undefined
@@ -71,7 +76,7 @@ export class TokenTable {
     this.#newestById.set(id, Math.max(serial, this.#newestById.get(id) ?? 0))
   }
 
-  /** Applies entry `index`. A repeated change has no further effect. */
+  /** Applies the token change in the log entry at `index`. Applying the same change again has no further effect. */
   apply(change: TokenChange, index: Index, elapsedMs: Millis): TokenResult {
     if (change.kind === 'create') return this.#create(change, index, elapsedMs)
     if (change.kind === 'use') return this.#use(change, index, elapsedMs)

@@ -1,7 +1,10 @@
 // One token in the group's state (PROTOCOL 10). It is immutable, so a snapshot in progress can keep a reference to it.
 import type { Index, Millis, Scope, TokenInfo } from '@coppice/protocol'
 
-/** The number of secrets that are valid at once. During a rotation, programs can switch one at a time. */
+/**
+ * The number of a token's secrets that are valid at the same time. During a rotation, programs can therefore switch to
+ * the new secret one by one.
+ */
 export const LIVE_SECRETS = 2
 
 export interface Token {

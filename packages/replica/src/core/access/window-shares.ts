@@ -1,5 +1,5 @@
 // Limits the operations that the callers of one token can have in flight. Each token gets only a share of the primary's
-// window, so that a runaway program leaves capacity for others.
+// limit on uncommitted operations, so that a runaway program leaves capacity for other callers.
 import { MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_OPERATIONS, type Index } from '@coppice/protocol'
 
 const PART = 3 / 4
@@ -13,12 +13,17 @@ interface Taken {
 
 interface Run extends Readonly<Taken> {
   readonly token: Index
-  /** The exclusive end of the run's entries. The run is committed once the commit index reaches this index. */
+  /**
+   * The index after the last entry of this run (consecutive entries charged to one token). The run is committed once
+   * the commit index reaches `end`.
+   */
   readonly end: Index
 }
 
 export class WindowShares {
-  /** The runs in log order. The first `#done` runs are committed. */
+  /**
+   * The runs (ranges of consecutive entries charged to one token), in log order. The first `#done` runs are committed.
+   */
   #runs: Run[] = []
   #done = 0
   readonly #byToken = new Map<Index, Taken>()

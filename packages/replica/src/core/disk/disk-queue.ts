@@ -1,5 +1,5 @@
-// The disk writes in flight (R2, PROTOCOL 7), in order within each lane, each with a callback that runs once it is
-// durable.
+// Tracks the disk writes in flight (R2, PROTOCOL 7). There are two ordered queues, called lanes: one for the log and
+// one for snapshots. Each write can have callbacks that run once the write is durable.
 import { assert } from '@coppice/protocol'
 import type { Durations, Index, Millis } from '@coppice/protocol'
 import { isBulk } from './disk-lanes.js'
@@ -11,7 +11,10 @@ interface PendingWrite {
   /** The index below which the log is durable once this write completes, or -1 if the write does not affect the log. */
   readonly durableTo: Index
   readonly meta: ReplicaMeta | undefined
-  /** The size of this write, and the bytes that were outstanding when it started, including its own. */
+  /**
+   * `own` is the size of this write in bytes. `bytes` is the total size of all outstanding writes when this write
+   * started, including this write.
+   */
   readonly own: number
   readonly bytes: number
   readonly callbacks: (() => void)[]
@@ -37,7 +40,10 @@ export class DiskQueue {
     this.durableMeta = meta
   }
 
-  /** Starts one atomic write. `durableTo` is the end of its records, or -1. `then` runs once it is durable. */
+  /**
+   * Starts one atomic disk write. `durableTo` is the index after the last log entry in the write, or -1 if the write
+   * has no entries. `then` runs once the write is durable.
+   */
   write(now: Millis, writes: readonly DiskWrite[], durableTo: Index, then?: () => void): void {
     const token = this.#nextToken++
     let meta: ReplicaMeta | undefined
@@ -53,7 +59,10 @@ export class DiskQueue {
     this.#effects.push({ kind: 'write', token, writes })
   }
 
-  /** Runs `then` once all writes started so far in the log's lane are durable, or immediately if they already are. */
+  /**
+   * Runs `then` once all log and metadata writes that have been started are durable, or immediately if none is
+   * outstanding.
+   */
   whenDurable(then: () => void): void {
     const last = this.#log[this.#log.length - 1]
     if (last === undefined) then()
@@ -74,12 +83,12 @@ export class DiskQueue {
     for (const run of first.callbacks) run()
   }
 
-  /** The number of outstanding writes in both lanes. */
+  /** The number of outstanding writes, including snapshot writes. */
   get outstanding(): number {
     return this.#log.length + this.#bulk.length
   }
 
-  /** The start time of the oldest outstanding write in the log's lane, or Infinity if there is none. */
+  /** The start time of the oldest outstanding log or metadata write, or Infinity if there is none. */
   get oldestBegunAt(): Millis {
     return this.#log[0]?.begunAt ?? Infinity
   }

@@ -15,7 +15,7 @@ export interface StoredRecord {
 /** The durable content of a replica's store, held in memory. */
 export class StoreContent {
   meta: ReplicaMeta
-  /** Contiguous, ascending. */
+  /** The log records, in ascending order and without gaps. */
   records: StoredRecord[] = []
   /** The snapshot used at recovery. */
   snapshot: SnapshotHeader | undefined

@@ -22,7 +22,10 @@ import type { Shared } from '../shared.js'
 type DrainMessage = Extract<ConfigToReplica, { kind: 'drain' }>
 type Held = { readonly connection: ConnectionId; readonly message: RequestsMessage | RegisterMessage | SkipMessage }
 
-/** The maximum number of held frames. Each can carry a run of requests. */
+/**
+ * The maximum number of client messages that the next primary holds during a drain. Each message can carry several
+ * requests.
+ */
 const MAX_HELD = 16_384
 /**
  * A draining primary admits writes again if it receives no message from the reconfiguration attempt for this fraction
@@ -52,7 +55,8 @@ export class Drain {
     const target = m.members[0]?.id
     // The message is late: this store has entered that epoch, or has promised a later one.
     if (target === undefined || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
-    // The replica is already sealed for this epoch, so its earlier answer was lost or is still in flight.
+    // The replica has already sealed itself for this epoch, so its earlier seal reply was lost or is still in flight.
+    // Send the reply again.
     if (s.sealed && m.epoch === s.meta.sealedFor && s.primary === s.options.id)
       return this.#sealing.again(from, m.epoch)
     const leads = s.leading && s.running && m.prev === s.meta.epoch
@@ -72,7 +76,7 @@ export class Drain {
     else this.#say(from, m.epoch)
   }
 
-  /** RESUME(r): the attempt was abandoned. */
+  /** Handles RESUME, which ends the drain because the attempt to start `epoch` was abandoned. */
   onResume(epoch: Epoch): void {
     if (this.#s.drain?.epoch === epoch) this.#end()
   }
@@ -97,7 +101,7 @@ export class Drain {
     // Only authorized callers may use the space for held requests.
     if (s.access.permitOf(connection).refusal !== undefined) return false
     const bytes = sizeOf(message)
-    // R4: memory is bounded, and nothing has an index yet.
+    // R4: limit the memory for held requests. Rejecting a request is safe here, because it has no log index yet.
     if (this.#held.length >= MAX_HELD || this.#heldBytes + bytes > MAX_UNCOMMITTED_BYTES) {
       s.reply(connection, overloaded(s, message))
       return true
@@ -118,8 +122,8 @@ export class Drain {
   }
 
   /**
-   * Called after each step. Ends this primary's epoch once nothing is in flight, and ends the drain once it has
-   * finished or expired.
+   * Called after each step. Seals a draining primary once all its entries are committed. Also clears the drain once the
+   * planned change has finished or the drain has expired.
    */
   settle(): void {
     const s = this.#s
@@ -178,7 +182,7 @@ function sizeOf(message: Held['message']): number {
   return message.kind === 'requests' ? message.ops.end - message.ops.start : 0
 }
 
-/** Copies a frame's bytes, which are valid for only one step. */
+/** Copies the bytes that a message references, because the receive buffer is valid for only one step. */
 function owned(message: Held['message']): Held['message'] {
   if (message.kind === 'skip') return message
   if (message.kind === 'register') return { ...message, nonce: message.nonce.slice() }

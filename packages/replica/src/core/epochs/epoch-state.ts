@@ -8,9 +8,12 @@ import type { Log } from '../log/log.js'
 type Role =
   /** The replica has not learned that its epoch is active (PROTOCOL 2.7), or a newer epoch has replaced it. */
   | { readonly kind: 'spare'; readonly members: readonly NodeId[] }
-  /** A backup. The configured primary also has this role before its claim is durable and after it has been sealed. */
+  /**
+   * A backup. The configured primary also has this role until its claim on the epoch is durable, and again after it has
+   * been sealed.
+   */
   | { readonly kind: 'member'; readonly members: readonly NodeId[] }
-  /** The primary, whose claim is durable. Only this role proposes entries. */
+  /** The primary, after it has durably recorded its claim to lead the epoch. Only this role proposes entries. */
   | { readonly kind: 'primary'; readonly members: readonly NodeId[] }
 
 const SPARE: Role = { kind: 'spare', members: [] }
@@ -74,7 +77,10 @@ export class EpochState {
     return this.#role.members[0] ?? ''
   }
 
-  /** False after a restart until the primary has accepted this replica's log. Lease reads require it (PROTOCOL 3). */
+  /**
+   * Whether the primary has accepted this replica's log. This is false after a restart, and the replica serves no reads
+   * under a lease until it is true again (PROTOCOL 3).
+   */
   get acceptedByPrimary(): boolean {
     return this.#acceptedByPrimary
   }
@@ -99,7 +105,7 @@ export class EpochState {
     return this.#meta.sealedFor > this.#meta.epoch
   }
 
-  /** Whether the epoch is active, has not ended as far as this replica knows, and the state is current. */
+  /** Whether the replica's epoch is active, the replica is not sealed, and its core is not waiting to be reloaded. */
   get running(): boolean {
     return this.activated && !this.sealed && !this.#reloading
   }
@@ -187,7 +193,10 @@ export class EpochState {
     this.#leaving = true
   }
 
-  /** This transition is irreversible: the host replaces this core. */
+  /**
+   * Marks this core as waiting to be reloaded. The transition is irreversible, because the host then replaces this
+   * core.
+   */
   beginReloading(): void {
     assert(!this.leading, 'a primary steps down before it reloads')
     this.#reloading = true

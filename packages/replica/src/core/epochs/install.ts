@@ -1,7 +1,7 @@
-// ENTER (PROTOCOL 2.4, 5): makes this replica's log end where the source's log ends, checks that no later epoch has
-// been promised meanwhile, makes the new epoch durable, and acknowledges. If the log must be truncated or a snapshot
-// installed, the replica makes that change durable and reloads its core. The process then continues when the config
-// leader repeats the ENTER.
+// ENTER (PROTOCOL 2.4, 5): makes this replica's log match the log from which the new epoch starts. The replica then
+// checks that it has not promised a later epoch, makes the new epoch durable, and acknowledges. If the log must be
+// truncated or a snapshot installed, the replica makes that change durable and reloads its core. The remaining steps
+// run when the config leader repeats the ENTER.
 import { GENESIS_LINEAGE, GENESIS_NEXT, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Index, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
@@ -22,7 +22,7 @@ interface Attempt {
   readonly message: EnterMessage
   /** The sender of the ENTER. It is notified as soon as the attempt ends, because writes are paused until then. */
   readonly from: NodeId
-  /** The reason why this checkpoint cannot be entered, or '' if there is none so far. */
+  /** The reason why the replica cannot enter the epoch, or '' if nothing has failed so far. */
   failure: string
 }
 
@@ -35,8 +35,8 @@ export class Install {
   readonly #lease: Lease
   #attempt: Attempt | undefined
   /**
-   * How the replica caught up when it entered the epoch. It is kept so that a repeated acknowledgement can report the
-   * same.
+   * How the replica caught up when it entered the epoch. The value is kept so that a repeated acknowledgement has the
+   * same content.
    */
   #how: EnterReply['how'] = 'none'
   #bytes = 0
@@ -53,7 +53,8 @@ export class Install {
   onEnter(from: NodeId, m: EnterMessage): void {
     const s = this.#s
     const { epoch, checkpointId, sealedFor } = s.meta
-    // A late duplicate changes nothing, and is acknowledged only for the same checkpoint.
+    // The replica has already entered this epoch, so the message is a late duplicate. It is acknowledged only if it
+    // names the same checkpoint (starting state).
     if (m.epoch === epoch) {
       if (m.checkpointId !== checkpointId)
         return this.#answer(from, m, `this replica has already entered epoch ${epoch} with a different checkpoint`)
@@ -206,7 +207,10 @@ export class Install {
     this.#attempt!.failure = reason
   }
 
-  /** Called when the log ends exactly at `start`. Makes the epoch and its lineage durable, and then sends the ack. */
+  /**
+   * Called when the log ends exactly at `start`. Makes the new epoch and the lineage (the log's epochs with their start
+   * indexes) durable, and then sends the acknowledgement.
+   */
   #enter(m: EnterMessage, asker: NodeId): void {
     const s = this.#s
     // A newer promise may have been made during the transfer.
@@ -216,7 +220,8 @@ export class Install {
     s.stopLeading()
     s.deactivate()
     this.#backup.expect(m.members[0]?.id ?? '')
-    // Epochs without entries are omitted, because they would only lengthen the lineage with every reconfiguration.
+    // The lineage lists the log's epochs with their start indexes. Epochs without entries are omitted, because they
+    // would only lengthen that list with every reconfiguration.
     const lineage: Lineage = [...lineageBelow(sourceLineage(m), m.start), [m.epoch, m.start]]
     const { epoch, checkpointId, start } = m
     // The primary claims the epoch in the same write (PROTOCOL 2.7), which saves waiting clients one disk write.
@@ -247,14 +252,17 @@ export class Install {
 }
 
 /**
- * Combines the truncations that were ordered by attempts to replace the same epoch. The lowest truncation index
- * determines which entries may be missing.
+ * Merges a new log truncation with an earlier one, if both were ordered by attempts to replace the same epoch. The
+ * lower index is kept, because it determines which entries may be missing.
  */
 function lowerCut({ cut }: ReplicaMeta, epoch: Epoch, at: Index): { epoch: Epoch; at: Index } {
   return { epoch, at: cut?.epoch === epoch ? Math.min(cut.at, at) : at }
 }
 
-/** Returns the source's lineage. For the first epoch the message names no source, because every store is at genesis. */
+/**
+ * Returns the lineage (epochs and their start indexes) of the log from which the new epoch starts. For the first epoch
+ * the message may have no lineage, because every store is still in its initial state.
+ */
 function sourceLineage(m: EnterMessage): Lineage {
   return m.lineage.length === 0 && m.start === GENESIS_NEXT ? GENESIS_LINEAGE : m.lineage
 }

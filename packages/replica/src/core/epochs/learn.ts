@@ -55,11 +55,13 @@ export class Learning {
     if (m.source.id === s.options.id)
       return this.#answer(from, m, 'failed', 'this replica cannot copy the state from itself')
     this.#membership.address(m.source)
-    // The named epoch is running without this server, so any role that the server had or was about to take has ended.
+    // The epoch in the message is running without this server, so the server gives up any role that it had or was about
+    // to take.
     this.#membership.retire()
     this.#install.abort()
-    // Switch to the new source only if the current one delivers nothing, because it may have died or returned with an
-    // empty disk. A source that is delivering is kept, because part of its snapshot may already be here.
+    // Switch to the new source only if the current source is delivering nothing, which can mean that it has died or has
+    // restarted with an empty disk. A source that is delivering is kept, because part of its snapshot may already have
+    // arrived.
     if (this.#running && m.source.id !== this.#source && this.#fetch.isFruitless) this.stop()
     // If the state was discarded for a snapshot that never arrived, it must be reloaded first. The next LEARN then
     // continues with the reloaded state.
