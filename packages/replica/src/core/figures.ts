@@ -48,7 +48,10 @@ export function figuresOf(s: Shared, { lease, backup, replication, watches }: Pa
   }
 }
 
-/** A replica that has just started knows only what its store has recorded. */
+/**
+ * Whether this replica is a member. A replica that has just started has no configuration yet, and relies on the epoch
+ * in its store.
+ */
 function isMember({ meta, configuration, options }: Shared): boolean {
   return meta.epoch > 0 && configuration?.members.includes(options.id) !== false
 }

@@ -25,14 +25,14 @@ import type { StateMachine } from './state/state-machine.js'
 
 /** A replica's durable metadata, which is written as one value. */
 export interface ReplicaMeta {
-  /** Empty until the config service has assigned it, and fixed from then on. */
+  /** The cluster's id. It is empty until the config service has assigned it, and never changes afterwards. */
   readonly clusterId: ClusterId
   readonly group: GroupName
   readonly id: NodeId
   readonly storeId: StoreId
-  /** Epoch entered last; 0 after formatting. */
+  /** The epoch that the replica entered last, or 0 for a new store. */
   readonly epoch: Epoch
-  /** checkpointId with which `epoch` was entered; '' for 0. */
+  /** The id of the checkpoint (starting state) with which the replica entered `epoch`, or '' for epoch 0. */
   readonly checkpointId: string
   /** First index of `epoch`. */
   readonly start: Index
@@ -50,25 +50,24 @@ export interface ReplicaMeta {
    */
   readonly configServers?: readonly ConfigServerEntry[]
   /**
-   * The last truncation that an ENTER ordered. `epoch` is the epoch that was chosen at that time, and `at` is the index
-   * at which the log was truncated. The removed entries are part of no later epoch, so their absence is not a data
-   * loss. Every report includes this field, because the config leader that ordered the truncation may have been
-   * replaced.
+   * The last log truncation that an ENTER ordered. `epoch` is the epoch that was being replaced, and `at` is the index
+   * at which the log was truncated. The removed entries belong to no later epoch, so their absence is not a data loss.
+   * Every report includes this field, because a new config leader would not otherwise know about the truncation.
    */
   readonly cut?: { readonly epoch: Epoch; readonly at: Index }
   /**
-   * The version that the group has switched to. A program that lacks this version must not open the store. The field is
-   * absent as long as any program may open the store.
+   * The version of the state machine and log format that the group has switched to. A program that does not support
+   * this version must not open the store. The field is absent as long as any program may open the store.
    */
   readonly version?: string
   /**
-   * The value that `epoch` had when the store last shortened or replaced its log in order to catch up. Until the store
-   * enters another epoch, it may lack entries that it once acknowledged (P8).
+   * The epoch in which the replica last truncated or replaced its log in order to catch up. Until the replica enters
+   * another epoch, the store may lack entries that it once acknowledged (P8).
    */
   readonly rewoundIn?: Epoch
   /**
-   * Set if this replica's state has differed from that of a majority of the members since this entry. The field is
-   * removed once a snapshot has replaced the state.
+   * The log entry at which this replica's state began to differ from the state of a majority of the members, if that
+   * has happened. The field is removed once a snapshot has replaced the state.
    */
   readonly diverged?: { readonly index: Index; readonly command: string } | undefined
   /**
@@ -82,22 +81,25 @@ export interface ReplicaMeta {
 export interface SnapshotHeader {
   readonly snapshotId: string
   readonly index: Index
-  /** Lineage of the entries below `index`. */
+  /** The epochs of the entries below `index`, each with its start index. */
   readonly lineage: Lineage
   readonly chunks: number
   readonly totalBytes: number
   readonly digest: string
 }
 
-/** The record of the log's time that a host keeps outside the store, for the next core. */
+/**
+ * A saved reading of the log's time. The host keeps it outside the store, and passes it to the next core after a
+ * restart or reload.
+ */
 export interface KeptTime {
   /** The epoch of the primary that the time came from. */
   readonly epoch: Epoch
   readonly elapsedMs: Millis
-  /** A lower bound on the age of this record. */
+  /** A lower bound on the time that has passed since the reading was saved, in ms. */
   readonly agoMs: Millis
   /**
-   * True if the age was measured by one process's clock, and false if it was measured by the host's clocks across a
+   * True if `agoMs` was measured by one process's clock, and false if it was measured by the host's clocks across a
    * restart.
    */
   readonly sure: boolean
@@ -108,14 +110,14 @@ export type SnapshotOrigin = Omit<SnapshotHeader, 'digest'>
 
 /** The part of a snapshot that was on this disk when the process exited during its transfer. */
 export interface UnfinishedSnapshot {
-  /** Name under which it is stored here. */
+  /** The name under which the partial snapshot is stored on this disk. */
   readonly snapshotId: string
   readonly origin: SnapshotOrigin
   /** The numbers of the chunks that are on the disk. */
   readonly have: readonly number[]
 }
 
-/** The state of a snapshot that is committed on this disk. */
+/** The in-memory state that was built from a snapshot that is committed on this disk. */
 export interface Rebuilt {
   readonly header: SnapshotHeader
   readonly machine: StateMachine
@@ -127,9 +129,9 @@ export interface Rebuilt {
 }
 
 /**
- * The writes of one effect are atomic: after a crash, either all of them are present or none. The exception is an
- * effect that contains only records, whose last records may be missing after a crash. Records come first in their
- * effect, and never follow a truncation.
+ * One change to a replica's store. The writes of one effect are atomic: after a crash, either all of them are present
+ * or none. The exception is an effect that contains only log records, of which the last ones may be missing after a
+ * crash. Log records come first in their effect, and never follow a truncation.
  */
 export type DiskWrite =
   /** Append a whole record. */
@@ -183,15 +185,15 @@ export type ReplicaInput =
       readonly bytes: Uint8Array | undefined
     }
   /**
-   * The turn's messages have been sent, so the core can apply pending entries and notify watchers of committed changes.
-   * Sent when `wantsApply` is true.
+   * The messages of this event loop turn have been sent, so the core can now apply pending entries and notify watchers
+   * of committed changes. The driver sends this input when `wantsApply` is true.
    */
   | { readonly kind: 'apply' }
-  /** The process is shutting down, and waits briefly for `left`. */
+  /** The process is shutting down. It waits briefly for the effect `left` before it exits. */
   | { readonly kind: 'leave' }
   /**
-   * The driver is idle, so the core can capture one more piece. Sent when `wantsCapture` is true, at most once per
-   * turn.
+   * The driver is idle, so the core can serialize one more piece of a snapshot or hash one more slice of the state. The
+   * driver sends this input when `wantsCapture` is true, at most once per event loop turn.
    */
   | { readonly kind: 'capture' }
   /**
@@ -204,7 +206,7 @@ export type ReplicaInput =
       readonly wallMs: Millis
       /** The core's clock just before the wall clock was read. Default: the time of this step. */
       readonly wallAfter?: Millis
-      /** Default: none. */
+      /** The amount by which the real elapsed time may exceed what the process's clock shows, in ms. Default: 0. */
       readonly doubtMs?: Millis
       readonly sleptMs: Millis
       /**
@@ -212,7 +214,7 @@ export type ReplicaInput =
        * free.
        */
       readonly freeDiskBytes: number
-      /** Undefined if unknown. */
+      /** The free memory and the memory limit, or undefined if they are unknown. */
       readonly memory?: MemoryRoom | undefined
       /** The duration of a small durable write, or undefined if unknown. */
       readonly diskMs?: Millis | undefined
@@ -222,8 +224,8 @@ export type ReplicaInput =
 export type ReplicaEffect =
   | CommonEffect<FromReplicaServer, ReplicaToClient, DiskWrite>
   /**
-   * Read whole records from `from` up to `to` (exclusive) or about maxBytes, at least one record;
-   * answered by `logRead`.
+   * Reads whole log records in the range [from, to). The read returns about `maxBytes`, but at least one record. The
+   * driver answers with `logRead`.
    */
   | {
       readonly kind: 'readLog'
@@ -235,16 +237,16 @@ export type ReplicaEffect =
   /** Read one chunk of a snapshot ('' = the newest committed one); answered by `snapshotRead`. */
   | { readonly kind: 'readSnapshot'; readonly token: number; readonly snapshotId: string; readonly chunk: number }
   /**
-   * The current estimate of the log's time. The host records it together with its own clocks' readings, and need not
-   * wait for the disk.
+   * Asks the host to save the current estimate of the log's time, together with the readings of the host's clocks. The
+   * host need not wait until the data is on disk.
    */
   | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis }
   /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
   /**
    * Asks the host to replace this core with a new one that is built from the disk. The state in memory no longer
-   * matches the store, because the log was truncated, a snapshot was installed, or the state was discarded. If
-   * `rebuilt` is given, it is the state of the snapshot on the disk, so that the host needs to read only the log after
+   * matches the store, because the log was truncated, a snapshot was installed, or the state was discarded. `rebuilt`,
+   * if given, is the already loaded state of the snapshot on the disk. The host then needs to read only the log after
    * that snapshot.
    */
   | { readonly kind: 'reload'; readonly rebuilt?: Rebuilt }
@@ -254,7 +256,10 @@ export interface ReplicaOptions {
   readonly id: NodeId
   readonly address: string
   readonly zone?: string
-  /** The config servers from the command line. A list that was received or stored takes precedence. */
+  /**
+   * The config servers from the command line. A list that the replica has received from the config service, or has
+   * stored earlier, takes precedence.
+   */
   readonly configServers: readonly { readonly id: NodeId; readonly address: string }[]
   /** The desired number of members of the group. Default: the config servers' setting for a new group. */
   readonly wanted?: number
@@ -273,19 +278,19 @@ export interface ReplicaOptions {
   readonly startedAt: Millis
   readonly version: string
   /**
-   * Seed of the core's own jitter and nonces: random in production, from the run's seed in the
-   * simulator.
+   * The seed for the core's jitter and nonces. It is random in production, and derived from the simulation's seed in
+   * the simulator.
    */
   readonly seed: number
   /**
-   * The log bytes after which a snapshot starts, and the log bytes that are kept before a snapshot (from limits.ts in
-   * production, small in the simulator).
+   * `snapshotEveryBytes` is the log growth that triggers a snapshot. `minLogBytesKept` is the amount of log that
+   * compaction retains. Production uses the values in limits.ts, and the simulator uses small values.
    */
   readonly snapshotEveryBytes: number
   readonly minLogBytesKept: number
   /**
-   * Bytes of the newest changes kept for watchers; the same at all members. Default:
-   * CHANGE_LOG_BYTES; small in the simulator.
+   * The size limit of the recent changes that are kept for watchers, in bytes. It must be the same on all members.
+   * Default: CHANGE_LOG_BYTES. The simulator uses a small value.
    */
   readonly changeLogBytes?: number
   /** The statistics of the previous core, which this one continues. Default: new statistics. */

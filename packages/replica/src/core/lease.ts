@@ -5,18 +5,21 @@ import type { Epoch, Millis } from '@coppice/protocol'
 import type { Shared } from './shared.js'
 
 /**
- * A clock jump of more than this ends the lease. A smaller jump only shortens it, because a wall clock can be adjusted
- * slightly at any time.
+ * A clock jump of more than this many ms ends the lease. A smaller jump only shortens the lease, because a wall clock
+ * can be adjusted slightly at any time.
  */
 const JUMP_MS = 5
-/** Lease requests that may be outstanding; the oldest is forgotten first. */
+/** The maximum number of outstanding lease requests. At the limit, the oldest request is forgotten. */
 const MAX_OUTSTANDING = 16
 
 export class Lease {
-  /** Grants for lower epochs are refused (RELINQUISH). */
+  /** The replica refuses lease grants for epochs below this one. RELINQUISH raises the value. */
   noLeaseBelow: Epoch = 0
   readonly #s: Shared
-  /** For the nonce of each outstanding request, an upper bound of the time just before the request was sent. */
+  /**
+   * The outstanding lease requests by nonce. Each value is the time just before the request was sent, plus the clock
+   * uncertainty `#doubtMs`.
+   */
   readonly #asked = new Map<string, Millis>()
   readonly #deadline = new LeaseDeadline()
   /** The epoch of the current lease, or undefined if there is none. */
@@ -47,8 +50,8 @@ export class Lease {
   }
 
   /**
-   * Handles a grant (L3). The grant is accepted only if its nonce is outstanding and it is for this replica's epoch,
-   * and only if that epoch is running and has not been relinquished.
+   * Handles a lease grant (L3). The grant is accepted only if it answers an outstanding request and is for this
+   * replica's epoch. That epoch must be active, and the replica must not have relinquished its leases for it.
    */
   onGrant(epoch: Epoch, nonce: string): void {
     const s = this.#s

@@ -38,8 +38,8 @@ export class ReplicaLoader {
   }
 
   /**
-   * `unfinished` is the part of an interrupted snapshot transfer that is on the disk. `time` is the host's record of
-   * the log's time.
+   * Completes recovery and returns the core. `unfinished` is the partial snapshot that an interrupted transfer left on
+   * the disk. `time` is the log's time as the host last saved it.
    */
   finish(now: Millis, unfinished?: UnfinishedSnapshot, time?: KeptTime): ReplicaNode {
     this.#stored.begin()

@@ -106,7 +106,7 @@ export class Quiescence {
     const s = this.#s
     const { nextIndex } = s.log
     const { configuration } = s
-    // A group without members is about to start.
+    // A group that has no members yet is about to start, so it is not idle.
     if (configuration === undefined || configuration.members.length === 0) return false
     if (s.leaving || s.drain !== undefined) return false
     // A spare is idle once it has left its last epoch.

@@ -56,7 +56,10 @@ import { WritesByZone } from './writes/writes-by-zone.js'
 
 /** The end of a replica's log, for taking a backup file from it. */
 export interface ReplicaEnd {
-  /** True if the replica has been in an epoch and has a valid state. A spare may hold any part of a log. */
+  /**
+   * True if the replica has been a member of an epoch and has a valid state. A spare does not qualify, because its log
+   * may be incomplete.
+   */
   readonly isWhole: boolean
   readonly nextIndex: Index
   readonly commitIndex: Index
@@ -198,7 +201,10 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return this.#s.resting
   }
 
-  /** Whether the replica has no work and holds no lease, so that the driver may check its process less often. */
+  /**
+   * Whether the replica has no work and has stopped renewing its lease. The driver may then check the health of the
+   * process less often.
+   */
   get idle(): boolean {
     return this.#s.quiescent
   }
@@ -246,8 +252,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#quiescence.settle()
     if (s.stateless || s.reloading) this.#hash.drop()
     if (!s.reloading) this.#primary.admitHeld()
-    // Record the log's time immediately, because the first entry of a new epoch invalidates all earlier records of that
-    // time.
+    // Save the log's time immediately after an epoch change, because the first entry of the new epoch invalidates every
+    // time that was saved earlier.
     if (s.clock.epoch > this.#timeKept.epoch && !s.reloading) this.#keepTime()
     return s.effects
   }
@@ -350,8 +356,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   #onControl(from: Sender, m: ConfigToReplica): void {
     const s = this.#s
     const servers = this.#reporter.configServers()
-    // Ignore an unknown config server, and one that has a known id but has lost its store. The exception is a message
-    // with a configuration, which may be newer than this replica's list of config servers.
+    // Ignore a config server that is unknown, or that has a known id but a different store. The exception is an answer
+    // that carries a configuration, because that configuration may have a newer list of config servers than this
+    // replica has.
     const known = servers.some((x) => x.id === from.id && (x.storeId ?? from.storeId) === from.storeId)
     if (!known && !(m.kind === 'answer' && this.#mayTell(from, m.configuration))) return
     // Only the leader's protocol version matters. The other config servers only answer with the leader's name.
@@ -369,7 +376,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return this.#membership.adopt(m.configuration)
       case 'seal':
         this.#learning.stop()
-        // If the state must be reloaded first, drop the message. The leader repeats it until the new core answers.
+        // If the state must be reloaded first, drop the message. The config leader resends the message until the new
+        // core answers.
         if (s.recallState()) return
         this.#drain.lengthen(m.epoch)
         this.#sealing.onSeal(from.id, m)
@@ -462,7 +470,10 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     }
   }
 
-  /** The caller's authorization cannot be determined now, so it gets an empty answer and retries. */
+  /**
+   * Sends an empty answer, which makes the client retry. Used when no replica can check the caller's token at the
+   * moment.
+   */
   #cannotTell(connection: ConnectionId, { kind, requestId }: Asked): void {
     const s = this.#s
     const { id } = s.options
@@ -475,8 +486,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * Answers a time query. Only one server at a time may report the time, so that the time never decreases for a client
-   * that asks another server next. Like a read, the answer therefore needs a lease or a ping round.
+   * Answers a time query. Only the current primary may answer, so that a client never sees the time decrease when it
+   * changes servers. As for a read, the primary must therefore confirm its epoch with a lease or a ping round.
    */
   #tellTime(connection: ConnectionId, requestId: number): void {
     const s = this.#s
@@ -508,9 +519,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /**
-   * Asks the host to record the log's time periodically. No timer is needed, because the reports to the config service
-   * wake this core often enough. If the record is a little older, the estimate loses only the allowance for clock drift
-   * since then.
+   * Asks the host to save the log's time periodically. No timer is needed, because the reports to the config service
+   * wake this core often enough. A slightly outdated saved time does little harm: the next estimate is lower only by
+   * the clock drift allowance for the extra time.
    */
   #keepTime(): void {
     const { clock, now, quiescent } = this.#s
@@ -543,7 +554,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#alarms.look()
   }
 
-  /** The first step of this core. */
+  /** Runs once, at the start of this core's first step. */
   #begin(): void {
     const s = this.#s
     this.#begun = true

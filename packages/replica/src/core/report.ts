@@ -20,9 +20,9 @@ const LEAVING_PART = 1 / 4
 /** A quiescent replica still reports at this interval, in milliseconds, in case the leader has lost its last report. */
 const RESTING_MS = 300_000
 /**
- * While no config server answers, the report interval grows by up to this factor, because the reports of many groups
- * together could overload the config servers and prevent a leader election. The backoff causes no delay later, because
- * a new leader contacts the replicas first.
+ * While no config server answers, the report interval grows by up to this factor. Without this backoff, the reports of
+ * many groups could overload the config servers and prevent a leader election. The backoff does not delay recovery,
+ * because a new leader contacts the replicas itself.
  */
 const SLOWEST_FACTOR = 4
 const SLOWEST_RESTING_FACTOR = 16
@@ -88,14 +88,14 @@ export class Reporter {
     const report = this.#report()
     if (this.#leader !== '') s.send(this.#leader, report)
     else {
-      // P6: report to the servers of both lists, because either list may predate the last change of config servers.
-      // Even a removed server answers with the leader's name.
+      // P6: report to the config servers in both the known list and the command line's list, because either list may be
+      // outdated. Even a removed config server answers with the leader's name.
       const ids = [...this.configServers(), ...s.options.configServers].map((c) => c.id)
       for (const id of new Set(ids)) s.send(id, report)
     }
   }
 
-  /** A grant comes from the leader. */
+  /** Records a lease grant. Only the config leader grants leases, so the sender is the leader. */
   onGrant(from: NodeId, m: Grant): void {
     this.#s.space.ofGroup = m.noSpace
     this.#leader = from
@@ -108,8 +108,8 @@ export class Reporter {
       this.#s.event('groupEnded', { group: m.group })
     }
     if (m.leader === from) {
-      // A quiescent replica stays silent once the leader knows its state. The leader knows that state only if this
-      // message answers a report and the leader has not changed.
+      // A quiescent replica stops its frequent reports once the leader knows that the replica is quiescent. The replica
+      // can be sure of that only if this message answers one of its reports and the leader has not changed.
       const knows = this.#unanswered > 0 && this.#leader === from
       if (this.#s.resting) this.#at = this.#s.now + (knows ? this.#jittered(RESTING_MS) : 0)
       this.#unanswered = 0
@@ -118,22 +118,26 @@ export class Reporter {
     if (m.leader === '' || m.leader === this.#leader) return
     this.#leader = m.leader
     this.#unanswered = 0
-    // Send the next report soon in two cases. If the contacted server is not the leader, the report must go to the
-    // leader; the short delay keeps two servers that name each other as the leader from being flooded. And if the
-    // replica is quiescent, a new leader needs a report before the next regular one is due.
+    // Send the next report soon in two cases:
+    // - The sender is not the leader, so the report must go to the leader instead. The short delay avoids flooding two
+    // servers that name each other as the leader.
+    // - The replica is quiescent, so its next regular report would reach the new leader too late.
     if (m.leader !== from || this.#s.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
   }
 
   /**
-   * Returns the list from the configuration once that is known, otherwise the stored list, and at the very first start
-   * the list from the command line.
+   * Returns the config servers from the newest configuration. Until a configuration has arrived, it returns the stored
+   * list or, on the very first start, the list from the command line.
    */
   configServers(): readonly { readonly id: NodeId; readonly storeId?: string }[] {
     const known = this.#s.configuration?.configServers ?? this.#s.meta.configServers ?? []
     return known.length > 0 ? known : this.#s.options.configServers
   }
 
-  /** The group's report interval may be shorter than the default that was used before its parameters were known. */
+  /**
+   * Brings the next report forward if necessary. The report was scheduled with the default interval, and the group's
+   * own interval may be shorter.
+   */
   keepPace(): void {
     if (this.#s.resting) return
     this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + JITTER))
@@ -158,7 +162,10 @@ export class Reporter {
     return ms * (1 - JITTER + 2 * JITTER * this.#s.random())
   }
 
-  /** A diverged member leaves the group if the group can do without it, and rejoins from a snapshot. */
+  /**
+   * Whether this member should leave the group because its state has diverged. It leaves only if enough other members
+   * remain, and then rejoins from a snapshot.
+   */
   get #leavesToRebuild(): boolean {
     const { meta, activated, members, params } = this.#s
     return meta.diverged !== undefined && activated && members.length > (params.minReplicas ?? 1)
@@ -211,8 +218,9 @@ export class Reporter {
   }
 
   /**
-   * Returns the trouble to report, if any: a local disk write or an uncommitted operation that is older than T_fail
-   * plus an allowance for its size. The result names the members that the write or operation is waiting for.
+   * Returns the problem to report to the config leader, if any: a disk write or an uncommitted operation that has
+   * stalled. The limit is the failure timeout T_fail plus an allowance for the size of the data. The result names the
+   * members that are causing the delay.
    */
   #trouble(): Report['trouble'] {
     const s = this.#s

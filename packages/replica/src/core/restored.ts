@@ -19,9 +19,9 @@ const FIRST_SECOND = 1_767_225_600
 const RECOVERY_GAP = 2 ** 32
 
 /**
- * Returns the first index of a restored log. Indexes are divided into ranges of 2^44, called lives, and the result lies
- * in the next life above `least`. `random` is in [0, 1) and gives two restores different indexes. Returns undefined if
- * no indexes are left.
+ * Returns the first index of a restored log. Indexes are divided into ranges of 2^44, called lives. The result lies in
+ * the life after the one that contains `least`. `random` is in [0, 1), and makes two simultaneous restores pick
+ * different indexes. Returns undefined if no indexes are left.
  * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
@@ -30,9 +30,9 @@ export function firstIndexAbove(least: Index, wallMs: number, random: number): I
 }
 
 /**
- * Returns the first index of a log that continues an earlier log from which no acknowledged write is missing. The
- * result stays in the same life (range of 2^44 indexes) as long as that range has space. Other groups recognise a
- * calling group by its life, so calls that were in flight are then still executed exactly once.
+ * Returns the first index of a log that continues an earlier log without losing any acknowledged write. If there is
+ * space, the result stays in the same range of 2^44 indexes (called a life). Other groups use that range to recognize
+ * this group as a caller, so its calls that were in flight are still executed exactly once.
  * @internal
  */
 export function firstIndexAfter(end: Index, wallMs: number, random: number): Index | undefined {
@@ -49,8 +49,9 @@ function offsetAt(wallMs: number, random: number): number {
 }
 
 /**
- * Returns the reason why a restored store refuses to learn, or undefined. Such a store never copies the state of a
- * group that started without it, because that would overwrite the restored state.
+ * Returns the reason why this store must not copy its group's state, or undefined if it may. A store that was restored
+ * from a backup file never copies from a group that started without it, because the copy would overwrite the restored
+ * state.
  */
 export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): string | undefined {
   if (epoch > 0 || restored === undefined) return undefined
@@ -58,8 +59,9 @@ export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): stri
 }
 
 /**
- * The writes that put `state` into an empty store as a snapshot at `index`. The snapshot has no recent changes, so
- * watches from older indexes fail. `giveBack` returns the bytes of a chunk for reuse once they are durable.
+ * Returns the disk writes that put a state into an empty store as a snapshot at `index`. The snapshot has no change
+ * history, so watches from older indexes fail. Once a chunk is durable, pass it to `giveBack` so that its memory is
+ * reused.
  * @internal
  */
 export function restoredSnapshot(

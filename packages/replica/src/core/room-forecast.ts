@@ -19,7 +19,7 @@ export class RoomForecast {
     if (memory !== undefined) this.#memory = [...this.#memory, { at, freeBytes: memory.freeBytes }].slice(-KEPT)
   }
 
-  /** A resource that is not filling up has no entry. */
+  /** The predicted time until the disk and the memory are full, in ms. A resource that is not filling up is omitted. */
   get fullIn(): FullIn {
     const [disk, memory] = [fullIn(this.#disk), fullIn(this.#memory)]
     return {

@@ -54,12 +54,12 @@ export interface Recovered {
   readonly time: KeptTime | undefined
 }
 
-/** A member whose state, as the primary has found, has diverged since the entry at `index`. */
+/** A member whose state the primary has found to differ from its own, starting with the entry at `index`. */
 export interface DivergedMember {
   readonly id: NodeId
   readonly index: Index
   readonly command: string
-  /** True if a majority has outvoted the member. */
+  /** True if a majority of the members disagrees with this member's state, so that the state must be rebuilt. */
   readonly rebuild: boolean
 }
 
@@ -80,7 +80,7 @@ export class Shared extends EpochState {
   readonly clock: LogClock
   readonly trueTime: TrueTime
   readonly counts: Counts
-  /** Time of the present step. */
+  /** The time at which the current step of the core began. */
   now: Millis
   /** Whether the group is idle and this replica has stopped renewing its lease (quiescence.ts). */
   quiescent = false
@@ -118,15 +118,15 @@ export class Shared extends EpochState {
     return this.quiescent && this.options.restAfterMs !== undefined
   }
 
-  /** Whether the state was discarded to load an incoming snapshot (rebuild.ts). Nothing reads or changes it then. */
+  /**
+   * Whether the state was discarded to load an incoming snapshot (rebuild.ts). While this is true, nothing may read or
+   * change the state.
+   */
   get stateless(): boolean {
     return this.#stateless
   }
 
-  /**
-   * The time until which another replica that is copying this replica's log or snapshot is expected to request more
-   * data.
-   */
+  /** The time until which this replica expects more requests from a replica that is copying its log or snapshot. */
   get shippingUntil(): Millis {
     return this.#shippingUntil
   }
@@ -152,8 +152,8 @@ export class Shared extends EpochState {
   readonly olderClients = new Set<ConnectionId>()
 
   /**
-   * Returns the rejection message that an older client gets instead of a reply that it would not understand, as of the
-   * last applied entry.
+   * Returns the rejection message to send to an older client that would not understand the operation's regular reply.
+   * The result is based on the state after the last applied entry.
    */
   legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
     const machine = this.#machine
@@ -176,12 +176,13 @@ export class Shared extends EpochState {
   }
 
   /**
-   * The members whose states this replica, as the primary, has found to have diverged. They are keyed by store, because
-   * a server keeps its store when it rejoins.
+   * The members whose states have diverged, as found by this replica while it was the primary. The map is keyed by
+   * store id, because a server keeps its store when it rejoins.
    */
   readonly divergedMembers = new Map<StoreId, DivergedMember>()
   /**
-   * The epoch in which this replica's state differs from the primary's state while neither state has a majority, or 0.
+   * The epoch in which this replica's state was found to differ from the primary's state, with no majority for either
+   * state. It is 0 if that has not happened.
    */
   differsInEpoch = 0
 
@@ -191,14 +192,14 @@ export class Shared extends EpochState {
   }
 
   /**
-   * The time before which the primary admits no command, because it is still asking the members whether they support
-   * the log format with aborts.
+   * The primary admits no commands before this time. Until then, it is asking the members whether they support the log
+   * format that can record aborted commands.
    */
   admitsFrom: Millis = -Infinity
 
   /**
-   * Called by a new primary. Delays commands until the group has switched to the log format with aborts, because a
-   * command that ran before that switch would run without limits.
+   * Called by a new primary. Delays commands until the group has switched to the log format that can record aborted
+   * commands. Before that switch, a command that exceeds its limits could not be aborted.
    */
   awaitSupervision(): void {
     if (this.supervision === undefined || this.versions.logFormat >= ABORTS_LOG_FORMAT) return
@@ -208,8 +209,8 @@ export class Shared extends EpochState {
   #requestedSnapshot: Index = 0
 
   /**
-   * The lowest snapshot index that another replica can use. If this replica's snapshot is older, a new one is taken
-   * promptly.
+   * The minimum index that this replica's snapshot must have to be usable by other replicas. If the snapshot is older,
+   * a new one is taken promptly.
    */
   get requiredSnapshot(): Index {
     return Math.max(this.#requestedSnapshot, this.versions.switchIndex + 1)
@@ -249,7 +250,10 @@ export class Shared extends EpochState {
     return this.recovered.table
   }
 
-  /** The applier after all pending entries, for an entry that directly follows the end of the log. */
+  /**
+   * The applier, after all pending entries have been applied. Use it to apply an entry that directly follows the end of
+   * the log.
+   */
   get applier(): Applier {
     this.due.settle()
     return this.recovered.applier
@@ -270,8 +274,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Returns the log's time if something should have expired at least `lateMs` ago and no tick has arrived. Returns
-   * undefined if nothing is overdue as of the last applied entry.
+   * Checks for an expiry that the log should have recorded at least `lateMs` ago, according to the state after the last
+   * applied entry. If there is one, returns the log's current time minus `lateMs`. Otherwise returns undefined.
    */
   overdueAt(lateMs: Millis): Millis | undefined {
     const lateAt = this.machineDueAt + lateMs
@@ -308,8 +312,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Starts a write of the metadata. The change takes effect in memory immediately, because all later writes follow it
-   * to the disk.
+   * Starts a write of the metadata. The change takes effect in memory immediately. This is safe because later writes
+   * reach the disk after this one.
    */
   writeMeta(change: Partial<ReplicaMeta>, then?: () => void): void {
     this.updateMeta(change)
@@ -321,19 +325,19 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Stops this core; only a new core built from the disk may continue. `rebuilt` is the state of the snapshot that will
-   * be on the disk.
+   * Stops this core, and asks the host for a new one once the outstanding writes are durable. `rebuilt` is the already
+   * loaded state of the snapshot that will then be on the disk.
    */
   reloadWhenDurable(rebuilt?: Rebuilt): void {
     this.stopLeading()
     this.beginReloading()
-    // The next core continues from this time.
+    // Save the log's time, so that the next core can continue from it.
     this.keepTime()
     const reload = rebuilt === undefined ? ({ kind: 'reload' } as const) : ({ kind: 'reload', rebuilt } as const)
     this.disk.whenDurable(() => this.effects.push(reload))
   }
 
-  /** The log's time continues from this clock's last reading. */
+  /** Gives up the primary role. The log's time continues from the last value that this replica had as primary. */
   stopLeading(): void {
     if (this.leading) this.clock.follow(this.meta.epoch, this.log.elapsedMs, this.now)
     this.stepDown()
@@ -359,8 +363,8 @@ export class Shared extends EpochState {
   }
 
   /**
-   * Must be called before the state is used. Returns true if the state was discarded. In that case this core stops, and
-   * only a new core built from the disk may continue.
+   * Must be called before the state is used. If the state was discarded, asks the host to replace this core with one
+   * that is built from the disk, and returns true. The caller must then not use the state.
    */
   recallState(): boolean {
     if (this.stateless && !this.reloading) this.reloadWhenDurable()

@@ -1,14 +1,15 @@
 // Tracks free space (PROTOCOL 5 R4) on this server's disk, in its memory, and at the other members as reported by the
-// config leader. When space is short, the primary admits only operations that need no space. A part of each disk is
-// reserved for those operations, and for the snapshot that allows the log to be compacted.
+// config leader. When space is short, the primary admits only operations that need no additional space, such as
+// deletes. A part of each disk is reserved for those operations, and for the snapshot that allows the log to be
+// compacted.
 import { FREE_DISK_WATERMARK_BYTES, roomOf, shortageOf, type MemoryRoom, type Room } from '@coppice/protocol'
 import type { Log } from './log/log.js'
 import { RoomForecast } from './room-forecast.js'
 import type { MachineSize } from './state/state-machine.js'
 
 /**
- * Memory that the state machine can reuse counts as free, but the total is capped at this multiple of the system's free
- * memory. The cap is needed because another process may take the system's free memory.
+ * Memory that the state machine can reuse counts as free. The resulting total is capped at this multiple of the
+ * system's free memory, because another process may use up the system's free memory.
  */
 const MAX_SPARE = 4
 /**
@@ -46,7 +47,10 @@ export class Space implements Room {
     return this.freeDiskBytes >= MIN_BESIDE_SNAPSHOT
   }
 
-  /** Describes this server's shortage as a phrase that follows its name. Undefined if it has enough space. */
+  /**
+   * Describes this server's shortage of space as a phrase to append to the server's name. Undefined if the server has
+   * enough space.
+   */
   get shortage(): string | undefined {
     return shortageOf(this)
   }

@@ -17,7 +17,8 @@ import { SnapshotLoader } from './transfer/snapshot-loader.js'
 export type StateOptions = Pick<ReplicaOptions, 'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat'>
 
 /**
- * Pass the snapshot's chunks and then the records. Call `begin` if there was no record.
+ * Rebuilds a state from a store. Pass the snapshot's chunks and then the log's records. If the log has no records, call
+ * `begin` instead.
  * @internal
  */
 export class StoredState {
@@ -35,7 +36,10 @@ export class StoredState {
   readonly #rebuilt: Rebuilt | undefined
   #first = true
 
-  /** `lineage` is the log's. `state` is an empty state machine, or the state of the snapshot. */
+  /**
+   * `lineage` lists the log's epochs with their start indexes. `state` is an empty state machine, or the already loaded
+   * state of the snapshot.
+   */
   constructor(options: StateOptions, lineage: Lineage, state: StateMachine | Rebuilt, bytes: BytesPort) {
     this.#lineage = lineage
     this.#bytes = bytes

@@ -5,7 +5,7 @@ import { lastOf, type Epoch } from '@coppice/protocol'
 import type { ReplicaMeta } from './io.js'
 
 /**
- * The guarantee that one store gives.
+ * Describes which acknowledged writes one surviving store is guaranteed to hold.
  * @internal
  */
 export interface SurvivorClaim {
@@ -21,7 +21,8 @@ export interface SurvivorClaim {
 }
 
 /**
- * `registeredEpoch` is the group's epoch in the register of the surviving config server, or 0 if there is none.
+ * Determines which acknowledged writes a surviving store is guaranteed to hold. `registeredEpoch` is the group's epoch
+ * according to the surviving config server, or 0 if no config server survived.
  * @internal
  */
 export function claimOf(meta: ReplicaMeta, registeredEpoch: Epoch): SurvivorClaim {

@@ -130,9 +130,9 @@ export class Learning {
   }
 
   /**
-   * Called when the end of this log differs from the source's log, because only a part of an epoch survived a
-   * reconfiguration. Removes the entries of one epoch from the end of the log; the next LEARN shows whether that was
-   * enough. The log is never truncated below the known commit index, because that would hide a data loss (D4).
+   * Called when the end of this log differs from the source's log, which happens when only some of an epoch's entries
+   * survived a reconfiguration. Removes the last epoch's entries from this log. The next LEARN shows whether more must
+   * be removed. The log is never truncated below the known commit index, because that would hide a data loss (D4).
    */
   #cutBack(): void {
     const s = this.#s

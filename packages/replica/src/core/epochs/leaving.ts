@@ -28,7 +28,10 @@ export class Leaving {
     if (this.#s.leaving) this.#end('the group no longer needs it')
   }
 
-  /** Called after each step. */
+  /**
+   * Called after each step. Lets a server that is shutting down exit if it is not a member, or if no config server
+   * answers.
+   */
   settle(): void {
     const s = this.#s
     if (!s.leaving || this.#ended) return

@@ -28,10 +28,13 @@ export class Membership {
     this.#pending = pending
   }
 
-  /** Adopts a chosen configuration from a grant, an answer or an activation. An older configuration changes nothing. */
+  /**
+   * Adopts a configuration that a config server has sent with a lease grant, an answer to a report or an activation. A
+   * configuration that is older than the known one is ignored.
+   */
   adopt(configuration: Configuration): void {
     const s = this.#s
-    // Another cluster's or group's configuration is never obeyed.
+    // Ignore a configuration that belongs to another group or cluster.
     if (configuration.group !== s.meta.group) return
     if (s.meta.clusterId !== '' && configuration.clusterId !== s.meta.clusterId) return
     if (configuration.version < (s.configuration?.version ?? 0)) return
@@ -73,8 +76,8 @@ export class Membership {
     this.#sealing.freeze()
     s.deactivate()
     this.#lease.drop('a newer epoch is active')
-    // These clerks wait for entries whose outcome is decided in the new epoch. Redirect them to the new primary without
-    // rejecting any of their requests.
+    // These clerks are waiting for entries whose outcome the new epoch decides. Redirect the clerks to the new primary
+    // without rejecting any of their requests.
     for (const connection of this.#pending.connections()) s.reply(connection, movedMessage(s, 'requests', 0, 0, 0))
     this.#pending.clear()
   }
@@ -83,14 +86,14 @@ export class Membership {
     const s = this.#s
     const { epoch, checkpointId } = s.meta
     if (s.activated || epoch === 0 || s.disk.durableMeta.epoch !== epoch) return
-    // If the checkpoint differs, the configuration describes another epoch than the one that this replica entered, even
-    // though the epoch number is the same.
+    // The checkpoint id identifies the state from which an epoch starts. If that id differs, the configuration does not
+    // describe the epoch that this replica entered, even though the epoch number is the same.
     if (configuration.checkpointId !== checkpointId || !configuration.members.includes(s.options.id)) return
     const own = configuration.servers.find((x) => x.id === s.options.id)
     if (own !== undefined && own.storeId !== s.meta.storeId) return
     assert(configuration.start === s.meta.start, 'an epoch has one start')
-    // If the current process entered the epoch, its log is exactly what it acknowledged to the ENTER. If the process
-    // has restarted since, the primary must first accept its log.
+    // If the current process entered the epoch, the log is still exactly as it was when the replica acknowledged ENTER.
+    // If the replica has restarted since then, the primary must first check and accept the log.
     s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
     s.commitUpTo(configuration.start) // C2: all entries before an active epoch's start are committed
     s.event('activated', { epoch, members: configuration.members, start: configuration.start })

@@ -32,7 +32,7 @@ export class Sealing {
   onSeal(from: NodeId, m: SealMessage): void {
     const s = this.#s
     const { epoch, sealedFor } = s.meta
-    // If a different store is registered under this server's id, the local store must never be a source.
+    // If a different store is registered under this server's id, the new epoch must never start from this store's log.
     const registered = s.configuration?.servers.find((x) => x.id === s.options.id)
     if (registered !== undefined && registered.storeId !== s.meta.storeId) {
       return this.#answer(from, m.epoch, 'the data directory of this replica is not the one that was registered')
@@ -46,7 +46,7 @@ export class Sealing {
       )
     // The message is late: the store has entered that epoch or a later one.
     if (m.epoch <= epoch) return this.#answer(from, m.epoch, `this replica is already in epoch ${epoch}`)
-    // Another attempt has progressed further.
+    // The replica has already promised a higher epoch to another attempt.
     if (m.epoch < sealedFor) return this.#answer(from, m.epoch, `this replica is already sealed for epoch ${sealedFor}`)
     this.promise(m.epoch)
     this.again(from, m.epoch)
@@ -63,10 +63,10 @@ export class Sealing {
   }
 
   /**
-   * Ends a drained primary's epoch, and answers without waiting for the promise to be durable. This is safe because all
-   * of the primary's proposals are committed and no server will propose in the epoch again. Even this server will not
-   * do so after a restart, because it has already claimed the epoch (PROTOCOL 2.7). The durable promise matters only
-   * for reports and for ENTERs of older attempts.
+   * Seals a drained primary, and answers without waiting for the seal to be durable. This is safe because all of the
+   * primary's entries are committed and no server will add entries in the epoch again. Even after a restart this server
+   * will not, because a primary can claim an epoch only once (PROTOCOL 2.7). The durable seal matters only for reports
+   * and for rejecting the ENTER of an older attempt.
    */
   drained(to: NodeId, epoch: Epoch): void {
     this.promise(epoch)
@@ -74,8 +74,8 @@ export class Sealing {
   }
 
   /**
-   * Promises `epoch`. The admitted entries are written first and the promise after them, so both become durable
-   * together.
+   * Promises `epoch`, which seals this replica against all earlier epochs. The admitted entries are written before the
+   * promise, so they are durable by the time the promise is.
    */
   promise(epoch: Epoch): void {
     const s = this.#s
@@ -86,8 +86,8 @@ export class Sealing {
   }
 
   /**
-   * Ends this replica's part in its epoch: nothing is proposed, appended or committed in it any
-   * more.
+   * Ends this replica's participation in its epoch. The replica no longer proposes, appends or commits entries in that
+   * epoch.
    */
   freeze(): void {
     const s = this.#s
@@ -110,7 +110,7 @@ export class Sealing {
   #answer(to: NodeId, epoch: Epoch, reason: string): void {
     const s = this.#s
     const { group, lineage, sealedFor, cut } = s.meta
-    // Drop a positive answer if the replica has since promised a newer epoch or has already entered this one.
+    // Do not send a successful seal reply if the replica has meanwhile entered `epoch` or promised a newer one.
     if (reason === '' && (s.meta.epoch >= epoch || sealedFor !== epoch)) return
     const { nextIndex, base } = s.log
     // Apply the pending entries first, because they may include a version switch.

@@ -8,8 +8,9 @@ export interface CheckedRecord {
 }
 
 /**
- * The records are views of the message, which owns its bytes. Throws a DecodeError if a record is corrupt, leaves a
- * gap, extends beyond `to`, or does not match `lineage`.
+ * Splits a log chunk into records and validates them. The records point into the message's buffer and are not copied.
+ * Throws a DecodeError if a record is corrupt, leaves a gap, extends beyond `to`, or has an epoch other than the one
+ * that `lineage` gives for its index.
  */
 export function checkedRecords(
   m: Pick<LogChunkMessage, 'from' | 'records'>,
@@ -27,8 +28,8 @@ export function checkedRecords(
     next += header.entries
     if (next > to)
       throw new DecodeError(`received a log record that ends at index ${next}, after the requested end ${to}`)
-    // A record is transferred with its original epoch, which must be the epoch of its index in the planned source's
-    // lineage.
+    // A transferred record keeps the epoch in which it was written. That epoch must match the one that `lineage`, the
+    // expected list of epochs and start indexes, gives for the record's index.
     if (lineage !== undefined && epochAt(lineage, header.firstIndex) !== header.epoch) {
       throw new DecodeError(`the log record at index ${header.firstIndex} has the unexpected epoch ${header.epoch}`)
     }

@@ -5,12 +5,15 @@
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { KeptTime } from '../io.js'
 
-/** The log's time as it was known at one moment on this replica's clock. */
+/** A mark: the log's time at a known moment on this replica's clock. */
 export interface TimeMark {
-  /** The epoch of the primary that reported it. */
+  /** The epoch of the primary that reported this time. */
   readonly epoch: Epoch
   readonly elapsedMs: Millis
-  /** The moment on this replica's clock. It is negative if the mark comes from an earlier process. */
+  /**
+   * The moment on this replica's clock at which the log's time was `elapsedMs`. It is negative if the mark comes from
+   * an earlier process.
+   */
   readonly at: Millis
 }
 
@@ -21,11 +24,11 @@ export type LogEnd = Omit<TimeMark, 'at'>
 export interface LogTimes {
   /** The bound from this process's clock alone. */
   readonly sure: Millis
-  /** The last reported time, from which `sure` is measured. */
+  /** The last log time that a primary reported. `sure` is extrapolated from this value. */
   readonly sureWord: Millis
   /**
-   * The bound that also uses the host's clocks, which kept running while the process was down. It is used only if
-   * several members confirm it.
+   * The lower bound that also uses the host's clocks, which kept running while the process was down. This bound is
+   * trusted only if a majority of the members confirms it.
    */
   readonly kept: Millis
   readonly keptWord: Millis
@@ -47,7 +50,7 @@ export function timeSince(mark: TimeMark, end: LogEnd, now: Millis, drift: numbe
   return end.elapsedMs + Math.max(0, passed - younger / (1 - drift))
 }
 
-/** The newest reported time that `timeSince` measures from. */
+/** Returns the reported log time from which `timeSince` extrapolates. */
 function wordOf(mark: TimeMark, end: LogEnd): Millis {
   return mark.epoch < end.epoch ? end.elapsedMs : Math.max(mark.elapsedMs, end.elapsedMs)
 }
@@ -56,11 +59,14 @@ function wordOf(mark: TimeMark, end: LogEnd): Millis {
 export class LogClock {
   /** Whether a time has been received since this process started. */
   hasNews: boolean
-  /** The newest mark that this process has received. The process's clock has run without interruption since then. */
+  /**
+   * The newest log time that this process has received, with its arrival time. The process's clock has run without
+   * interruption since that arrival.
+   */
   #heard: TimeMark
-  /** The mark from an earlier process of this store, unless this process has received a better one. */
+  /** The log time that an earlier process saved for this store, until this process receives a better value. */
   #kept: TimeMark
-  /** While this replica is the primary: the log's time minus its own clock. */
+  /** The log's time minus this replica's clock. Valid only while this replica is the primary. */
   #offset: Millis = 0
 
   constructor(end: LogEnd, now: Millis, kept: KeptTime | undefined) {
@@ -72,17 +78,17 @@ export class LogClock {
   }
 
   /**
-   * The epoch of the newest mark. If the log has entries of a later epoch, this clock cannot tell how much time has
-   * passed since those entries.
+   * The epoch of the primary that last reported the log's time. If the log has entries of a later epoch, this clock
+   * cannot tell how much time has passed since those entries.
    */
   get epoch(): Epoch {
     return this.#heard.epoch
   }
 
   /**
-   * Records that, according to the primary of `epoch`, the log's time was `elapsedMs` when the primary sent its
-   * message. The newest report is used even if it is lower than this clock's own measurement. The exception is a report
-   * that was delayed for so long that the previous report still gives a higher bound.
+   * Records a time report from the primary of `epoch`: the log's time was `elapsedMs` when the primary sent its
+   * message. The newest report is used even if it is lower than this replica's own estimate. The exception is a report
+   * that was delayed for so long that the previous report still gives a higher lower bound.
    */
   heard(epoch: Epoch, elapsedMs: Millis, now: Millis, drift: number): void {
     const { epoch: known, elapsedMs: before } = this.#heard
@@ -92,10 +98,10 @@ export class LogClock {
   }
 
   /**
-   * Records the time that the members of the last epoch have jointly confirmed for the log with which a new epoch is
-   * entered. They measured `elapsedMs` by counting from `wordMs`, the last time that the primary had reported. The log
-   * may contain entries that the measuring member lacked, so `wordMs` and the time that has passed since then are kept
-   * separately.
+   * Adopts the log time that the members of the previous epoch have jointly confirmed, when this replica enters a new
+   * epoch. `wordMs` is the last time that the old primary reported, and `elapsedMs` is the members' estimate,
+   * extrapolated from `wordMs`. Both values are needed because the log may contain newer entries than the estimating
+   * member had.
    */
   vouched(elapsedMs: Millis, wordMs: Millis, at: Millis, end: LogEnd, drift: number): void {
     const mark = { epoch: end.epoch, elapsedMs: wordMs, at: at - (elapsedMs - wordMs) * (1 + drift) }
@@ -113,7 +119,7 @@ export class LogClock {
     return { sure, sureWord, kept, keptWord: wordOf(this.#kept, end) }
   }
 
-  /** A cheap upper bound on the estimate. */
+  /** Returns an upper bound on the estimated log time that is cheap to compute. */
   atMost(now: Millis): Millis {
     return this.#heard.elapsedMs + Math.max(0, now - this.#heard.at)
   }
@@ -129,7 +135,10 @@ export class LogClock {
     return Math.floor(now + this.#offset)
   }
 
-  /** This replica is no longer the primary. */
+  /**
+   * Called when this replica stops being the primary. The log's time is then extrapolated from the last value that this
+   * replica had as primary.
+   */
   follow(epoch: Epoch, newest: Millis, now: Millis): void {
     this.#follow({ epoch, elapsedMs: Math.max(newest, this.elapsed(now)), at: now })
   }

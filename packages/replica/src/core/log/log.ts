@@ -7,14 +7,14 @@ import type { Index, Millis } from '@coppice/protocol'
 export class Log {
   /** The first index that can be transferred from the log on disk. */
   base: Index = GENESIS_NEXT
-  /** Index of the next entry: everything below is applied. */
+  /** The index of the next entry. All entries below it count as applied. */
   nextIndex: Index = GENESIS_NEXT
   /**
-   * The index of the newest committed snapshot. The state can be rebuilt at or above it. It is 1 if there is no
-   * snapshot.
+   * The index of the newest committed snapshot, or 1 if there is no snapshot. The state can be rebuilt at this index or
+   * any later one.
    */
   snapshotIndex: Index = GENESIS_NEXT
-  /** Bytes of that snapshot. */
+  /** The size of the newest committed snapshot, in bytes. */
   snapshotBytes = 0
   /** The log's time: elapsedMs of the newest record. */
   elapsedMs: Millis = 0
@@ -45,7 +45,10 @@ export class Log {
     if (elapsedMs > this.elapsedMs) this.elapsedMs = elapsedMs
   }
 
-  /** Recovery has found a record below the snapshot. It can be transferred, but is not applied. */
+  /**
+   * Registers a record that recovery found below the snapshot's index. The record can be sent to other replicas, but is
+   * not applied.
+   */
   foundBelowSnapshot(firstIndex: Index, bytes: number): void {
     const last = this.#marks[this.#marks.length - 1]
     if (last === undefined) this.base = firstIndex
@@ -63,14 +66,17 @@ export class Log {
     return this.#bytes - this.#bytesAtSnapshot
   }
 
-  /** The bytes written so far. A capture reads this when it starts, and passes it to `snapshotCommitted`. */
+  /**
+   * The number of log bytes written so far. A snapshot notes this value when it starts, and later passes it to
+   * `snapshotCommitted`.
+   */
   get bytesWritten(): number {
     return this.#bytes
   }
 
   /**
-   * Records that a new snapshot of `bytes` bytes is now used for recovery. `bytesWritten` is the value of that counter
-   * when the snapshot was started.
+   * Records that recovery now uses a new snapshot of size `bytes`. `bytesWritten` is the number of log bytes that had
+   * been written when the snapshot was started.
    */
   snapshotCommitted(index: Index, bytes: number, bytesWritten: number): void {
     this.snapshotIndex = index
@@ -97,14 +103,19 @@ export class Log {
   }
 }
 
-/** One closed record. Its bytes are shared by the disk write, the append messages and any retransmission. */
+/**
+ * One finished log record (a batch of entries). The disk write, the append messages and any retransmissions all share
+ * its bytes.
+ */
 export interface TailRecord {
   readonly firstIndex: Index
   readonly end: Index
   readonly bytes: Uint8Array
   /** The arrival time of the record's first entry. */
   readonly openedAt: Millis
-  /** The time at which the record was closed, for reporting an operation that does not commit. */
+  /**
+   * The time at which the record was closed. It is used to detect and report a record that takes too long to commit.
+   */
   closedAt: Millis
   /** The size of the uncommitted records that preceded this record when it was closed, in bytes. */
   readonly bytesBefore: number

@@ -1,5 +1,6 @@
-// The record that is being filled (PROTOCOL 5, 7). The primary copies every admitted run into this record once. After
-// the record is closed, the same bytes go to the disk, to the backups and into every later transfer.
+// The log record that the primary is currently filling (PROTOCOL 5, 7). A record consists of runs, such as the
+// consecutive requests of one client. The primary copies each admitted run into the record once. After the record is
+// closed, the same bytes go to the disk, to the backups and into every later transfer.
 import {
   MAX_RECORD_BYTES,
   RECORD_HEADER_BYTES,
@@ -19,10 +20,13 @@ import {
 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Epoch, Index, Millis, RequestId } from '@coppice/protocol'
 
-/** The buffer that is reused between records. It grows to the size of typical records. */
+/** The initial size of the buffer that is reused between records. The buffer grows to the size of typical records. */
 const BUFFER_BYTES = 64 * 1024
 
-/** Gives later readers access to a record's bytes, which stay in the open record's buffer until it is closed. */
+/**
+ * Lets code that runs later find a record's bytes. Until the record is closed, `closed` is undefined and the bytes are
+ * in the open record's buffer.
+ */
 export interface RecordContents {
   closed: Uint8Array | undefined
 }
@@ -30,7 +34,7 @@ export interface RecordContents {
 export class OpenRecord {
   entries = 0
   firstIndex: Index = 0
-  /** The log's time for all its entries. */
+  /** The log time of all entries in this record. */
   elapsedMs: Millis = 0
   openedAt: Millis = 0
   contents: RecordContents = { closed: undefined }
@@ -56,7 +60,7 @@ export class OpenRecord {
     this.openedAt = now
   }
 
-  /** Adds a run, and returns the offset of its operations in the record. */
+  /** Adds a run (consecutive requests of one clerk), and returns the offset of the run's operations in the record. */
   requests(
     clerkId: ClerkId,
     first: RequestId,
@@ -150,7 +154,7 @@ export class OpenRecord {
     return record
   }
 
-  /** Adds a run that consists of one string. */
+  /** Adds a log entry of the given kind whose only content is a string. */
   #text(kind: number, text: string): void {
     const w = this.#writer
     const length = this.#bytes.utf8Length(text)

@@ -1,8 +1,8 @@
 // True time (PROTOCOL 3, timeRange): an interval of milliseconds since 1970 that contains the real time. The wall clock
 // provides this interval once an operator has configured the clock's maximum error. The lower bound `earliest` never
-// decreases for any client. Each primary passes it on to the next, together with the log's time. The old primary may
-// have returned a higher value to a client than it passed on, so a new primary waits until its own `earliest` exceeds
-// any such value.
+// decreases for any client. Each primary passes that bound on to the next primary, together with the log's time. The
+// old primary may have given a client a higher bound than it passed on, so a new primary waits until its own `earliest`
+// exceeds any such bound.
 import type { Epoch, Millis } from '@coppice/protocol'
 
 /** An interval that contains the true time. */
@@ -23,14 +23,17 @@ export class TrueTime {
   #offsetLow = Number.NaN
   #offsetHigh = Number.NaN
   /**
-   * The highest `earliest` that this replica has returned or received (0 if there is none), and the time on the
-   * replica's own clock when it did so.
+   * The highest lower bound on the real time that this replica has computed or received (0 if there is none), and the
+   * time on the replica's clock at which it obtained that bound.
    */
   #floor: Millis = 0
   #floorAt: Millis = 0
   /** The newest epoch in which this process was the primary. */
   #led: Epoch = 0
-  /** An upper bound on every `earliest` that other primaries have returned. Infinity if no bound is known yet. */
+  /**
+   * An upper bound on every `earliestMs` that other primaries have returned to clients. Infinity if no bound is known
+   * yet.
+   */
   #toldByOthers: Millis = 0
 
   constructor(errorMs: Millis | undefined) {
@@ -43,7 +46,7 @@ export class TrueTime {
     this.#offsetHigh = wallMs - before
   }
 
-  /** Another server reports this lower bound, and may have returned it to clients. */
+  /** Records a lower bound on the real time that another server has reported, and may have returned to clients. */
   heard(earliestMs: Millis, now: Millis, drift: number): void {
     if (earliestMs <= this.#from(now, drift)) return
     this.#floor = earliestMs
@@ -51,8 +54,9 @@ export class TrueTime {
   }
 
   /**
-   * Called when this replica becomes the primary. No earlier primary can have returned an `earliest` above the current
-   * true time, so the current upper bound covers all values that they returned.
+   * Called when this replica becomes the primary. No earlier primary can have returned an `earliestMs` above the
+   * current real time. The upper end of the current interval therefore bounds all values that earlier primaries
+   * returned.
    */
   lead(epoch: Epoch, now: Millis, drift: number): void {
     if (epoch !== this.#led + 1) this.#toldByOthers = this.range(now, drift).latestMs
@@ -60,11 +64,11 @@ export class TrueTime {
   }
 
   /**
-   * Returns the interval that a primary may give to clients. A new primary gets undefined at first, for about twice the
-   * clock's maximum error.
+   * Returns the time interval that a primary may give to clients. After a change of primary, the result is undefined
+   * for about twice the clock's maximum error.
    */
   toTell(now: Millis, drift: number): TimeRange | undefined {
-    // The driver is about to report the wall clock.
+    // The driver has not reported the wall clock yet, but is about to.
     if (this.#errorMs !== undefined && Number.isNaN(this.#offsetLow)) return undefined
     const range = this.range(now, drift)
     this.#toldByOthers = Math.min(this.#toldByOthers, range.latestMs)
@@ -78,8 +82,8 @@ export class TrueTime {
     if (vouched) this.heard(Math.floor(now + this.#offsetLow - this.#errorMs), now, drift)
     const earliestMs = Math.floor(this.#from(now, drift))
     const latestMs = vouched ? Math.ceil(now + this.#offsetHigh + this.#errorMs) : Infinity
-    // If the bounds cross, two clocks contradict each other. One of them must exceed its configured error, so no upper
-    // bound can be guaranteed.
+    // If the upper bound is below the lower bound, two clocks contradict each other. One of those clocks must have
+    // exceeded its configured error, so no upper bound can be guaranteed.
     return { earliestMs, latestMs: latestMs < earliestMs ? Infinity : latestMs }
   }
 

@@ -1,14 +1,13 @@
 // Holds the reads that arrive between two epochs, when the member's old lease has ended and its new lease has not
 // arrived (PROTOCOL 2.3 to 2.6). Such a read waits for the next epoch, which is only a few messages away. If the read
-// were rejected instead, the clerk would retry it at another member, which is in the same situation, and would then
-// back off.
+// were rejected instead, the clerk would retry at another member, be rejected there too, and then back off.
 import type { ConnectionId, Millis, ReadsMessage } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Shared } from '../shared.js'
 
 /**
- * The maximum wait in milliseconds. A limit is needed because the next epoch may start without this server, which is
- * then not notified.
+ * The longest time that a read waits for the next epoch, in milliseconds. A limit is needed because the next epoch may
+ * start without this server, and the server is then not notified.
  */
 const TIMEOUT_MS = 250
 /**
@@ -19,7 +18,7 @@ const GRANT_MS = 10
 
 export interface EarlyRead {
   readonly connection: ConnectionId
-  /** The message owns its bytes. */
+  /** A copy of the client's message, which stays valid after the step in which it arrived. */
   readonly message: ReadsMessage
   readonly askedAt: Millis
 }
@@ -35,7 +34,7 @@ export class EarlyReads {
     this.#lease = lease
   }
 
-  /** Whether a read that cannot be answered now waits. */
+  /** Whether a read that cannot be answered now should wait for the next epoch instead of being rejected. */
   get wait(): boolean {
     return this.#isBetween || this.#reads.length > 0
   }
@@ -75,8 +74,8 @@ export class EarlyReads {
   get #isBetween(): boolean {
     const { running, reloading, meta, recovered, configuration } = this.#s
     if (running || reloading) return false
-    // Count only a promise or an epoch from the current process. After a restart, the replica does not know how old an
-    // earlier one is.
+    // Wait only if the current process made the promise or entered the epoch. A promise or epoch that was read from the
+    // disk after a restart may be arbitrarily old.
     const isNews = meta.epoch !== recovered.meta.epoch || meta.sealedFor !== recovered.meta.sealedFor
     return isNews && meta.sealedFor > (configuration?.epoch ?? 0)
   }

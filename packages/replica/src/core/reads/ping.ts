@@ -1,6 +1,6 @@
-// Ping rounds (PROTOCOL 4): every member confirms that it is unsealed and that the current epoch is active. A round
-// counts for a request only if it started after the request arrived. This method needs no clock. Requests share rounds:
-// a request that arrives during one round waits for the next.
+// Ping rounds (PROTOCOL 4) prove without a lease or a clock that an epoch is current. In a round, every member confirms
+// that it is not sealed and that the epoch is active. A round counts for a request only if the round started after the
+// request arrived. Requests share rounds: a request that arrives during one round waits for the next.
 import type { Millis, NodeId, PingMessage, PongMessage, Sender } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
@@ -62,7 +62,7 @@ export class Ping {
     if (this.#s.now >= this.#deadline) this.#end('timeout')
   }
 
-  /** The epoch has ended here, so neither the running round nor the next can succeed. */
+  /** Fails the running ping round and the next one, because this replica's epoch has ended. */
   abort(): void {
     const waiting = [...(this.#running ?? []), ...this.#next]
     this.#running = undefined

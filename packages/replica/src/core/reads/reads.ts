@@ -27,12 +27,13 @@ import type { Shared } from '../shared.js'
 import type { LogPosition } from '../state/state-machine.js'
 
 /**
- * A tick entry that is this many milliseconds late counts as missing. Some delay is normal: a tick is written slightly
- * after the expiry that it records, and reaches the backups later still.
+ * A tick (a log entry that records the passage of time) counts as missing when it is this many milliseconds late. Some
+ * delay is normal: the primary writes a tick slightly after the expiry that the tick records, and the backups receive
+ * it later still.
  */
 const OVERDUE_MS = 100
 
-/** The answers to some of the reads in one frame. */
+/** The answers to some of the reads in one client message. */
 interface Answers {
   readonly connection: ConnectionId
   readonly firstReadId: number
@@ -40,15 +41,18 @@ interface Answers {
   readonly epoch: Epoch
   readonly minIndex: Index
   readonly ageMs: Millis
-  /** The arrival time of the frame. */
+  /** The arrival time of the client's message. */
   readonly askedAt: Millis
   readonly answers: Uint8Array
 }
-/** Answers that wait for their commit. */
+/** Answers that are held back until the log entries that they depend on are committed. */
 interface Waiting extends Answers {
   readonly dep: Index
   readonly deadline: Millis
-  /** Offsets of the answers, for a refusal. */
+  /**
+   * The position of each answered read in the client's message, which is needed if the reads must be rejected after
+   * all.
+   */
   readonly offsets: readonly number[]
 }
 
@@ -65,7 +69,10 @@ export class Reads {
   #waiting: Waiting[] = []
   #waitingReads = 0
   #waitingBytes = 0
-  /** The last time at which this replica knew that it was current. It determines the age of stale answers. */
+  /**
+   * The last time at which this replica knew that its state was up to date. The age that is reported for a stale read
+   * is measured from this time.
+   */
   #currentAt: Millis = -Infinity
 
   constructor(shared: Shared, lease: Lease, primary: Primary) {
@@ -94,12 +101,12 @@ export class Reads {
     // the clock assumption A1 is violated.
     if (m.minEpoch > s.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
     if (s.reloading) return this.#refuse(connection, m, 'retry')
-    // The replica has no state that it may show, so the client must ask another member.
+    // The replica's state was discarded or has diverged, so the client must ask another member.
     if (s.stateless || s.isDiverged) return this.#refuse(connection, m, 'moved')
     const leased = this.#lease.valid(s.now) // (a) the clock is read after the request arrived
     if (leased) this.#currentAt = s.now
-    // PROTOCOL 10: a stale read with a token is treated like any other read, because the token may have been revoked
-    // elsewhere.
+    // PROTOCOL 10: if the caller uses a token, a stale read needs a lease or a ping round like any other read.
+    // Otherwise this replica might not know that the token has been revoked.
     if (m.stale && !s.access.asks(connection)) return this.#answer(connection, m, leased ? 0 : s.now - this.#currentAt)
     if (leased) return this.#answer(connection, m, 0, 0, askedAt)
     if (mayWait && this.#early.wait) return this.#waitForEpoch(connection, m, askedAt)
@@ -124,8 +131,8 @@ export class Reads {
   }
 
   /**
-   * Returns a copy that owns its bytes, because a frame is valid for only one step. Rejects the reads and returns
-   * undefined if too many are waiting.
+   * Returns a copy of the message for reads that must wait, because the receive buffer is valid for only one step. If
+   * too many reads are waiting already, rejects these reads and returns undefined.
    */
   #keep(connection: ConnectionId, m: ReadsMessage): ReadsMessage | undefined {
     if (this.#full(m.count)) {
@@ -160,7 +167,8 @@ export class Reads {
   }
 
   /**
-   * The replica was sealed or its epoch has changed, so the entries that answers wait for may never be committed here.
+   * Called when the replica is sealed or its epoch changes. Tells the clients of all waiting reads to retry, because
+   * the entries that those reads wait for may never be committed here.
    */
   endEpoch(): void {
     const waiting = this.#waiting
@@ -201,8 +209,8 @@ export class Reads {
   }
 
   /**
-   * Called when a ping round has ended. The round's reads are answered from the current state, which is at least as new
-   * as the state when they arrived.
+   * Called when a ping round has ended. If the round succeeded, its reads are answered from the current state, which is
+   * at least as new as the state was when the reads arrived.
    */
   #onRound(outcome: PingOutcome, connection: ConnectionId, message: ReadsMessage, askedAt: Millis): void {
     const s = this.#s
@@ -215,17 +223,18 @@ export class Reads {
     if (outcome === 'refused' || !s.running) return this.#refuse(connection, message, 'retry')
     // An empty request only checks whether reads are served, which does not justify a log entry.
     if (message.count === 0) return this.#refuse(connection, message, 'retry')
-    // The read goes through the log: once a barrier entry is committed, it proves that this epoch was still running
-    // when the entry was appended.
+    // Confirm the epoch through the log instead, by appending a barrier (an entry with no effect). Once the barrier is
+    // committed, it proves that this epoch was still running when the barrier was appended.
     const barrier = this.#primary.barrier()
     if (barrier !== undefined) return this.#answer(connection, message, 0, barrier + 1, askedAt)
-    // Only the primary can append a barrier.
+    // Only the primary can confirm the epoch by appending a log entry, so redirect the client.
     this.#refuse(connection, message, 'moved')
   }
 
   /**
-   * (b) Answers the reads from the local state. Each answer depends on the entries below dep = 1 + version. An answer
-   * is sent now if those entries are committed, and otherwise as soon as they are.
+   * (b) Answers the reads from the local state. Each answer depends on the log entries below `dep`, which is the
+   * version of the data that was read, plus 1. An answer is sent now if those entries are committed, and otherwise as
+   * soon as they are.
    */
   #answer(connection: ConnectionId, m: ReadsMessage, ageMs: Millis, proof: Index = 0, askedAt = this.#s.now): void {
     const s = this.#s
@@ -265,8 +274,8 @@ export class Reads {
     let at = m.ops.start
     s.supervision?.expectQueries(m.ops)
     for (let i = 0; i < m.count; i++) {
-      // One frame of small queries can request more data than fits in memory, so the remaining queries are rejected.
-      // The client retries them.
+      // One message with many small queries can request more data than fits in memory. Reject the remaining queries,
+      // which the client then retries.
       if (bytes > MAX_MESSAGE_BYTES) {
         s.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'overloaded'))
         break
@@ -283,8 +292,8 @@ export class Reads {
         this.#refuseOne(connection, m, i, 'denied', denied.message)
         continue
       }
-      // The data has expired, but there is no primary to log its removal. The client must retry: expired data must not
-      // be shown, and only a log entry can make it count as removed.
+      // The data has expired, but there is no primary to log its removal. The client must retry, because expired data
+      // must not be returned and only a log entry can remove it.
       if (overdueAt !== undefined && readsExpired(machine, m.ops.buffer, start, at, overdueAt)) {
         this.#refuseSome(connection, firstReadId, [i], 'retry')
         continue
@@ -316,8 +325,8 @@ export class Reads {
   }
 
   /**
-   * Holds answers until their entries are committed. Answers may wait only if those entries can still be committed
-   * here, which is not the case once the log is sealed.
+   * Holds answers until the entries that they depend on are committed. A sealed replica commits nothing more, so it
+   * tells the client to retry instead.
    */
   #wait(w: Waiting): void {
     if (this.#s.sealed) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
@@ -350,7 +359,7 @@ export class Reads {
     return this.#waitingReads + more > MAX_WAITING_READS || this.#waitingBytes > MAX_WAITING_READ_BYTES
   }
 
-  /** Whether the newest known configuration still has this replica's epoch. */
+  /** Whether this replica's epoch is still the newest one that it knows of. */
   #stillChosen(): boolean {
     return (this.#s.configuration?.epoch ?? 0) <= this.#s.meta.epoch
   }
@@ -376,7 +385,7 @@ export class Reads {
     s.reply(connection, refusedMessage(s, 'reads', 0, m.firstReadId, m.count, 'denied', refusal.message))
   }
 
-  /** Rejects the reads at `offsets`, with one message for each run of adjacent offsets. */
+  /** Rejects the reads at `offsets`, with one message for each range of adjacent offsets. */
   #refuseSome(connection: ConnectionId, firstReadId: number, offsets: readonly number[], reason: RefusalReason): void {
     for (let i = 0; i < offsets.length;) {
       let n = 1

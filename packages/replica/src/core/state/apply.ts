@@ -38,8 +38,8 @@ export class Applier {
   readonly #out = new Writer(64 * 1024)
   readonly #split: Split = { problem: '', staleTo: 0, knownTo: 0, newTo: 0 }
   /**
-   * The complete replies of the last applied run. They differ from the stored replies only where one was too large to
-   * store.
+   * The complete replies to the last applied run (consecutive requests of one clerk). They equal the stored replies,
+   * except where a reply was too large to store.
    */
   fullReplies: Uint8Array = new Uint8Array(0)
 
@@ -124,8 +124,9 @@ export class Applier {
   }
 
   /**
-   * Executes a run of requests whose entries begin at `index`. Returns the stored replies of the executed requests, or
-   * undefined if none was executed and the entries change nothing.
+   * Executes a run (consecutive requests of one clerk) whose first request is the log entry at `index`. Returns the
+   * stored replies of the executed requests. Returns undefined if no request was executed, in which case the entries
+   * change nothing.
    */
   requests(
     session: ClerkSession,
@@ -165,8 +166,8 @@ export class Applier {
         this.#machine.apply(index + (id - first), elapsedMs, buffer, at + 4, at + 4 + n, out, this.#changes, asker)
         const length = out.length - head - 5
         if (length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES) {
-          // Drop this large reply, which would not be stored anyway. Otherwise a run of small operations could produce
-          // more replies than fit in memory, and that would stop every replica that applies the run.
+          // Drop this large reply, which would not be stored anyway. Otherwise a batch of small operations could
+          // produce more reply bytes than fit in memory, and crash every replica that applies the batch.
           out.length = head + 5
           out.buffer[head] = REPLY_FORGOTTEN
           writeU32(out.buffer, head + 1, 0)
@@ -184,8 +185,8 @@ export class Applier {
   }
 
   /**
-   * Announces `count` new requests to a supervised state machine. Requests whose token has expired or been revoked are
-   * not announced, because they will be skipped.
+   * Tells a supervised state machine (supervision.ts) in advance about `count` requests that are about to be applied.
+   * Requests whose token has expired or been revoked are left out, because they will be skipped.
    */
   expect(
     session: ClerkSession,
@@ -219,13 +220,16 @@ export class Applier {
     if (session !== undefined) session.token = token
   }
 
-  /** Passes the log's time to the state machine. */
+  /** Applies a tick entry, which tells the state machine the log's time. */
   tick(index: Index, elapsedMs: Millis): void {
     this.#changes.index = index
     this.#machine.tick?.(index, elapsedMs, this.#changes)
   }
 
-  /** Skip(from..to): requests in the range that have not been executed never will be. */
+  /**
+   * Applies a Skip entry. The clerk's requests in [from, to] that have not been executed yet are marked as skipped, and
+   * will never be executed.
+   */
   skip(
     session: ClerkSession,
     index: Index,
@@ -245,7 +249,7 @@ export class Applier {
   }
 }
 
-/** Stores the replies to the requests [from, to), the first of which has the entry at `index`. */
+/** Stores the replies to the clerk's requests [from, to). `index` is the log index of the first of those requests. */
 function stored(
   session: ClerkSession,
   from: RequestId,

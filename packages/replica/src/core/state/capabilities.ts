@@ -24,28 +24,30 @@ export interface VersioningCapability {
    */
   readonly versions: readonly string[]
   /**
-   * Switches to one of `versions`, which `digest` must return from now on. The method is called in two situations:
-   * - For the log entry at `index`. It must then keep the state and convert it if necessary, as deterministically as
-   * `apply`.
+   * Switches to one of `versions`. `digest` must return that version from now on. The method is called in two
+   * situations:
+   * - For the log entry at `index`. The method must then keep the state and convert it if necessary, as
+   * deterministically as `apply`.
    * - Right before `setState`. `version` is then the version of the state that is about to be loaded.
    *
    * A newer version must be able to apply every operation that an older one has admitted.
    */
   use(version: string, index?: Index): void
   /**
-   * Whether this operation is rejected only because the group uses an older version. A switch prevents downgrades, so a
-   * group whose state machine has this method switches only when the first such operation arrives. Without this method,
-   * the group switches as soon as all members support the newer version.
+   * Whether this operation is rejected only because the group uses an older version. A version switch prevents
+   * downgrades. If the state machine has this method, the group therefore delays the switch until an operation needs
+   * it. Without this method, the group switches as soon as all members support the newer version.
    */
   needsNewer?(buffer: Uint8Array, start: number, end: number): boolean
   /**
-   * Returns the reason why the current state rejects this valid operation, if older clients would not understand the
-   * regular reply. An older client then gets this message, and the operation does not enter the log. If the result is
-   * undefined, older clients get the regular reply.
+   * Returns a rejection message for older clients, if the current state rejects this valid operation with a reply that
+   * those clients would not understand. An older client then gets the message, and its operation does not enter the
+   * log. If the result is undefined, older clients get the regular reply.
    */
   legacyRejection?(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
-   * If true, the group switches as soon as all members can, even though `needsNewer` is defined.
+   * If true, the group switches to a newer version as soon as all members support it, even though `needsNewer` is
+   * defined.
    * @internal
    */
   readonly switchesEagerly?: boolean
@@ -54,26 +56,27 @@ export interface VersioningCapability {
 /** Operations that read the log's time, and work that is due at a time, such as expiry and timers. */
 export interface TimeCapability {
   /**
-   * The log time at which the state machine next needs a `tick`. Infinity, or no such field, means never. It is read
-   * after every apply and tick, so it must be cheap. The primary logs a tick entry at that time, so an expiry happens
-   * at the same index on every replica.
+   * The log time at which the state machine next needs a `tick`. Infinity, or no such field, means never. The primary
+   * logs a tick entry at that time, so an expiry happens at the same index on every replica. The field is read after
+   * every apply and tick, so reading it must be cheap.
    */
   readonly dueAt: Millis
   /**
-   * Reports that the log's time is `elapsedMs` at entry `index`. It must do a bounded amount of work, and keep `dueAt`
-   * in the past if work remains.
+   * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
+   * work, and must leave `dueAt` in the past if work remains.
    */
   tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void
   /**
-   * Whether this valid operation depends on the log's time. If it does, its entry gets a time no earlier than the
-   * operation's arrival. All entries of a record share the time at which the record was opened, so the primary first
-   * closes any record that was opened earlier. Without this method, no operation depends on the time.
+   * Whether this valid operation depends on the log's time. If it does, its log entry gets a time no earlier than the
+   * operation's arrival. Entries are written in batches (records) that share the time at which the batch was started,
+   * so the primary starts a new batch for such an operation if necessary. Without this method, no operation depends on
+   * the time.
    */
   readsTime?(buffer: Uint8Array, start: number, end: number): boolean
   /**
-   * Whether the answer to this valid query would show data that expired before the log time `elapsedMs`, although no
-   * tick has recorded the expiry yet. The method is called while a tick is overdue because the group has no primary. If
-   * it returns true, the read is retried later. Without this method, the result is always false.
+   * Whether the answer to this valid query would show data that expired before the log time `elapsedMs` but has not
+   * been removed by a `tick` yet. The method is called while a tick is overdue because the group has no primary. If the
+   * method returns true, the read is retried later. Without this method, no read is delayed for this reason.
    */
   readsExpired?(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean
   /**
@@ -86,9 +89,9 @@ export interface TimeCapability {
 /** Access control that is finer than the scopes `read` and `write`. */
 export interface AuthorizationCapability {
   /**
-   * Returns the reason why a token may not run this valid operation or query in its entirety, or undefined. The result
-   * depends only on the bytes. Without this method, operations need `write`, queries need `read`, and a token with
-   * prefixes may do nothing.
+   * Checks a valid operation or query against a token's permissions. Returns the reason for denial if any part is not
+   * allowed, and otherwise undefined. The result must not depend on the state. Without this method, operations need the
+   * scope `write`, queries need `read`, and a token that is restricted to prefixes is always denied.
    */
   denialOf(
     what: 'operation' | 'query',
@@ -112,8 +115,9 @@ export interface CapacityCapability {
    */
   readonly size?: MachineSize
   /**
-   * Whether this valid operation is admitted while the disk or memory is nearly full, because it removes data or only
-   * preserves existing data. The result depends only on the bytes. Without this method, no operation is admitted then.
+   * Whether this valid operation may run while the disk or memory is nearly full, because the operation only removes
+   * data or preserves existing data. The result must depend only on the operation's bytes. Without this method, all
+   * operations are rejected while space is short.
    */
   allowedWhenFull?(buffer: Uint8Array, start: number, end: number): boolean
 }
@@ -121,12 +125,15 @@ export interface CapacityCapability {
 /** Data that is stored in snapshots, but is not part of the replicated state. */
 export interface HistoryCapability {
   /**
-   * Starts a capture of auxiliary data that only queries use, such as a history of earlier values. Members need not
-   * have the same auxiliary data. The method is called right before `getState`, and only one capture is open at a time.
-   * The data is included in snapshots.
+   * Starts a capture (a point-in-time copy, read in pieces) of auxiliary data that only queries use, such as a history
+   * of earlier values. The data is included in snapshots, but need not be the same on all members. The method is called
+   * right before `getState`, and only one capture is open at a time.
    */
   getHistory(): StateCapture
-  /** Receives a piece of a capture from `getHistory`. It is called between `setState` and the loader's `finish`. */
+  /**
+   * Loads one piece of the auxiliary data that `getHistory` captured. The method is called between `setState` and the
+   * loader's `finish`.
+   */
   addHistory(piece: Uint8Array): void
 }
 
@@ -137,17 +144,22 @@ export interface IntegrityCapability {
    * until it returns.
    */
   hashing?(): StateHashing
-  /** Hashes that the members compare continuously. Without this field, their states are compared only on request. */
+  /**
+   * Hashes of recent entries' effects, which the members compare continuously. Without this field, the members' states
+   * are compared only on request.
+   */
   readonly entryHashes?: EntryHashes | undefined
 }
 
 /** Information for metrics and for `coppice doctor`. */
 export interface MonitoringCapability {
-  /** The names of operations and queries, for metrics. Without this field, calls are counted but not distinguished. */
+  /**
+   * The names of operations and queries, for metrics. Without this field, calls are counted only in total, not by name.
+   */
   readonly names?: { readonly operations: OperationNames; readonly queries: OperationNames }
   /** The number of objects in the state by kind, for metrics. The set of kinds is fixed. Must be cheap to read. */
   readonly counts?: Readonly<Record<string, number>>
-  /** A problem with the group's state that an operator must know about. All members report the same. */
+  /** A problem with the group's state that an operator must know about. All members report the same problem. */
   readonly problem?: string | undefined
 }
 
@@ -155,6 +167,9 @@ export interface MonitoringCapability {
 export interface SupervisionCapability {
   /** Present if the machine runs untrusted code. The primary then applies entries before it replicates them. */
   readonly supervision: Supervision
-  /** Describes a log entry that does not finish, and that an operator must skip before the group serves again. */
+  /**
+   * Describes a log entry whose execution never finishes. An operator must skip that entry before the group can serve
+   * again.
+   */
   readonly poisonedEntry?: { readonly index: Index; readonly message: string } | undefined
 }

@@ -46,7 +46,7 @@ export class ChangeLog implements ChangeSink {
   index: Index = 0
   /** All changes from this index on are retained. */
   floor: Index = GENESIS_NEXT
-  /** The buffer in which `open` has reserved space. */
+  /** The buffer in which the last call of `open()` reserved space for a change. */
   opened: Uint8Array = EMPTY_BYTES
   #limitBytes = 0
   #chunkBytes = 0
@@ -62,7 +62,7 @@ export class ChangeLog implements ChangeSink {
     this.setLimit(limitBytes)
   }
 
-  /** The oldest chunks are dropped when the log takes more memory than this. */
+  /** Sets the memory limit. The oldest chunks are dropped when the change log exceeds `limitBytes`. */
   setLimit(limitBytes: number): void {
     this.#limitBytes = limitBytes
     this.#spare = undefined
@@ -161,8 +161,8 @@ export class ChangeLog implements ChangeSink {
   }
 
   /**
-   * Starts a capture of the change log. Only one capture can be open at a time. Chunks are append-only, so the capture
-   * only needs to record their current lengths.
+   * Starts a capture (a point-in-time copy, read in pieces) of the change log. Only one capture can be open at a time.
+   * Chunks are append-only, so the capture only needs to record their current lengths.
    */
   capture(): ChangeCapture {
     const images = this.#chunks.map(({ bytes, length }) => ({ bytes, length }))
@@ -173,7 +173,7 @@ export class ChangeLog implements ChangeSink {
     return capture
   }
 
-  /** Begins to load a capture. */
+  /** Returns a loader that fills this change log from the pieces of a snapshot. */
   loader(): ChangeLoader {
     return new ChangeLoader((floor, images) => this.#take(floor, images))
   }
@@ -217,17 +217,18 @@ export class ChangeLog implements ChangeSink {
   #drop(): void {
     const { bytes, lastIndex } = this.#chunks.shift()!
     this.#bytes -= bytes.length
-    // The last entry of the dropped chunk may have more changes in the next chunk. Those are useless without the
-    // dropped ones, so the floor moves past that entry.
+    // The last entry in the dropped chunk may have more changes in the next chunk. That entry's changes are now
+    // incomplete, so `floor` moves past the entry.
     this.floor = lastIndex + 1
-    // Do not reuse the chunk's memory if a capture still has to read it, or if it holds a large change, which may still
-    // be queued for sending without a copy.
+    // Do not reuse the chunk's memory if a snapshot still has to read the chunk. Do not reuse it for a large change
+    // either, because a queued message may still point to that memory.
     const isUsual = bytes.length === this.#chunkBytes && !this.#isLarge(changeEnd(bytes, 0))
     if (isUsual && this.#capture?.needs(bytes) !== true) this.#spare = bytes
   }
 
   /**
-   * A change of this size gets its own chunk, so that it does not delay later changes and can be sent without a copy.
+   * Whether a change of this size gets its own chunk. A separate chunk keeps the change from delaying later changes,
+   * and lets it be sent without a copy.
    */
   #isLarge(bytes: number): boolean {
     return bytes * 2 > this.#chunkBytes
@@ -307,7 +308,7 @@ export class ChangeCapture {
   }
 }
 
-/** Takes the pieces of a capture in their order. */
+/** Rebuilds a change log from the pieces of a `ChangeCapture`, which must be added in order. */
 export class ChangeLoader {
   readonly #done: (floor: Index, images: readonly ChunkImage[]) => void
   readonly #images: { readonly bytes: Uint8Array; length: number }[] = []
@@ -333,7 +334,7 @@ export class ChangeLoader {
     image.length += rest.length
   }
 
-  /** `floor` is the compaction floor of the captured change log. */
+  /** Completes the load. `floor` is the lowest index from which the captured change log had all changes. */
   finish(floor: Index): void {
     this.#done(floor, this.#images)
   }

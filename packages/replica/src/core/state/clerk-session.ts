@@ -4,8 +4,8 @@ import { CLERK_WINDOW, NONCE_BYTES, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ClerkId, ConnectionId, Index, Millis, RequestId, Reader, Writer } from '@coppice/protocol'
 
 /**
- * The stored replies to consecutive requests of one run: count × (u8 status · u32 length · bytes). A segment is
- * immutable.
+ * The stored replies to consecutive requests of one clerk, encoded as count × (u8 status · u32 length · bytes). A
+ * segment is immutable.
  */
 export interface Segment {
   readonly first: RequestId
@@ -18,17 +18,20 @@ export interface Segment {
 }
 
 /**
- * The division of a clerk's run [first, first + count) into ranges that are handled differently. The division is the
- * same when the run is admitted and when it is applied.
+ * Divides a clerk's consecutive requests [first, first + count) into ranges that are handled differently. The division
+ * is the same when the primary admits the requests and when a replica applies them.
  */
 export interface Split {
-  /** The reason why no request of the run can be accepted, or '' if there is none. */
+  /** The reason why none of the requests can be accepted, or '' if there is no such reason. */
   problem: '' | 'behind' | 'outOfOrder'
   /** [first, staleTo): the clerk itself has declared these requests complete. */
   staleTo: RequestId
   /** [staleTo, knownTo): these requests were decided earlier, and get their stored replies. */
   knownTo: RequestId
-  /** [knownTo, newTo): to be executed. [newTo, first + count): beyond the window. */
+  /**
+   * [knownTo, newTo): these requests are new and will be executed. The requests from `newTo` on exceed the clerk's
+   * limit of outstanding requests.
+   */
   newTo: RequestId
 }
 
@@ -36,27 +39,27 @@ const NO_CONNECTION: ConnectionId = -1
 
 export class ClerkSession {
   readonly clerkId: ClerkId
-  /** The Register's nonce as a Latin-1 string. */
+  /** The nonce with which the clerk registered, as a Latin-1 string. */
   readonly nonce: string
-  /** Every request up to here was executed or skipped. */
+  /** Every request up to and including this id was executed or skipped. */
   maxApplied: RequestId = 0
   /** Replies below this id have been discarded. It is at most maxApplied + 1. */
   firstIncomplete: RequestId = 1
   /** The log time of the clerk's newest entry. */
   lastSeenMs: Millis
   segments: Segment[] = []
-  /** The number of the last capture that has saved this clerk. */
+  /** The number of the last table capture (a copy for a snapshot) that has saved this session. */
   capturedIn = 0
   /**
-   * The index of the entry that created the token which owns this clerk, or 0 if there is none. It is stored with the
-   * tokens.
+   * The serial number of the token that owns this clerk, or 0 if there is none. In snapshots, this field is stored with
+   * the tokens, not with the session.
    */
   token: Index = 0
   /** The clerk's most recent connection to this server. Not part of the state. */
   connection: ConnectionId = NO_CONNECTION
   /**
-   * The id of a request whose answer the clerk must have received before more ordered requests are admitted (rule O3).
-   * Not part of the replicated state.
+   * The primary admits no more ordered requests from this clerk until the clerk has received the reply to the request
+   * with this id (rule O3). Not part of the replicated state.
    */
   barrier: RequestId = 0
   /** The newest request that was refused as unsupported, and why. Not part of the state. */
@@ -68,7 +71,10 @@ export class ClerkSession {
     this.lastSeenMs = lastSeenMs
   }
 
-  /** Splits a run by the rules of PROTOCOL 6; fills `out`. Changes nothing. */
+  /**
+   * Divides consecutive requests into stale, duplicate, new and excess ranges (PROTOCOL 6), and writes the result to
+   * `out`. The session is not changed.
+   */
   split(first: RequestId, count: number, firstIncomplete: RequestId, out: Split): void {
     const end = first + count
     const next = this.maxApplied + 1
@@ -82,7 +88,10 @@ export class ClerkSession {
     out.newTo = clamp(low + CLERK_WINDOW, out.knownTo, end) // requestId ≥ firstIncomplete + W: refused
   }
 
-  /** Discards the replies below `firstIncomplete`. The replies of one run are discarded together. */
+  /**
+   * Discards the stored replies to requests below `firstIncomplete`. Replies are stored in segments, and only whole
+   * segments are discarded.
+   */
   forgetBelow(firstIncomplete: RequestId): void {
     if (firstIncomplete <= this.firstIncomplete) return
     this.firstIncomplete = firstIncomplete

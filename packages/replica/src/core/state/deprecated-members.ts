@@ -1,11 +1,11 @@
-// The names that some members of a state machine had in 0.2.0. Replicas look for the former name before the current
-// one, so that a subclass that overrides only the former name still takes effect. A regular put or get uses none of
-// these members.
+// The names that some methods and fields of a state machine had in 0.2.0. Replicas look for the former name before the
+// current one, so that a subclass that overrides only the former name still takes effect. A regular put or get uses
+// none of these methods and fields.
 import type { Millis } from '@coppice/protocol'
 import type { EntryHashes, StateCapture } from './machine-types.js'
 
 /**
- * The former names of members of `StateMachine`.
+ * The former names of methods and fields of `StateMachine`.
  * @internal
  */
 export interface DeprecatedMembers {

@@ -10,7 +10,10 @@ type Apply = (applier: Applier) => void
 export class DueEntries {
   readonly #applier: Applier
   #list: Apply[] = []
-  /** The clerks that have pending runs. One turn can have runs from thousands of clerks. */
+  /**
+   * The clerks whose requests are waiting to be applied. One event loop turn can bring requests from thousands of
+   * clerks.
+   */
   readonly #clerks = new Set<ClerkId>()
   /** The number of pending records, which may contain entries of any clerk. */
   #records = 0
@@ -23,7 +26,7 @@ export class DueEntries {
     return this.#list.length > 0
   }
 
-  /** Queues a run of this clerk after all pending entries. */
+  /** Queues consecutive requests of this clerk, to be applied after all pending entries. */
   run(clerkId: ClerkId, apply: Apply): void {
     this.#list.push(apply)
     this.#clerks.add(clerkId)
@@ -47,7 +50,10 @@ export class DueEntries {
     for (const apply of list) apply(this.#applier)
   }
 
-  /** Applies all pending entries if any of them is a run of requests, because applying such a run produces replies. */
+  /**
+   * Applies all pending entries if they include requests that this primary has admitted, because the replies to those
+   * requests exist only once they are applied.
+   */
   settleRuns(): void {
     if (this.#clerks.size > 0) this.settle()
   }

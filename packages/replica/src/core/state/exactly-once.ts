@@ -68,12 +68,15 @@ export class ClerkTable {
     this.#idByNonce.delete(session.nonce)
   }
 
-  /** Must be called before a session changes, so that a running capture can save its old state. */
+  /** Must be called before a session changes, so that a snapshot in progress can save the session's old state. */
   willChange(session: ClerkSession): void {
     if (this.#capture !== undefined) this.#capture.save(session)
   }
 
-  /** Starts a capture of the table as it is after all entries below `end`. Only one capture can be open at a time. */
+  /**
+   * Starts a capture (a point-in-time copy, read in pieces) of the table as it is after all entries below `end`. Only
+   * one capture can be open at a time.
+   */
   capture(end: Index): TableCapture {
     this.#captures++
     const ended = (): void => {
@@ -83,7 +86,7 @@ export class ClerkTable {
     return this.#capture
   }
 
-  /** Loads one piece of a capture into a table that was empty before the first. */
+  /** Loads one piece of a snapshot's clerk table. The table must be empty before the first piece is loaded. */
   load(piece: Uint8Array): void {
     const r = new Reader(piece)
     const latin1 = this.#bytes.latin1.bind(this.#bytes)
@@ -120,7 +123,10 @@ function nonceBytes(session: ClerkSession, bytes: BytesPort): Uint8Array {
   return nonce
 }
 
-/** A capture of the table at one moment, which is read in pieces. A session that changes meanwhile is saved first. */
+/**
+ * A copy of the clerk table at one moment, which is read in pieces. If a session is about to change before it has been
+ * read, its old state is saved first.
+ */
 export class TableCapture {
   readonly #number: number
   readonly #end: Index

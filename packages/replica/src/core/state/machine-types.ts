@@ -22,9 +22,15 @@ export interface StateHashing {
   release(): void
 }
 
-/** Receives the pieces of a capture in order. The state machine is not used until `finish`. */
+/**
+ * Loads a state from the pieces of a `StateCapture`, in order. The state machine is not used until `finish` has been
+ * called.
+ */
 export interface StateLoader {
-  /** The caller may reuse the bytes after the call. Throws a DecodeError for malformed input. */
+  /**
+   * Loads the next piece. The caller may reuse the piece's bytes after the call. Throws a DecodeError for malformed
+   * input.
+   */
   add(piece: Uint8Array): void
   finish(): void
 }
@@ -54,9 +60,12 @@ export interface ChangeSink {
 export interface Allowed {
   readonly read: boolean
   readonly write: boolean
-  /** Locks, elections and sessions. */
+  /** Whether the token may use locks, elections and sessions. */
   readonly lock: boolean
-  /** Keys and names must start with one of these prefixes. An empty list allows all of them. */
+  /**
+   * The keys and names that an operation uses must start with one of these prefixes. An empty list allows every key and
+   * name.
+   */
   readonly prefixes: readonly Uint8Array[]
 }
 
@@ -121,9 +130,9 @@ export interface MachineSize {
  */
 export interface RepeatRules {
   /**
-   * Whether the operation might have to be repeated. Called for each valid operation, in log order, when the operation
-   * is assigned `index`. Earlier entries may not have been applied yet. The result must be true whenever `isNeeded`
-   * could return true; a false positive costs a little throughput.
+   * Whether the client might have to repeat this operation. Called for each valid operation, in log order, when the
+   * operation is assigned `index`. Earlier entries may not have been applied yet. The result must be true whenever
+   * `isNeeded` could return true; a false positive costs a little throughput.
    */
   isPossible(index: Index, buffer: Uint8Array, start: number, end: number): boolean
   /** Whether this reply makes the client repeat or continue the operation that begins at `start`. */

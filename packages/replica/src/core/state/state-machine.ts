@@ -18,8 +18,9 @@ export type * from './capabilities.js'
 export type * from './machine-types.js'
 
 /**
- * The members that every state machine has: the four operations `apply`, `read`, `getState` and `setState`, the
- * validation of their input, and the digest and hash by which members compare their code and their state.
+ * The methods and fields that every state machine has. These are the four operations (`apply`, `read`, `getState` and
+ * `setState`), input validation, the `digest` by which replicas compare their code, and the `hash` by which they
+ * compare their state.
  */
 export interface StateMachineCore {
   /**
@@ -36,10 +37,10 @@ export interface StateMachineCore {
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined
   /**
    * Applies the operation of entry `index` and writes its reply to `out`. This method must never throw because of user
-   * data: the entry is already durable on all members, so the exception would stop them again at every recovery. The
-   * bytes are a view that is overwritten later, so copy anything that you keep. `elapsedMs` is the log's time in
-   * milliseconds since genesis, which is the same on every replica and never decreases. `asker` is undefined in an
-   * unsecured cluster, and for an operator on one of the cluster's hosts.
+   * data. The entry is durable on all members, so the exception would stop every member again at each recovery.
+   * `buffer` is overwritten later, so copy any bytes that you keep. `elapsedMs` is the log's time in milliseconds since
+   * the log began; it is the same on every replica and never decreases. `asker` is the caller's token. It is undefined
+   * in an unsecured cluster, and for an operator on one of the cluster's hosts.
    */
   apply(
     index: Index,
@@ -57,7 +58,10 @@ export interface StateMachineCore {
    * never written. Returning a higher index is safe, but makes the read wait longer.
    */
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index
-  /** Starts a capture of the state. Only one capture is open at a time. */
+  /**
+   * Starts a capture: a consistent copy of the current state, which is read in pieces. Only one capture is open at a
+   * time.
+   */
   getState(): StateCapture
   /** Discards the state and begins to load another. */
   setState(): StateLoader
@@ -69,8 +73,8 @@ export interface StateMachineCore {
  * A replicated state machine. It is deterministic and synchronous, and uses no clock or randomness. Every member
  * applies the same operations in the same order.
  *
- * Only the members of `StateMachineCore` are required. A class that has a capability can name it, as in
- * `implements StateMachine, TimeCapability`, so that the compiler checks that it is complete.
+ * Only the methods and fields of `StateMachineCore` are required. A class can declare an optional capability, as in
+ * `implements StateMachine, TimeCapability`, so that the compiler checks that the capability is fully implemented.
  */
 export interface StateMachine
   extends
@@ -85,14 +89,14 @@ export interface StateMachine
     Partial<SupervisionCapability>,
     DeprecatedMembers {
   /**
-   * For a machine that may tell a client to repeat an operation. The primary then holds back the later
-   * writes of that client, so that they keep their order.
+   * Present if the state machine may tell a client to repeat an operation. The primary then holds back that client's
+   * later writes, so that the writes keep their order.
    * @internal
    */
   readonly repeats?: RepeatRules | undefined
 }
 
-/** The members of a state machine that do not depend on its state. */
+/** The methods and fields of a state machine that do not depend on its state. */
 export interface MachineRules extends Pick<
   StateMachine,
   | 'digest'

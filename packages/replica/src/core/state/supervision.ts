@@ -1,27 +1,28 @@
 // An optional capability of a state machine that runs untrusted code, which may loop forever or exhaust the heap.
 //
 // Whether a command exceeds a limit is not deterministic, so the primary decides for all replicas. The primary applies
-// the entries of a record before it replicates the record, and appends the state machine's aborts to that record. All
-// other replicas follow these aborts (PROTOCOL 5 R7).
+// the entries of a log record before it replicates the record, and notes in the record which commands were aborted. All
+// other replicas abort the same commands (PROTOCOL 5 R7).
 import { entriesOf, Reader, readRun, RECORD_HEADER_BYTES, type Index, type Millis } from '@coppice/protocol'
 
 /** The primary's decision that a command fails without changing the state. */
 export interface Abort {
   readonly index: Index
-  /** Defined by the state machine. */
+  /** The details of the abort, in a format that the state machine defines. */
   readonly bytes: Uint8Array
 }
 
 /** The methods by which a replica lets the primary abort commands of its state machine. */
 export interface Supervision {
   /**
-   * Notifies the state machine of whether the group's log format supports aborts. `index` is the entry that changes the
-   * format. `index` is undefined when the state machine is first hosted, and before a snapshot is loaded.
+   * Tells the state machine whether the group's log format can record aborted commands. `index` is the log entry that
+   * changes the format. `index` is undefined for the initial call, and for the call before a snapshot is loaded.
    */
   enable(isEnabled: boolean, index?: Index): void
   /**
-   * Called with a replicated record's aborts before its entries are applied, and with undefined afterwards. At all
-   * other times the replica applies entries as the primary, and the machine may abort them.
+   * Called before a replicated log record is applied, with the aborts that the primary noted in that record. Called
+   * again with undefined after the record has been applied. Outside such a pair of calls, the replica is applying
+   * entries as the primary, and the state machine may abort them.
    */
   replay(aborts: readonly Abort[] | undefined): void
   /** Returns the aborts that the machine has decided since the last call. */
@@ -31,7 +32,10 @@ export interface Supervision {
    * run several operations under one timer.
    */
   expect(index: Index, elapsedMs: Millis, buffer: Uint8Array, start: number, end: number): void
-  /** Announces the length-prefixed queries of one request before they are read, and undefined afterwards. */
+  /**
+   * Tells the state machine in advance about the length-prefixed queries of one request. Called again with undefined
+   * after those queries have been answered.
+   */
   expectQueries(queries: { readonly buffer: Uint8Array; readonly end: number } | undefined): void
 }
 

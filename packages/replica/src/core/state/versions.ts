@@ -5,7 +5,7 @@
 import { assert, InvariantError, type Index } from '@coppice/protocol'
 import type { StateMachine } from './state-machine.js'
 
-/** The log format of release 0.1.0. A later format may add kinds of runs to record.ts. */
+/** The log format of release 0.1.0. A later format may add new kinds of log entries (see record.ts). */
 export const FIRST_LOG_FORMAT = 2
 /** From this format on, records can contain tokens and bind clerks to them (PROTOCOL 10). */
 export const TOKENS_LOG_FORMAT = 3
@@ -61,7 +61,7 @@ export class Versions {
     return this.#current.name
   }
 
-  /** The state machine's part of that version. */
+  /** The state machine's version after the last applied entry, without the log format. */
   get machine(): string {
     return this.#current.machine
   }
@@ -76,8 +76,9 @@ export class Versions {
   }
 
   /**
-   * The index of the last version switch in the log, or 0. It is kept only for a supervised state machine, because a
-   * new server has only the newest version of such a state machine and cannot replay the entries before the switch.
+   * The index of the last version switch in the log, or 0. The index is tracked only for a supervised state machine
+   * (supervision.ts). A new server has only the newest version of such a state machine, so it cannot replay the entries
+   * before the switch.
    */
   get switchIndex(): Index {
     return this.#switchIndex
@@ -112,7 +113,7 @@ export class Versions {
     this.#newer = this.#findNewer()
   }
 
-  /** An operation waits for a newer version of the machine. */
+  /** Requests a switch, because an operation needs a newer version of the state machine. */
   needMachine(): void {
     this.#needsMachine = true
     this.#newer = this.#findNewer()
@@ -124,8 +125,8 @@ export class Versions {
   }
 
   /**
-   * Whether the group has left its first version. The group then needs a program that is newer than release 0.1.0, or
-   * one that has this version of the state machine.
+   * Whether the group has switched away from its first version. If so, every member needs a program that is newer than
+   * release 0.1.0, or one that has the current version of the state machine.
    */
   get hasSwitched(): boolean {
     return this.#current !== this.#all[0]
@@ -135,13 +136,16 @@ export class Versions {
     return this.#all.some((each) => each.name === name)
   }
 
-  /** Like `next`, but limited to versions that all of these programs support. */
+  /** Like `next`, but considers only versions that appear in every list in `programs`. */
   newestOf(programs: Iterable<readonly string[]>): string | undefined {
     const all = [...programs]
     return this.#newer.findLast(({ name }) => all.every((names) => names.includes(name)))?.name
   }
 
-  /** Uses this version from the entry after `index` on, or for the snapshot that is loaded next. */
+  /**
+   * Switches to the version `name`, starting with the entry after `index`. Without `index`, the version applies to the
+   * snapshot that is loaded next.
+   */
   use(name: string, index?: Index): void {
     const next = this.#all.find((each) => each.name === name)
     if (next === undefined) throw new UnknownVersionError(name, this.names)
@@ -173,8 +177,8 @@ function pairsOf(machine: string, newestLogFormat: number): Version[] {
   const pairs = [{ name: machine, machine, logFormat: FIRST_LOG_FORMAT }]
   for (let logFormat = FIRST_LOG_FORMAT + 1; logFormat <= newestLogFormat; logFormat++) {
     const name = `${machine} log/${logFormat}`
-    // A supervised state machine needs the format with aborts even if the resulting name is too long. Keep the end of
-    // the name in that case, because the end contains the version.
+    // A supervised state machine needs the log format that records aborts, even if the resulting version name is too
+    // long. In that case, keep the end of the name, because the end contains the version.
     pairs.push({ name: logFormat === ABORTS_LOG_FORMAT ? name.slice(-MAX_NAME_CHARS) : name, machine, logFormat })
   }
   return pairs.filter(({ name }) => name === machine || name.length <= MAX_NAME_CHARS)

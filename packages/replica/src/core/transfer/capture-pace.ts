@@ -4,7 +4,7 @@ import type { Millis } from '@coppice/protocol'
 
 /** A snapshot is complete before the log has grown by this fraction of the snapshot interval. */
 const PART_OF_INTERVAL = 2 / 3
-/** The minimum rate, however little the log grows. */
+/** The minimum rate at which a snapshot is written, even if the log does not grow. */
 const MIN_BYTES_PER_MS = 1_049
 
 export class CapturePace {
@@ -13,8 +13,8 @@ export class CapturePace {
   readonly #perLogByte: number
 
   /**
-   * `stateBytes` is the approximate size of the state. `intervalBytes` is the log growth after which it is captured
-   * again.
+   * `stateBytes` is the approximate size of the state. `intervalBytes` is the log growth after which the next snapshot
+   * is due.
    */
   constructor(begunAt: Millis, stateBytes: number, intervalBytes: number) {
     this.#begunAt = begunAt

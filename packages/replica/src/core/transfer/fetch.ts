@@ -37,7 +37,10 @@ export interface Goal {
   /** The log is fetched up to exactly this index. Infinity means up to the source's commit index. */
   readonly to: Index
   readonly committedOnly: boolean
-  /** The lineage that all fetched data must match. Undefined while learning. */
+  /**
+   * The epochs and start indexes that all fetched data must match. Undefined while the replica is copying from a
+   * running epoch (LEARN).
+   */
   readonly lineage: Lineage | undefined
   /** The prefix of the name under which a snapshot is stored here. */
   readonly name: string
@@ -51,7 +54,7 @@ export interface Goal {
    * longer.
    */
   readonly minIndex?: Index | undefined
-  /** Called when the log has reached its goal. A snapshot transfer ends with a `reload` instead. */
+  /** Called when the log has been fetched up to `to`. A snapshot transfer ends with a `reload` effect instead. */
   readonly done: () => void
   readonly failed: (reason: Refused['reason'] | 'invalid', detail: string) => void
 }
@@ -59,7 +62,7 @@ export interface Goal {
 const INVALID = 'invalid'
 
 export class Fetch {
-  /** The bytes fetched for the current goal. */
+  /** The number of bytes fetched in the current transfer. */
   bytes = 0
   readonly #s: Shared
   readonly #snapshots: Snapshots
@@ -69,12 +72,12 @@ export class Fetch {
   #token = 0
   /** The id of the first request for the data that is needed now. An answer to any request since then is acceptable. */
   #firstToken = 0
-  /** The source has reported that its answer is in flight. */
+  /** True if the source has reported that its answer to the current request is already in flight. */
   #onItsWay = false
   #retryAt: Millis = Infinity
   #refusals = 0
   #silences = 0
-  /** The source has reported that it cannot serve at the moment. */
+  /** True if the source has reported that it cannot serve at the moment. */
   #notServing = false
   /** The recipient of the newest request. */
   #asked: NodeId | '' = ''
@@ -193,7 +196,8 @@ export class Fetch {
     if (crc !== m.crc) return this.#fail(INVALID, `the CRC of snapshot chunk ${m.chunk} does not match`)
     const isFirst = this.#incoming === undefined
     if (isFirst) {
-      // Reject a snapshot that lies beyond the goal, or that is so old that fetching the log would be cheaper.
+      // Reject a snapshot whose index is beyond the end of the requested log, or that is so old that fetching the log
+      // would be cheaper.
       if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
         return this.#fail('noSnapshot', `the snapshot at index ${m.index} is too old to be useful`)
       }
@@ -213,7 +217,8 @@ export class Fetch {
     const incoming = this.#incoming!
     if (m.snapshotId !== incoming.origin.snapshotId) return
     if (!incoming.take(m.chunk)) {
-      // An earlier process had fetched this chunk. The first answer was needed only to identify the snapshot.
+      // This replica already fetched the chunk before it restarted. The first chunk was requested again only to
+      // identify the snapshot.
       if (isFirst) this.#goOnOrInstall(goal, incoming)
       return
     }
@@ -248,7 +253,8 @@ export class Fetch {
     this.#incoming = new IncomingSnapshot(ownId, origin, version, ++this.#token)
     this.#token = this.#incoming.tokensEnd
     if (resumed !== undefined) {
-      // These chunks are read back from the disk at the end, together with the others.
+      // The chunks from before the restart are already on the disk. They are loaded together with the other chunks once
+      // the transfer is complete.
       this.#incoming.found(resumed.have)
       s.event('transferResumed', { chunks: resumed.have.length, of: chunks })
     } else if (goal.rebuild) {
@@ -302,7 +308,7 @@ export class Fetch {
     this.#rebuild = undefined
   }
 
-  /** Runs `load`. If the fetched data is malformed, fails the goal and returns false. */
+  /** Runs `load`. If the fetched data is malformed, fails the transfer and returns false. */
   #isSound(load: () => void): boolean {
     try {
       load()
@@ -392,11 +398,11 @@ export class Fetch {
     if (incoming.missing().length === 0) this.#retryAt = Infinity
   }
 
-  /** Moves on to the next source. If none can serve, the goal fails with the last source's reason. */
+  /** Moves on to the next source. If no source can serve, the transfer fails with the last source's reason. */
   #nextSource(reason: Refused['reason']): void {
     const goal = this.#goal!
     this.#refusals++
-    // Do not fail the goal, because a source that cannot serve now may be able to serve shortly.
+    // Do not fail the transfer, because a source that cannot serve now may be able to serve shortly.
     if (reason === 'notServing') return
     if (this.#refusals >= goal.sources.length)
       return this.#fail(reason, `no other replica can supply the data (${reason})`)

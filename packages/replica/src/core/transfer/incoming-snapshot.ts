@@ -4,12 +4,12 @@
 import { RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@coppice/protocol'
 import type { SnapshotOrigin } from '../io.js'
 
-/** Bounds the number of chunks in a window, whatever their size. */
+/** The lower and upper limits on the number of chunks that may be in flight, whatever the size of the chunks. */
 const MIN_CHUNKS = 4
 export const MAX_CHUNKS = 32
 
 export class IncomingSnapshot {
-  /** Name under which it is stored here. */
+  /** The name under which the snapshot is stored on this replica's disk. */
   readonly ownId: string
   /** The snapshot's description from its first chunk. */
   readonly origin: SnapshotOrigin
@@ -26,7 +26,7 @@ export class IncomingSnapshot {
   readonly #mostUnderWay: number
   readonly #mostWriting: number
 
-  /** The chunks are requested with ids from `firstToken` on. */
+  /** Chunk `n` is requested with the request id `firstToken + n`. */
   constructor(ownId: string, origin: SnapshotOrigin, version: string, firstToken: number) {
     this.ownId = ownId
     this.origin = origin

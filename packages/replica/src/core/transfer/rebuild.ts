@@ -21,7 +21,7 @@ export class Rebuild {
   readonly #early = new Map<number, Uint8Array>()
   #next = 0
 
-  /** `machine` loses its state, and uses `version` from now on. */
+  /** Discards the state of `machine`, and switches `machine` to `version`. */
   constructor(
     machine: StateMachine,
     version: string,

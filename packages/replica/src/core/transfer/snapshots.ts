@@ -12,14 +12,17 @@ import { StateImage } from './state-image.js'
 const CHUNKS_PER_WRITE = 4
 
 /**
- * The random variation of the snapshot interval, as a fraction of the interval. Half of the variation lies above the
- * interval and half below.
+ * The width of the random variation of the snapshot interval, as a fraction of the interval. The variation is centred
+ * on the interval.
  */
 const STAGGER = 0.6
 
-/** However large the state is, the snapshot interval is at most this multiple of the configured log bytes. */
+/** However large the state is, the log grows by at most this multiple of `snapshotEveryBytes` between two snapshots. */
 const MAX_WAIT = 4
-/** Like MAX_WAIT, but applies while another replica is copying from this one. */
+/**
+ * While another replica is copying from this one, the log may grow by this multiple of `snapshotEveryBytes` between two
+ * snapshots.
+ */
 const MAX_PIN = 8
 
 interface Running {
@@ -62,7 +65,8 @@ export class Snapshots {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.now >= this.#pieceDueAt(run)
     const { running, space, log, versions } = this.#s
-    // The blocking entry may be merely slow. It stays in the log, so that a restart with a higher limit can replay it.
+    // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
+    // so that a restart with a higher limit can replay it.
     if (versions.poisonedEntry !== undefined) return false
     return running && space.fitsSnapshot && (log.bytesSinceSnapshot >= this.#dueBytes || this.#isRequired)
   }
@@ -115,7 +119,7 @@ export class Snapshots {
     return this.#s.now < this.#s.shippingUntil
   }
 
-  /** Uses idle time to start a capture, or to write one piece of it. */
+  /** Uses idle time to start a snapshot, or to write one piece of the snapshot in progress. */
   capture(): void {
     if (!this.wantsCapture) return
     if (this.#running === undefined) return this.#begin()
@@ -151,10 +155,10 @@ export class Snapshots {
     const s = this.#s
     const run = this.#running
     if (run === undefined || !run.captured || run.inFlight > 0) return
-    if (s.reloading) return // The snapshot's log was truncated or replaced.
-    if (s.commitIndex < run.index) return // usable only once commitIndex ≥ n
-    // If a transfer has started since this snapshot was begun, the snapshot waits for the transfer to end. The
-    // condition is checked again at every commit.
+    if (s.reloading) return // The log that this snapshot belongs to was truncated or replaced.
+    if (s.commitIndex < run.index) return // usable only once all its entries are committed
+    // If another replica has started to copy from this one, do not commit the new snapshot until that transfer ends.
+    // The condition is checked again whenever the commit index advances.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
     const { snapshotId, index, lineage, chunks, totalBytes, version } = run
@@ -214,7 +218,7 @@ export class Snapshots {
       lineage: lineageBelow(s.meta.lineage, index),
       bytesWritten: s.log.bytesWritten,
       image: new StateImage(s, index, s.log.elapsedMs, s.bytes),
-      // All entries are applied now.
+      // This is the version at `index`, because creating the image has applied all pending entries.
       version: s.versions.current,
       pace: new CapturePace(s.now, Math.max(s.log.snapshotBytes, dueBytes), dueBytes),
       captured: false,

@@ -15,7 +15,10 @@ interface Question {
   readonly token: number
   readonly limit: Index
 }
-/** A sent chunk counts as in flight for at least this long. A repeated request gets no second copy meanwhile. */
+/**
+ * A chunk counts as in flight for at least this many ms after it was sent. During that time, a repeated request does
+ * not get a second copy.
+ */
 const SHIPPING_MS = 400
 /** The assumed throughput of an uncongested link. */
 const SHIPPED_BYTES_PER_MS = 16 * 1024
@@ -34,7 +37,10 @@ const MAX_QUESTIONS = 8 * MAX_CHUNKS
  */
 const MAX_REMEMBERED = 2 * MAX_CHUNKS
 const MAX_DOUBLINGS = 4
-/** A peer is expected to ask for more within this time, plus the time to rebuild its state from the snapshot. */
+/**
+ * How long this source waits for a peer's next request before it considers the transfer ended, in ms. After a snapshot
+ * chunk, the time that the peer needs to load the snapshot is added.
+ */
 const PIN_MS = 10_000
 
 export class TransferSource {
@@ -127,8 +133,9 @@ export class TransferSource {
 
   /**
    * Whether the requester must fetch a snapshot instead of the log (D8). A joining server may lack the state machine
-   * versions that ran before the last switch, so it must not replay those entries. A sealed source cannot take a
-   * snapshot, so it still sends its log to the other members until it has one.
+   * versions that ran before the last version switch, so it must not replay entries from before that switch. A sealed
+   * source cannot take a new snapshot. Unless it already has a snapshot from after the switch, it still sends its log
+   * to the other members.
    */
   #needsSnapshot({ from, committedOnly }: FetchLog): boolean {
     const s = this.#s
@@ -138,7 +145,7 @@ export class TransferSource {
     return from <= switchIndex && (committedOnly || (from === GENESIS_NEXT && s.log.snapshotIndex > switchIndex))
   }
 
-  /** Returns true if the requester should wait for a newer snapshot. This source then takes one promptly. */
+  /** Returns true if the requester should wait for a newer snapshot. This source then takes a new snapshot promptly. */
   #isSnapshotTooOld({ minIndex = 0 }: FetchSnapshot): boolean {
     const s = this.#s
     s.requireSnapshot(minIndex)
@@ -157,8 +164,8 @@ export class TransferSource {
   }
 
   /**
-   * Whether the answer to this request is already in flight. A repeated request then gets only a notice of that,
-   * because a second copy of the answer would delay the first.
+   * Whether the answer to this request is already in flight. If so, a repeated request gets only a short notice,
+   * because a second copy of the answer would delay the first copy.
    */
   #underWay(peer: NodeId, token: number): boolean {
     const asked = this.#asked.get(peer)?.get(token)

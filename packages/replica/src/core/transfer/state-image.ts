@@ -16,14 +16,18 @@ const PIECE_BYTES = CHUNK_BYTES / 2
 const USUAL_PIECE_BYTES = PIECE_BYTES + 4_096
 
 /**
- * The kind of the first piece. Each piece of the state machine's auxiliary data (`getHistory`) also starts with this
- * prelude, because older programs read only the prelude's leading numbers and skip the rest of the piece.
+ * The kind byte of a snapshot's first piece, the prelude. Each piece of the state machine's auxiliary data
+ * (`getHistory`) is also stored as a prelude followed by that data. Older programs read only the prelude's leading
+ * numbers, and so skip the auxiliary data.
  */
 export const PIECE_PRELUDE = 0
 export const PIECE_TABLE = 1
 export const PIECE_MACHINE = 2
 export const PIECE_CHANGES = 3
-/** Present since log format 3, and only if the group has tokens. */
+/**
+ * The kind byte of the pieces that hold access tokens. Such pieces exist since log format 3, and only if the group has
+ * tokens.
+ */
 export const PIECE_TOKENS = 4
 
 /** All parts of a replica's state. */

@@ -1,11 +1,12 @@
-// Watchers with a token are notified only under a valid lease, or once per ping round (PROTOCOL 10). This is necessary
-// because a member that has been removed from the group would not learn that a token was revoked.
+// Watchers that use a token are notified only while the replica has a valid lease, or once after each successful ping
+// round (PROTOCOL 10). Without this check, a replica that has been removed from the group would keep notifying them,
+// because it would not learn that a token was revoked.
 import type { Millis } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
 import type { Shared } from '../shared.js'
 
-/** The delay before the next round after a failed one, in milliseconds. */
+/** The delay before the next ping round after a failed one, in milliseconds. */
 const PAUSE_MS = 100
 
 export class WatchLeaseGuard {
@@ -21,7 +22,7 @@ export class WatchLeaseGuard {
     this.#ping = ping
   }
 
-  /** True if trying now is pointless, because a round is in flight or has just failed. */
+  /** True if `take` cannot succeed now, because a ping round is in flight or has just failed. */
   get waits(): boolean {
     return this.#state === 'asked' || this.#s.now < this.#askAt
   }
@@ -36,7 +37,10 @@ export class WatchLeaseGuard {
     if (this.#state === 'confirmed') this.#state = 'none'
   }
 
-  /** Returns true if watchers may be notified now. Otherwise it starts a round. */
+  /**
+   * Returns true if watchers may be notified now. Otherwise starts a ping round, unless one is in flight or has just
+   * failed.
+   */
   take(): boolean {
     const s = this.#s
     if (!s.access.callers.anyAsked || this.#lease.valid(s.now)) return true

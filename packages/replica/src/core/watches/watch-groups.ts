@@ -15,17 +15,23 @@ export class Watch {
   readonly connection: ConnectionId
   readonly watchId: number
   readonly group: WatchGroup
-  /** All changes below this index have been sent, and possibly the first changes of this entry. */
+  /**
+   * All changes of entries below this index have been sent. Some changes of the entry at this index may have been sent
+   * too.
+   */
   next: Index
   /** The position in the change log that corresponds to `next`. It is kept up to date only while the watch lags. */
   at: Position = 0
   /** The number of bytes that may still be sent to the watcher. The last message may exceed the remaining credit. */
   credit: number
-  /** Bytes sent and not consumed. */
+  /** The number of bytes that were sent to the watcher and that it has not consumed yet. */
   underWay = 0
   /**
-   * `ahead`: starts above the scanned changes. `live`: receives new changes. `behind`: catches up from the change log.
-   * `blocked`: has no credit.
+   * The watch's state:
+   * - `ahead`: the watch starts after the changes that have been scanned so far.
+   * - `live`: it receives new changes as they are committed.
+   * - `behind`: it is catching up from the change log.
+   * - `blocked`: flow control has paused it.
    */
   state: 'ahead' | 'live' | 'behind' | 'blocked' = 'ahead'
 
@@ -125,8 +131,8 @@ export class WatchGroups {
   }
 
   /**
-   * Adds the change in [start, end) to the batches of its live watchers. Returns false if the current batches must be
-   * taken first.
+   * Adds the change in [start, end) to the batch of every matching group that has live watchers. Returns false, without
+   * adding the change, if the current batches must be sent first.
    */
   add(b: Uint8Array, start: number, end: number): boolean {
     if (this.#full) return false

@@ -43,7 +43,10 @@ const PROGRESS_EVERY_MS = 10_000
  * position stays within the retained changes.
  */
 const PROGRESS_EVERY_BYTES = CHANGE_LOG_BYTES / 8
-/** After this many unanswered reports, a replica without a lease may be partitioned. */
+/**
+ * After this many unanswered reports to the config service, a replica without a lease assumes that it may be
+ * partitioned.
+ */
 const MAX_UNANSWERED = 8
 /**
  * A replica that has been outside a running epoch, or possibly partitioned, for this many milliseconds redirects its
@@ -53,7 +56,10 @@ const TIMEOUT_MS = 3_000
 
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 
-/** Changes that were read for one lagging watcher, cached for the next one that needs the same. */
+/**
+ * Changes that were read for one lagging watcher. They are reused if the next watcher is in the same group and at the
+ * same position.
+ */
 interface Piece {
   readonly group: WatchGroup
   readonly from: Position
@@ -78,7 +84,7 @@ export class Watches {
   #head: Position = 0
   /** All entries below this index have been scanned for the live watchers. */
   #headIndex: Index = 0
-  /** True if more changes are committed than the last step has scanned. */
+  /** True if the last scan stopped before it reached the end of the committed changes. */
   #stoppedEarly = false
   /** True if a watch has started since the last delivery. */
   #hasNew = false
@@ -86,7 +92,10 @@ export class Watches {
   readonly #behind = new Set<Watch>()
   /** Watchers whose first index lies above `#headIndex`. */
   readonly #ahead = new Set<Watch>()
-  /** Lagging watchers that have credit, but wait because too many bytes are in flight overall. */
+  /**
+   * Lagging watchers that are within their own flow control limit, but wait because too many bytes are in flight to all
+   * watchers together.
+   */
   readonly #held = new Set<Watch>()
   #underWay = 0
   #progressAt: Millis = 0
@@ -146,8 +155,8 @@ export class Watches {
   }
 
   /**
-   * Starts the watch, once this replica is known to be current. As long as the replica's epoch is the running one, its
-   * log contains every acknowledged operation.
+   * Starts the watch, after this replica has confirmed that its epoch is still current. The replica's log then contains
+   * every acknowledged operation.
    */
   #begin(watch: Watch): void {
     if (this.#endIfDenied(watch)) return
@@ -307,7 +316,10 @@ export class Watches {
     }
   }
 
-  /** Sends what was gathered for each group from the changes between `from` and the head. */
+  /**
+   * Sends each group's batch of changes to the group's live watchers. The batches cover the change log from `from` to
+   * `#head`.
+   */
   #flush(from: Position): void {
     for (const group of this.#groups.takeTouched()) {
       const changes = takeBatch(group)
@@ -379,8 +391,8 @@ export class Watches {
 
   #maySend(watch: Watch): boolean {
     if (watch.credit <= 0) return false
-    // A watcher returns credit only in whole portions. A watcher with less than one portion in flight must therefore
-    // always be served, or it would wait forever.
+    // A watcher acknowledges consumed bytes only in units of WATCH_CREDIT_BYTES. A watcher with less than one unit in
+    // flight must therefore always be served, or it would wait forever.
     return watch.underWay < WATCH_CREDIT_BYTES || this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
@@ -395,7 +407,7 @@ export class Watches {
     this.#s.reply(connection, { kind: 'changes', watchId, epoch: this.#s.meta.epoch, next, changes })
   }
 
-  /** The watcher has caught up, and is notified of that. */
+  /** Marks a watcher as caught up, and sends it a progress notification. */
   #goLive(watch: Watch): void {
     watch.state = 'live'
     watch.group.live.add(watch)
@@ -416,7 +428,8 @@ export class Watches {
   }
 
   /**
-   * Blocks the watcher until it returns credit or, if too many bytes are in flight overall, until other watchers do.
+   * Pauses delivery to a watcher until it acknowledges consumed bytes. If the limit for all watchers together was
+   * reached, delivery resumes when other watchers acknowledge theirs.
    */
   #block(watch: Watch, at: Position): void {
     this.#leaveLive(watch)
