@@ -1,4 +1,5 @@
-// Gives clients of other protocols on this replica's port access to its group, for as long as the replica runs.
+// Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
+// runs.
 import { plainConnect } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import type { GroupAccess, HostReplicaOptions } from './options.js'
@@ -19,7 +20,7 @@ export class CallersAccess {
       dialAsServer: transport.dial,
       connect: transport.connect ?? plainConnect,
       dial: (address) => {
-        // With its own certificate, the replica would let these clients do anything.
+        // Do not fall back to the replica's own certificate, because that would give these clients unrestricted access.
         if (dialForCallers === undefined)
           throw new Error(`the transport of ${id} cannot open connections on behalf of callers`)
         return dialForCallers(address)

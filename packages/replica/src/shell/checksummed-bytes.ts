@@ -5,7 +5,10 @@ import { readU32, writeU32 } from '@coppice/protocol'
 
 export const SEAL_BYTES = 4
 
-/** `sealed` is the target buffer, which must be SEAL_BYTES longer than the bytes. */
+/**
+ * Returns `bytes` with a checksum in front. `sealed` is the output buffer, which must be SEAL_BYTES longer than
+ * `bytes`.
+ */
 export function withChecksum(
   bytes: Uint8Array,
   sealed: Uint8Array = new Uint8Array(SEAL_BYTES + bytes.length),

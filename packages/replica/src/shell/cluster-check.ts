@@ -31,7 +31,10 @@ export class ClusterCheck {
     if (!this.#belongs && (this.#configServers.has(id) || this.#stored.has(id))) this.#belongs = true
   }
 
-  /** Takes the fields of a `linkRefused` event. Returns the reason to stop, or undefined. */
+  /**
+   * Handles the fields of a `linkRefused` event. Returns the reason to stop the replica if its data directory belongs
+   * to another cluster, and otherwise undefined.
+   */
   onRefused({ peer, address, reason, code }: LogFields): string | undefined {
     if (this.#belongs || code !== 'WRONG_CLUSTER' || typeof peer !== 'string') return undefined
     if (this.#configServers.get(peer) !== address) return undefined

@@ -9,8 +9,8 @@ const LAST: ChunkKey = [Number.MAX_SAFE_INTEGER, 0]
 const FIRST: ChunkKey = [0, 0]
 
 /**
- * Removes up to `limit` dead keys, inside a commit. Returns their number; a result below `limit` means that none is
- * left.
+ * Removes up to `limit` snapshot chunks that the manifest no longer references. Must be called inside a commit. Returns
+ * the number removed; a result below `limit` means that no such chunks remain.
  */
 export function removeDead(t: StoreTables, m: Manifest, limit: number): number {
   let left = limit

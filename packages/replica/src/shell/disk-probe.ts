@@ -24,7 +24,9 @@ export class DiskProbe {
     this.#everyMs = everyMs
   }
 
-  /** Undefined if it is not known yet, or if there is no disk. */
+  /**
+   * The median duration of the recent probe writes, in ms. Undefined if it is not known yet, or if there is no disk.
+   */
   get typicalMs(): number | undefined {
     return this.#tookMs.length < KEPT ? undefined : this.#tookMs.toSorted((a, b) => a - b)[Math.floor(KEPT / 2)]
   }
@@ -42,11 +44,11 @@ export class DiskProbe {
   #schedule(): void {
     if (this.#stopped) return
     this.#timer = new Housekeeping(() => {
-      // Only one probe runs at a time, so a hung disk gets no further ones.
+      // The next probe is scheduled only after this one has finished, so probes do not pile up on a hung disk.
       this.#try().then(
         () => this.#schedule(),
         // Ignore the error, because the store reports disk failures. The latency counts as unknown until the disk works
-        // again, and meanwhile the other members are not compared with this one.
+        // again. Until then, the config leader does not compare the members' disks.
         () => {
           this.#tookMs = []
           this.#schedule()

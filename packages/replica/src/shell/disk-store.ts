@@ -1,6 +1,6 @@
-// The replica's store (PROTOCOL 7). Records go to the segments of the write-ahead log, and everything else to lmdb. Log
-// writes become durable in order. Snapshot chunks have their own lane, so that the log never waits for them. The first
-// failure stops the store.
+// The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, and everything else to
+// lmdb. Log writes become durable in order. Snapshot chunks have their own queue, called the bulk lane, so that the log
+// never waits for a snapshot. The first failure stops the store.
 import { stat } from 'node:fs/promises'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
@@ -19,25 +19,25 @@ import { StoreImage, type StoreView } from './store-image.js'
 import { damaged, type LogMark } from './store-marks.js'
 import type { StoreTables } from './store-tables.js'
 
-/** Dead keys removed by one transaction. */
+/** The maximum number of unreferenced snapshot chunks that one transaction removes. */
 const SWEEP_KEYS = 256
 const NO_PIECE: SnapshotPiece = { header: undefined, bytes: undefined }
 
 type RecordWrite = Extract<DiskWrite, { kind: 'record' }>
 
-/** An effect of the log's lane. */
+/** One queued call of `write` that contains log records or metadata. */
 interface Queued {
   readonly writes: readonly DiskWrite[]
   readonly written: () => void
 }
 
-/** A count of effects for each lane. */
+/** A number of `write` calls for each of the two queues: `log` for records and metadata, and `bulk` for snapshots. */
 interface Lanes {
   log: number
   bulk: number
 }
 
-/** A caller that waits until this many effects are durable. */
+/** A caller of `drained`, which waits until this many writes of each queue are durable. */
 interface Waiting extends Readonly<Lanes> {
   readonly resolve: () => void
   readonly reject: (error: Error) => void
@@ -63,11 +63,17 @@ export class DiskStore implements ReplicaStorage {
   #durable: StoreView
   /** The exclusive end of the records that were passed to the segments, or null if there are none. */
   #end: Index | null = null
-  /** The effects that are queued because an effect with metadata must run alone. */
+  /**
+   * The log and metadata writes that have not started yet. They queue here because a write with metadata must not
+   * overlap with any other write of this queue.
+   */
   readonly #lane: Queued[] = []
   #alone = false
   #recordsUnderWay = 0
-  /** Effects of each lane that were queued, and those of them that are durable. */
+  /**
+   * For each queue, the number of writes that have been submitted (`#queued`) and the number that are durable
+   * (`#completed`).
+   */
   readonly #queued: Lanes = { log: 0, bulk: 0 }
   readonly #completed: Lanes = { log: 0, bulk: 0 }
   #waiting: Waiting[] = []
@@ -89,7 +95,7 @@ export class DiskStore implements ReplicaStorage {
     this.#durable = this.#image.view()
   }
 
-  /** Throws a StartupError that names the corrupt part. */
+  /** Opens the store. If it is corrupt, throws a StartupError that names the corrupt part. */
   static async open(lmdb: Lmdb, tables: StoreTables, files: SegmentFiles, release: () => void): Promise<DiskStore> {
     const store = new DiskStore(lmdb, tables, files, release)
     const { manifest, log } = store.#image
@@ -229,16 +235,16 @@ export class DiskStore implements ReplicaStorage {
     await this.drained()
   }
 
-  /** A write failed. */
+  /** Marks the store as failed, and reports the reason through `onFailed`. Only the first call has an effect. */
   fail(reason: string): void {
     if (this.#failure !== undefined) return
     this.#failure = reason
     this.onFailed(reason)
-    // Callers that wait for the disk would wait forever, and must not delay the shutdown.
+    // Reject the callers that are waiting for the disk. They would otherwise wait forever and block the shutdown.
     for (const w of this.#waiting.splice(0)) w.reject(failed(reason))
   }
 
-  /** The files of its log. */
+  /** The open files of the write-ahead log. */
   get logFiles(): readonly OpenFile[] {
     return this.#segments.openFiles
   }
@@ -266,8 +272,8 @@ export class DiskStore implements ReplicaStorage {
 
   #writeMarked(writes: readonly DiskWrite[], records: readonly RecordWrite[], done: () => void): void {
     if (records.length === 0) return this.commit(writes, {}, done)
-    // The records become valid only once lmdb has stored this number (log/segment-format.ts). This makes the whole
-    // effect atomic.
+    // The records are tagged with this sequence number, and count as written only once lmdb has stored the same number
+    // (log/segment-format.ts). This makes the write of records and metadata atomic.
     const mixed = this.#image.log.mixed + 1
     this.#append(records, mixed, () => this.commit(writes, { mixed }, done))
   }
@@ -304,7 +310,10 @@ export class DiskStore implements ReplicaStorage {
     }
   }
 
-  /** Commits the metadata in `writes` and the `known` facts about the log in one transaction. */
+  /**
+   * Commits one lmdb transaction. It contains everything in `writes` except log records, and the log metadata in
+   * `known`.
+   */
   commit(writes: readonly DiskWrite[], known: Partial<LogMark>, durable: () => void): void {
     let after: StoreView
     let lent: readonly Uint8Array[]
@@ -315,7 +324,7 @@ export class DiskStore implements ReplicaStorage {
           lent = this.#image.put(writes, this.#segments, known)
           after = this.#image.view()
         } catch (error) {
-          // No part of this effect was written, and no later effect may be written either.
+          // No part of this write was stored, and no later write may be stored either.
           this.fail(`${this.path}: ${(error as Error).message}`)
         }
       },
@@ -353,7 +362,7 @@ export class DiskStore implements ReplicaStorage {
     throw damaged(this.path, `chunk ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
   }
 
-  /** If the data is corrupt, the caller gets no result and the replica stops. */
+  /** Runs `read`. If the data is corrupt, the error is rethrown and the store fails, which stops the replica. */
   #reading<T>(read: () => T): T {
     if (this.#closing) throw new Error(`${this.path} is closed`)
     try {
@@ -385,8 +394,8 @@ export class DiskStore implements ReplicaStorage {
     if (this.#closing || this.#failure !== undefined) return
     let more = true
     const remove = (): void => {
-      // Wait until the newest manifest is durable, because readers still use the previous manifest, in which the data
-      // may be live. Also wait for readers that have pinned data, which may have been live when this sweep was queued.
+      // Remove nothing until the newest manifest is durable, because readers still use the previous manifest, which may
+      // reference these chunks. Also wait for readers that have pinned an earlier state, for the same reason.
       if (this.#image.manifest !== this.#durable.manifest || this.#holds > 0) return
       more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
     }

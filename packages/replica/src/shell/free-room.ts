@@ -63,7 +63,10 @@ export class FreeRoom {
   }
 }
 
-/** Returns the size of the unit of `blocks`. Node does not expose it (it is `f_frsize`), but "df" reveals it. */
+/**
+ * Returns the size in bytes of the unit in which `statfs` counts blocks. Node does not expose this value (`f_frsize`),
+ * so it is derived from the output of "df".
+ */
 async function unitOf(dir: string, blocks: number, bsize: number): Promise<number> {
   if (bsize <= USUAL_BLOCK_BYTES || process.platform === 'win32') return bsize
   const kilobytes = await new Promise<number>((resolve) => {

@@ -1,10 +1,10 @@
-// Buffers client messages while the core is being loaded from disk. Messages from servers can be dropped because
-// servers retransmit them, but a client on a healthy connection does not retransmit.
+// Buffers client messages while the core is being loaded from disk. Messages from servers can be dropped instead,
+// because servers retransmit. A client on a healthy connection does not.
 import { MAX_UNCOMMITTED_BYTES, ownOps, type ClientToReplica, type ConnectionId } from '@coppice/protocol'
 
 /**
- * The maximum number of buffered messages, which may total MAX_UNCOMMITTED_BYTES. Further messages are dropped, and
- * their senders time out.
+ * The maximum number of buffered messages. Their total size is limited to MAX_UNCOMMITTED_BYTES. Messages beyond either
+ * limit are dropped, and their senders time out.
  */
 const MAX_HELD = 16_384
 

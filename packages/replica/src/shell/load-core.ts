@@ -83,8 +83,8 @@ function sinkInto(loader: ReplicaLoader, cost: Cost, { store, given }: Loading):
 }
 
 /**
- * Runs `load`, and reports data that the core or the state machine rejects like corrupt data, because it is equally
- * unusable and has the same remedy.
+ * Runs `load`. If the core or the state machine rejects the data, the error is reported as a corrupt store, because
+ * such data is equally unusable and has the same remedy.
  */
 function refusing<T>(path: string, load: () => T): T {
   try {

@@ -9,7 +9,8 @@ import { assert, type Index } from '@coppice/protocol'
 import type { SnapshotHeader, SnapshotOrigin } from '../core/io.js'
 
 /**
- * Records from `from` up to the next stretch's `from`, in the segments from number `generation` on.
+ * A stretch: a contiguous range of the log, from index `from` up to the next stretch's `from`. Its records are in the
+ * segments that are numbered `generation` or higher.
  */
 export interface Stretch {
   readonly generation: number
@@ -17,9 +18,12 @@ export interface Stretch {
 }
 
 export interface Manifest {
-  /** Ascending by `from` and by generation; never empty. */
+  /**
+   * The contiguous ranges that make up the log, in ascending order of both `from` and `generation`. The list is never
+   * empty.
+   */
   readonly stretches: readonly Stretch[]
-  /** Records that lie wholly below this index are dead. */
+  /** The compaction point. Records that lie wholly below this index are no longer part of the log. */
   readonly below: Index
   readonly snapshot: { readonly slot: number; readonly header: SnapshotHeader } | null
   /**
@@ -31,7 +35,10 @@ export interface Manifest {
     readonly slot: number
     readonly origin?: SnapshotOrigin
   }[]
-  /** The number for the next slot. Numbers are never reused. */
+  /**
+   * The next slot number. A slot is the key prefix under which one snapshot's chunks are stored. Slot numbers are never
+   * reused.
+   */
   readonly nextNumber: number
 }
 
@@ -43,24 +50,33 @@ export const FRESH_MANIFEST: Manifest = {
   nextNumber: 2,
 }
 
-/** Exclusive end of stretch `i`; infinite for the last one, which takes new records. */
+/**
+ * Returns the index at which stretch `i` (a contiguous range of the log) ends. The last stretch has no limit, because
+ * it receives new records.
+ */
 function endOf(m: Manifest, i: number): Index {
   return m.stretches[i + 1]?.from ?? Number.MAX_SAFE_INTEGER
 }
 
-/** New records go to segments from this number on. */
+/** Returns the lowest segment number to which new records may be written. */
 export function lastGeneration(m: Manifest): number {
   return m.stretches[m.stretches.length - 1]!.generation
 }
 
-/** The exclusive end of the live records in segment `number`, which is where the next stretch begins. */
+/**
+ * Returns the index at which a truncation has cut off the records of segment `number`. Records at or above that index
+ * in this segment are no longer part of the log.
+ */
 export function limitOf(m: Manifest, number: number): Index {
   let i = m.stretches.length - 1
   while (i > 0 && m.stretches[i]!.generation > number) i--
   return endOf(m, i)
 }
 
-/** `generation` is the number of the segment that the next record starts. */
+/**
+ * Returns the manifest after the log has been truncated at `from`. `generation` is the number of the segment that will
+ * receive the next record.
+ */
 export function cutSuffix(m: Manifest, from: Index, generation: number): Manifest {
   const kept = m.stretches.filter((s) => s.from < from && s.generation < generation)
   return { ...m, stretches: [...kept, { generation, from }], below: Math.min(m.below, from) }
@@ -71,7 +87,10 @@ export function cutPrefix(m: Manifest, below: Index): Manifest {
   return { ...m, stretches: m.stretches.filter((_, i) => endOf(m, i) > below), below }
 }
 
-/** Returns the slot of an unfinished snapshot, and allocates one if the snapshot is new. */
+/**
+ * Returns the slot (the key prefix for the chunks) of an unfinished snapshot, and allocates a slot if the snapshot is
+ * new.
+ */
 export function beginSnapshot(m: Manifest, snapshotId: string): { manifest: Manifest; slot: number } {
   const known = m.unfinished.find((u) => u.snapshotId === snapshotId)
   if (known !== undefined) return { manifest: m, slot: known.slot }
@@ -79,7 +98,10 @@ export function beginSnapshot(m: Manifest, snapshotId: string): { manifest: Mani
   return { manifest: { ...m, unfinished: [...m.unfinished, { snapshotId, slot }], nextNumber: slot + 1 }, slot }
 }
 
-/** Registers a snapshot that is being fetched under this name. `resumes` is its previous name, if any. */
+/**
+ * Registers a snapshot that is being fetched under the name `snapshotId`. If an interrupted transfer is being
+ * continued, `resumes` is the snapshot's previous name.
+ */
 export function beginCopy(
   m: Manifest,
   snapshotId: string,
@@ -91,7 +113,7 @@ export function beginCopy(
   return { ...manifest, unfinished }
 }
 
-/** All other snapshots, finished or not, are dropped. */
+/** Makes this snapshot the one that recovery uses. All other snapshots, finished or not, are dropped. */
 export function commitSnapshot(m: Manifest, header: SnapshotHeader): Manifest {
   const { manifest, slot } = beginSnapshot(m, header.snapshotId)
   return { ...manifest, snapshot: { slot, header }, unfinished: [] }

@@ -40,7 +40,7 @@ export interface StoreIdentity {
   readonly group: GroupName
   /** If set, the store of any other cluster is rejected. */
   readonly clusterId?: ClusterId | undefined
-  /** For an additional group, the id of the server's first store. */
+  /** For an additional group, the store id of the first group in the same process. */
   readonly within?: StoreId | undefined
 }
 
@@ -114,7 +114,8 @@ function isFresh(t: StoreTables): boolean {
 function format(t: StoreTables, identity: StoreIdentity): void {
   putMark(t, 'format', { kind: STORE_KIND, format: STORE_FORMAT })
   const { id, group, within } = identity
-  // Half of a random id is enough to distinguish two stores, because it is combined with the first store's id.
+  // Half of a random id is enough to distinguish two stores, because it is combined with the store id of the process's
+  // first group.
   const storeId = within === undefined ? randomId() : storeIdWithin(within, randomId().slice(0, 16))
   putMark(t, 'meta', formatMeta({ id, group, storeId }))
   putMark(t, 'manifest', FRESH_MANIFEST)

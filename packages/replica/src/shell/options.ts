@@ -63,7 +63,7 @@ export interface GroupAccess {
   readonly dial: Dial
   /**
    * Connects to servers with this replica's certificate. Use it only for a caller that has authenticated with a client
-   * certificate, together with that certificate's token.
+   * certificate, and present the token that belongs to the caller's certificate.
    */
   readonly dialAsServer: Dial
   /** Opens a connection for an HTTP request to another server. */
@@ -74,7 +74,7 @@ export interface GroupAccess {
   readonly backup: (who: CallerCredentials) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** Records a call in the audit log. `from` is the caller's address. */
   readonly audit: (who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
-  /** Registers `run` to be called when the replica stops. The replica waits for it. */
+  /** Registers `run` to be called when the replica stops. The replica waits until `run` has finished. */
   readonly atEnd: (run: () => Promise<void>) => void
 }
 
@@ -123,14 +123,14 @@ export interface StartReplicaOptions {
   /** If set, a data directory that belongs to another cluster is rejected. */
   readonly clusterId?: ClusterId
   /**
-   * The log bytes after which a snapshot starts, and the log bytes that are kept before a snapshot. The defaults are in
-   * limits.ts.
+   * `snapshotEveryBytes` is the log growth that triggers a snapshot. `minLogBytesKept` is the amount of log that
+   * compaction retains. The defaults are in limits.ts.
    */
   readonly snapshotEveryBytes?: number
   readonly minLogBytesKept?: number
   /**
-   * The maximum error of this host's wall clock in milliseconds. If undefined, no bound is guaranteed and the time's
-   * `latest` is unknown.
+   * The maximum error of this host's wall clock in milliseconds. If undefined, the replica guarantees no upper bound
+   * (`latest`) on the current time.
    */
   readonly clockErrorMs?: number
   /**
@@ -140,7 +140,10 @@ export interface StartReplicaOptions {
   readonly createGroup?: MakeGroup | undefined
   /** @deprecated Use `createGroup`. */
   readonly further?: MakeGroup | undefined
-  /** With `createGroup`: whether the process starts hosting the additional groups that the other replicas host. Default: false. */
+  /**
+   * Whether the process automatically starts hosting the additional groups that the other replicas host. Requires
+   * `createGroup`. Default: false.
+   */
   readonly adoptGroups?: boolean | undefined
   /** Wraps the opened storage, for example to observe, delay or replace it. */
   readonly storage?: (opened: ReplicaStorage) => ReplicaStorage

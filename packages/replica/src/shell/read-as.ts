@@ -6,7 +6,7 @@ import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 /** Queries this replica's state machine with the given credentials. */
 export type ReadAs = (who: CallerCredentials, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>
 
-/** The result may be slightly stale, which is acceptable for display. */
+/** Runs one query with the caller's permissions. The result may be slightly stale, which is acceptable for display. */
 export async function readAs(
   wire: HostWire<'replica'>,
   who: CallerCredentials,

@@ -1,5 +1,5 @@
-// Determines whether this replica can serve reads now, by sending it an empty read request as a client would. The
-// answer therefore depends on a lease or, without one, on a ping round.
+// Determines whether this replica can serve reads now, by sending it an empty read request as a client would. The check
+// succeeds if the replica has a lease, or if the other members confirm its epoch.
 import type { NodeId, ReadsMessage, RefusalReason } from '@coppice/protocol'
 import type { HostWire } from '@coppice/runtime/server'
 

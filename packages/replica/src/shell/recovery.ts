@@ -8,7 +8,10 @@ import type { StoreView } from './store-image.js'
 import { damaged } from './store-marks.js'
 import type { StoreTables } from './store-tables.js'
 
-/** A slice ends with the first piece that finishes after this long. */
+/**
+ * Recovery yields to the event loop after it has run for this many ms, as soon as it has finished the current chunk or
+ * record.
+ */
 const SLICE_MS = 8
 
 type OnProgress = (progress: RecoveryProgress) => void

@@ -71,12 +71,17 @@ export class ReplicaHost implements LivingServer {
   readonly #startedAt = systemClock.now()
   readonly #options: HostReplicaOptions
   readonly #wire: HostWire<'replica'>
-  /** Set only for the first replica of a process, whose port and host monitor the others share. */
+  /**
+   * Set only for the first replica of a process. The replicas of additional groups share that replica's port and host
+   * monitor.
+   */
   readonly #own: Own | undefined
   readonly #machine: MachineView
   readonly #stalls = new StallMeter()
   readonly #held = new HeldClients()
-  /** Connections outlive a core, and each new core must be told their identities. */
+  /**
+   * The identity of each connected client. Connections outlive a core, so each new core must be told these identities.
+   */
   readonly #callers = new Map<ConnectionId, Caller>()
   readonly #reads = new BulkReads()
   readonly #access = new CallersAccess()
@@ -300,7 +305,7 @@ export class ReplicaHost implements LivingServer {
 
   #onClient(input: ClientInput): void {
     if (this.#driver === undefined || this.#loading !== undefined) return this.#held.hold(input)
-    // The answer depends on the core's clock readings, so they are refreshed first.
+    // The answer to a time query depends on the core's clock readings, so refresh those readings first.
     if (input.kind === 'client' && input.message.kind === 'time') this.#driver.lookNow()
     this.#driver.input(input)
   }
@@ -447,8 +452,8 @@ export class ReplicaHost implements LivingServer {
         logger.event(name, fields)
         if (name !== 'linkRefused') return
         const wrong = this.#cluster.onRefused(fields)
-        // Check first whether a newer cluster has replaced this one. That is the more precise reason to stop, and it
-        // also fences the data directory.
+        // Check first whether a rebuilt cluster has replaced this one. That would be the more precise reason to stop,
+        // and the check also marks the data directory so that it cannot be used again.
         void successors.onRefused(fields).then(() => {
           if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
         })

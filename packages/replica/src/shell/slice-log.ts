@@ -1,4 +1,5 @@
-// Reads a piece of the log for a replica that requests a delta (PROTOCOL 5). A piece has whole records only.
+// Reads a piece of the log for a replica that is fetching missing entries (PROTOCOL 5). A piece contains only whole
+// records.
 import type { Index } from '@coppice/protocol'
 import type { SegmentLog } from './log/segment-log.js'
 import type { Manifest } from './manifest.js'

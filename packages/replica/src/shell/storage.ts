@@ -58,8 +58,8 @@ export interface ReplicaStorage {
    */
   readonly unfinished: UnfinishedSnapshot | undefined
   /**
-   * Returns the unused space in the store's files, which the log and the next snapshot use first. Without this method,
-   * there is none.
+   * Returns the number of unused bytes in the store's files. The log and the next snapshot reuse that space before the
+   * files grow. Without this method, the number is taken to be 0.
    */
   heldBytes?(): Promise<number>
   /**
@@ -69,12 +69,16 @@ export interface ReplicaStorage {
   onWritten: (token: number) => void
   /** Called at most once, when a write has failed or data is corrupt. No write is reported as durable afterwards. */
   onFailed: (reason: string) => void
-  /** Queues one atomic write. The bytes must not change until it is written. */
+  /**
+   * Queues one atomic write. The caller must not modify the byte arrays in `writes` until `onWritten` has been called
+   * for `token`.
+   */
   write(token: number, writes: readonly DiskWrite[]): void
   /** Reads the log as it is on the disk now. */
   readLog(from: Index, to: Index, maxBytes: number): Promise<LogSlice>
   /**
-   * An empty id selects the committed snapshot as it is on the disk now. The read does not wait for appends in flight.
+   * Reads one chunk of a snapshot. An empty `snapshotId` selects the committed snapshot that is on the disk now. The
+   * read does not wait for appends in flight.
    */
   readSnapshot(snapshotId: string, chunk: number): Promise<SnapshotPiece>
   /** Pins the currently durable data, for a backup file. Without this method, the store cannot be backed up. */
@@ -85,9 +89,9 @@ export interface ReplicaStorage {
    */
   drained(): Promise<void>
   /**
-   * Passes the verified contents to `sink`, in slices between which the event loop runs. `known` names a snapshot whose
-   * state is already loaded, so that its chunks are not read; it must be the snapshot on the disk. Throws a
-   * StartupError that names the corrupt part.
+   * Reads and verifies the snapshot and the log, and passes them to `sink`, yielding to the event loop regularly.
+   * `known` is the id of a snapshot whose state the caller has already loaded, so that its chunks are skipped. It must
+   * be the id of the snapshot on the disk. Throws a StartupError that names any corrupt part.
    */
   recover(
     sink: RecoverySink,

@@ -17,7 +17,7 @@ import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
 import { needMark, putMark, readManifest, STORE_KIND, SWITCHED_STORE_FORMAT, type LogMark } from './store-marks.js'
 import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
 
-/** The parts of an image that readers need. */
+/** The part of the store's metadata that readers need. */
 export interface StoreView {
   readonly meta: ReplicaMeta
   readonly manifest: Manifest
@@ -28,7 +28,10 @@ export class StoreImage implements StoreView {
   meta: ReplicaMeta
   manifest: Manifest
   log: LogMark
-  /** Pieces written so far of each unfinished snapshot, by slot. */
+  /**
+   * The numbers of the chunks that have been written so far for each unfinished snapshot, keyed by the snapshot's slot
+   * (its key prefix in lmdb).
+   */
   readonly #piecesBySlot = new Map<number, Set<number>>()
   readonly #memory = new SpareBytes(CHUNK_BYTES)
 
@@ -44,8 +47,8 @@ export class StoreImage implements StoreView {
   }
 
   /**
-   * Stores all `writes` except records, and the `known` facts about the log. Must be called inside a commit. Everything
-   * is validated before the first put, so a rejected effect changes nothing. Returns buffers that lmdb reads until the
+   * Stores all `writes` except log records, and the log metadata in `known`. Must be called inside a commit. Everything
+   * is validated before the first put, so a rejected call stores nothing. Returns buffers that lmdb reads until the
    * commit is durable; pass them to `giveBack` afterwards.
    */
   put(writes: readonly DiskWrite[], segments: SegmentLog, known: Partial<LogMark>): readonly Uint8Array[] {
@@ -78,7 +81,7 @@ export class StoreImage implements StoreView {
     for (const bytes of lent) this.#memory.giveBack(bytes)
   }
 
-  /** Inside a commit, puts the `known` facts about the log. */
+  /** Stores the log metadata in `known`. Must be called inside a commit. */
   putLog(known: Partial<LogMark>): void {
     const before = this.log
     const log = { ...before, ...known }
@@ -120,8 +123,8 @@ export class StoreImage implements StoreView {
 
   #cutSuffix(from: Index, segments: SegmentLog): void {
     const end = segments.end(this.manifest)
-    // Skip the truncation only if the log has live records and they all lie below `from`. A log without live records
-    // may still hold previously truncated data where the next record would go.
+    // Skip the truncation only if the log is not empty and ends at or before `from`. An empty log still needs the
+    // truncation, because its segments may hold obsolete records where the next record would go.
     if (end !== null && from >= end) return
     const first = segments.first(this.manifest)
     const whole = first === undefined || from <= first

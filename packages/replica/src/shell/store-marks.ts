@@ -1,7 +1,7 @@
 // The small values that are stored next to the log: the kind of store, the replica's durable metadata, the manifest and
-// facts about the log. Each value has its own checksum. The index at which the log ends is recorded whenever any other
-// value is written, and at a clean shutdown. This detects a log that has silently lost records, which matters because a
-// store that has lost acknowledged data must never serve as a source.
+// the log metadata. Each value has its own checksum. The index at which the log ends is recorded whenever any other
+// value is written, and at a clean shutdown. Recovery uses that index to detect a log that has silently lost records.
+// Other replicas must never copy from a store that has lost acknowledged data.
 import type { Index } from '@coppice/protocol'
 import { StartupError } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../core/io.js'
@@ -15,13 +15,13 @@ export const STORE_FORMAT = 2
 export const SWITCHED_STORE_FORMAT = 3
 export const STORE_KIND = 'coppice-replica'
 
-/** The facts about the segments that lmdb stores. */
+/** The metadata about the log's segment files that is stored in lmdb. */
 export interface LogMark {
-  /** The log reached at least this index (exclusive). Null if it had no record. */
+  /** The end of the log when this value was stored; the log may have grown since. Null if the log had no records. */
   readonly end: Index | null
-  /** The number of the last complete effect that contained both records and metadata. */
+  /** The sequence number of the last completed write that contained both log records and metadata. */
   readonly mixed: number
-  /** Segments up to this number were made ready. */
+  /** The highest segment number whose file has been durably prepared. */
   readonly prepared: number
 }
 
@@ -33,7 +33,7 @@ interface Marks {
 }
 type MarkName = keyof Marks
 
-/** Must be called inside a commit. */
+/** Stores a metadata value with a checksum. Must be called inside a commit. */
 export function putMark<N extends MarkName>(t: StoreTables, name: N, value: Marks[N]): void {
   t.marks.put(name, sealJson(value))
 }

@@ -21,11 +21,11 @@ export interface NotedTime {
   readonly elapsedMs: Millis
 }
 
-/** Stores records of the log's time, and returns the one that an earlier process left. */
+/** Saves readings of the log's time, and returns the last reading that an earlier process saved. */
 export interface TimeNotes {
-  /** Returns the last record of an earlier process, with a lower bound on its age. */
+  /** Returns the last reading that an earlier process saved, with a lower bound on the reading's age. */
   read(): (NotedTime & { readonly agoMs: Millis }) | undefined
-  /** Does not wait for the write. A write failure is reported once. */
+  /** Saves a reading of the log's time without waiting for the disk. Only the first write failure is reported. */
   write(time: NotedTime): void
   close(): void
 }
@@ -36,14 +36,14 @@ interface Note extends NotedTime {
   readonly clocks: MachineTime
 }
 
-/** Stores the records in a store's data directory. */
+/** Saves readings of the log's time in a file in the store's data directory. */
 export class TimeFile implements TimeNotes {
   readonly #path: string
   readonly #storeId: StoreId
   readonly #logger: Logger
   #fd: number | undefined
   #writing = false
-  /** The newest record that arrived while another was being written. */
+  /** The newest reading that is waiting for the current file write to finish. */
   #next: Note | undefined
   #closed = false
   #reported = false
@@ -113,8 +113,8 @@ export class TimeFile implements TimeNotes {
 }
 
 /**
- * The time records of one process. The age of a record that the process made itself is measured with the process's own
- * clock, so such a record needs no confirmation by other members.
+ * Keeps the readings of the log's time for one process. If the process saved a reading itself, it measures the
+ * reading's age with its own clock, so other members need not confirm that reading.
  */
 export class TimeKeeper {
   readonly #notes: TimeNotes | undefined
@@ -124,7 +124,7 @@ export class TimeKeeper {
     this.#notes = notes
   }
 
-  /** The record for a core that starts now. */
+  /** The saved log time with which a new core starts. */
   get time(): KeptTime | undefined {
     const own = this.#own
     if (own !== undefined)

@@ -27,13 +27,19 @@ interface Early {
 export class Backup {
   readonly #s: Shared
   readonly #hash: StateHash
-  /** Records that came before their predecessors, by first index. */
+  /** The log records that arrived out of order, keyed by the index of their first entry. */
   readonly #early = new Map<Index, Early>()
   #earlyBytes = 0
-  /** The indexes of the entries in the log and in `#early`. The primary retransmits only the gaps between them (R1). */
+  /**
+   * The index ranges of the entries that are in the log or in `#early`. The primary retransmits only the entries that
+   * are missing from these ranges (R1).
+   */
   readonly #received: RangeCounter
   #ackDue = false
-  /** The primary named by the ENTER of an epoch that is not known to be active yet. Its appends are buffered. */
+  /**
+   * The primary of the epoch that this replica has entered but does not yet know to be active. Appends from that
+   * primary are buffered until the activation.
+   */
   #expected: NodeId | '' = ''
   /** The time of the last message from this epoch's primary. */
   heardAt: Millis = -Infinity
@@ -52,7 +58,7 @@ export class Backup {
     this.#expected = primary
   }
 
-  /** The out-of-order buffer is dropped: at SEAL, and when the epoch changes. */
+  /** Drops the records that arrived out of order. Called at SEAL, and when the epoch changes. */
   clear(): void {
     this.#forgetEarly()
     this.#ackDue = false
@@ -117,7 +123,8 @@ export class Backup {
       s.trueTime.heard(m.time.earliestMs, s.now, s.params.drift)
     }
     this.#follow(m.commitIndex)
-    // The primary does not know this log's end, or has entries that are missing here, so it needs an ack.
+    // Send an acknowledgement if the primary has entries that this backup lacks, or if the primary may not know how far
+    // this backup's log is durable.
     if (m.nextIndex > s.log.nextIndex || m.commitIndex < s.disk.durableIndex) this.#ackDue = true
   }
 
@@ -137,7 +144,8 @@ export class Backup {
   #keep(header: RecordHeader, m: AppendMessage): void {
     const { firstIndex, entries } = header
     const early = firstIndex !== this.#s.log.nextIndex
-    // Above the limit, an early record is dropped and later retransmitted. The next record in order is always accepted.
+    // If the buffer is full, an out-of-order record is dropped, and the primary retransmits it later. The record that
+    // continues the log is always accepted.
     const full = early && this.#earlyBytes + m.record.length > MAX_OUT_OF_ORDER_BYTES
     if (!full && this.#received.add(firstIndex, firstIndex + entries)) {
       this.#early.set(firstIndex, { header, bytes: ownBytes(m.record), prevEntryEpoch: m.prevEntryEpoch })
@@ -152,7 +160,7 @@ export class Backup {
     this.#received.reset(this.#s.log.nextIndex)
   }
 
-  /** R1: appends and applies only what follows without a gap. */
+  /** R1: appends the buffered records that continue the log without a gap, and queues them to be applied. */
   #drain(): void {
     const s = this.#s
     for (;;) {
@@ -168,7 +176,7 @@ export class Backup {
           index: header.firstIndex,
           reason: 'the preceding log entry has a different epoch on the primary',
         })
-        // The buffered records depend on this one.
+        // Drop the other buffered records too, because they follow the rejected record.
         return this.#forgetEarly()
       }
       s.due.record(header, bytes)
@@ -184,8 +192,8 @@ export class Backup {
   #follow(commitIndex: Index): void {
     const s = this.#s
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.meta.epoch && !s.acceptedByPrimary) {
-      // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. It
-      // gets no lease and will be replaced.
+      // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. The
+      // replica serves no reads under a lease, and will be replaced.
       if (!this.#alarmed) s.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
       this.#alarmed = true
       return
@@ -196,8 +204,8 @@ export class Backup {
 }
 
 /**
- * Returns bytes that do not keep a much larger buffer alive. A large record arrives in its own message and makes up
- * nearly all of it, so it is not copied.
+ * Copies the bytes, so that they do not keep a much larger receive buffer alive. A large record is not copied, because
+ * it arrives in its own message and fills most of its buffer.
  */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length > FRAGMENT_BYTES && bytes.length * 2 > bytes.buffer.byteLength ? bytes : bytes.slice()

@@ -1,7 +1,7 @@
-// Keeps the sessions of connected clerks alive and expires idle ones (PROTOCOL 6). Every third of the TTL, the primary
-// logs one Touch for the clerks that are connected to it, and one Expire for the clerks that have been idle for longer
-// than the TTL in log time. An outage does not count as idle time, because no clerk could have reached a primary during
-// the outage.
+// Keeps the sessions of connected clerks alive and expires idle sessions (PROTOCOL 6). Three times per session TTL, the
+// primary logs a Touch entry for its connected clerks, and an Expire entry for the clerks that have been idle for
+// longer than the TTL. Idle time is measured in log time. An outage does not count as idle time, because no clerk could
+// have reached a primary during the outage.
 import type { ClerkId, ConnectionId, Millis } from '@coppice/protocol'
 import type { Primary } from './primary.js'
 import type { Shared } from '../shared.js'
@@ -18,8 +18,8 @@ export class ClerkUpkeep {
    */
   #lookedAt: Millis = Infinity
   /**
-   * The log time at which this replica became the primary. No clerk could reach it before then, although the log's time
-   * advanced.
+   * The log time at which this replica became the primary. Idle time is counted from this time at the earliest, because
+   * clerks could not reach this primary earlier.
    */
   #begunAt: Millis = 0
 
@@ -48,7 +48,7 @@ export class ClerkUpkeep {
       this.#lookedAt = s.now
       this.#begunAt = this.#primary.elapsed()
     }
-    // No more entries enter the log in this epoch. The next primary does its own check.
+    // No more entries enter the log in this epoch. The next primary will check the sessions.
     if (!s.running || s.draining) return Infinity
     return this.#lookedAt + s.params.clerkTtlMs / 3
   }

@@ -13,10 +13,10 @@ type Message<Kind> = Extract<ReplicaToReplicaControl, { kind: Kind }>
 
 const COMPARE_EVERY_MS = 1_000
 
-/** A backup's hashes for the first block that differs from the primary's. */
+/** A backup's disagreement with the primary about the effect of a log entry. */
 interface Dissent {
   readonly sender: Sender
-  /** The first entry that differs, and the backup's hash of it. */
+  /** The index of the first entry whose effect differs, and the backup's hash for that entry. */
   readonly index: Index
   readonly hash: number
   readonly command: string
@@ -44,7 +44,10 @@ export class DivergenceCheck {
     this.#lease = lease
   }
 
-  /** Needs no timer of its own, because the reports to the config service wake the core often enough. */
+  /**
+   * Starts the next comparison if one is due. The check needs no timer of its own, because the reports to the config
+   * service wake the core often enough.
+   */
   tick(): void {
     const s = this.#s
     if (s.now < this.#at || !s.leading || !s.running || s.stateless || s.entryHashes === undefined) return
@@ -68,7 +71,10 @@ export class DivergenceCheck {
       if (id !== s.options.id) s.send(id, { kind: 'deeds', group, epoch, format, from, to, sums })
   }
 
-  /** At a backup: compares the primary's checksums. A backup that lacks the hashes abstains. */
+  /**
+   * At a backup: compares the primary's checksums with this backup's own, and answers. A backup that lacks the hashes
+   * for those entries does not answer.
+   */
   onChecksums(from: Sender, m: Message<'deeds'>): void {
     const s = this.#s
     if (!this.#isOfEpoch(from, m) || from.id !== s.primary || m.format !== s.entryHashes?.format) return
@@ -86,8 +92,8 @@ export class DivergenceCheck {
   onAnswer(from: Sender, m: Message<'sameDeeds' | 'otherDeeds'>): void {
     const s = this.#s
     const round = this.#round
-    // Ignore a member that is already known to have diverged, because its later differences may be consequences of the
-    // first one.
+    // Ignore a member that is already known to have diverged, because its later differences may all result from the
+    // first difference.
     if (round === undefined || !this.#isOfEpoch(from, m) || !s.leading || s.divergedMembers.has(from.storeId)) return
     if (m.kind === 'sameDeeds') {
       if (m.to === round.to) round.agreeing.add(from.id)
@@ -112,14 +118,19 @@ export class DivergenceCheck {
   #beginEpoch(): void {
     const s = this.#s
     this.#epoch = s.meta.epoch
-    // Messages at the end of the previous epoch may have been lost, so its entries are compared again.
+    // Comparison messages at the end of the previous epoch may have been lost, so the recent entries are compared
+    // again.
     this.#next = 0
     this.#round = undefined
-    // Forget the outvoted members. Each of them has recorded its own divergence, and may have been rebuilt by now.
+    // Forget the members that a majority found to have diverged. Each such member has recorded its own divergence, and
+    // may have been rebuilt by now.
     for (const [storeId, { rebuild }] of s.divergedMembers) if (rebuild) s.divergedMembers.delete(storeId)
   }
 
-  /** Ends the round. Takes the differing entries in log order, and counts the votes on each. */
+  /**
+   * Ends the comparison. For each entry on which a backup disagrees, in log order, determines which result has a
+   * majority.
+   */
   #decide(): void {
     const s = this.#s
     const round = this.#round

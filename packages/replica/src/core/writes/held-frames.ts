@@ -1,6 +1,6 @@
 // Holds large requests at the primary until they can be admitted (PROTOCOL 5 R6). Every entry after a large record must
-// wait until that record is committed, so only about one large request enters the log at a time. The others wait here
-// in order, and have no index yet.
+// wait until that record is committed, so only about one large request enters the log at a time. The other large
+// requests wait here in order, and have no log index yet.
 import { MAX_RECORD_BYTES, MAX_UNCOMMITTED_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { ClerkId, ConnectionId, RequestsMessage } from '@coppice/protocol'
 
@@ -24,21 +24,21 @@ export class HeldFrames {
   }
 
   /**
-   * Whether a large request fits in addition to the uncommitted bytes. A request larger than the window is admitted
-   * when little else is in flight.
+   * Whether a large request can be admitted in addition to the uncommitted bytes. Even a request that exceeds
+   * LARGE_WINDOW_BYTES is admitted when little else is in flight.
    */
   fits(bytes: number, uncommittedBytes: number): boolean {
     return uncommittedBytes + Math.min(bytes, MAX_VALUE_BYTES) <= LARGE_WINDOW_BYTES
   }
 
   /**
-   * Holds a large frame that does not fit into the window, or that must queue after other held frames. Returns false if
-   * the frame does not need to wait, or if there is no space to hold it.
+   * Holds a large request message if too many bytes are uncommitted, or if other messages are already waiting. Returns
+   * false if the message does not need to wait, or if there is no space to hold it.
    */
   hold(connection: ConnectionId, message: RequestsMessage, uncommittedBytes: number): boolean {
     const bytes = sizeOf(message)
     if (bytes <= MAX_RECORD_BYTES || (this.#frames.length === 0 && this.fits(bytes, uncommittedBytes))) return false
-    // If the clerk has sent the frame again, the newest connection gets the reply.
+    // If the clerk has resent a held message, keep the new copy, so that the reply goes to the newest connection.
     const same = this.#frames.findIndex(
       (f) => f.message.clerkId === message.clerkId && f.message.firstRequestId === message.firstRequestId,
     )
@@ -54,7 +54,10 @@ export class HeldFrames {
     return true
   }
 
-  /** Returns the next frame if it fits, or regardless of its size if `any` is true. */
+  /**
+   * Removes and returns the oldest held message if it can be admitted now. If `any` is true, the message is returned
+   * regardless of its size.
+   */
   next(uncommittedBytes: number, any: boolean): HeldFrame | undefined {
     const first = this.#frames[0]
     if (first === undefined || !(any || this.fits(sizeOf(first.message), uncommittedBytes))) return undefined
@@ -63,7 +66,10 @@ export class HeldFrames {
     return first
   }
 
-  /** Removes and returns all frames of a clerk, so that its later requests cannot overtake them. */
+  /**
+   * Removes and returns all held messages of a clerk, so that the caller can handle them before that clerk's later
+   * requests.
+   */
   takeOf(clerkId: ClerkId): HeldFrame[] {
     return this.#take((frame) => frame.message.clerkId === clerkId)
   }

@@ -1,5 +1,5 @@
-// Passes the log's time to the state machine (PROTOCOL 6). When something in the state is due to expire, the primary
-// writes a tick, so that it expires at the same index on every replica. An idle state machine causes no entries.
+// Passes the log's time to the state machine (PROTOCOL 6). When data in the state is due to expire, the primary logs a
+// tick entry, so that the data expires at the same index on every replica. No ticks are logged while nothing is due.
 import type { Millis } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
@@ -32,7 +32,7 @@ export class MachineTime {
 
   get wakeAt(): Millis {
     const s = this.#s
-    // No more entries enter the log in this epoch. The next primary does its own check.
+    // No more entries enter the log in this epoch. The next primary will log any tick that is due.
     if (!s.leading || !s.running || s.draining) return Infinity
     if (s.meta.diverged !== undefined) return Infinity
     const { machineDueAt } = s
@@ -48,16 +48,16 @@ export class MachineTime {
   }
 
   /**
-   * Called before operations are admitted. After a stall, a frame of operations may be processed before the expiry
-   * timer fires. Anything that has expired must then be expired before those operations run.
+   * Called before operations are admitted, to log any tick that is overdue. After a stall, a client's operations may be
+   * processed before the expiry timer fires, and those operations must not see data that has expired.
    */
   beforeOperations(): void {
     const { due } = this.#s
     const elapsed = this.#log.elapsed()
     if (!due.any) this.#dueSince = elapsed
     else if (elapsed >= this.#dueSince + TICK_MS) {
-      // Apply the pending entries first. They were admitted at least TICK_MS ago, so they may have created something
-      // that has already expired.
+      // Apply the pending entries first. Some were admitted at least TICK_MS ago, so they may have created data that
+      // has already expired.
       due.settle()
       this.#dueSince = elapsed
     }

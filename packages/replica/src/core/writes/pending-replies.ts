@@ -1,5 +1,5 @@
-// Replies that wait for their entries to be committed (R3, PROTOCOL 6). They survive a change of epoch that keeps the
-// log, because the entry then commits in the new epoch.
+// Replies that wait for their entries to be committed (R3, PROTOCOL 6). The replies are kept across an epoch change
+// that keeps the log, because their entries are then committed in the new epoch.
 import type { ConnectionId, Index, ReplicaToClient } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
@@ -15,19 +15,22 @@ export class PendingReplies {
   /** The replies to new entries, by ascending index. */
   #queue: Pending[] = []
   #head = 0
-  /** Replies to duplicates of entries that are not committed yet. */
+  /** Replies to retried requests whose original entries are not committed yet. */
   #duplicates: Pending[] = []
 
   constructor(shared: Shared) {
     this.#s = shared
   }
 
-  /** Answers once the entry at `index`, which is the newest of the log, is committed. */
+  /**
+   * Queues a reply, to be sent once the entry at `index` is committed. `index` must not be lower than the index of any
+   * reply that was queued before.
+   */
   add(index: Index, connection: ConnectionId, message: ReplicaToClient): void {
     this.#queue.push({ index, connection, message })
   }
 
-  /** Answers a duplicate when the original's index is committed, and not before. */
+  /** Sends the reply to a retried request once the original request's entry, at `index`, is committed. */
   addDuplicate(index: Index, connection: ConnectionId, message: ReplicaToClient): void {
     const committed = index < this.#s.commitIndex // a duplicate is answered only when its original is committed
     if (committed) this.#answer(connection, message)

@@ -1,6 +1,6 @@
-// Admission (PROTOCOL 5 R1, R4, R5; 6): the primary checks a clerk's frame, gives indexes, and
-// copies the operations into the open record. `PendingReplies` holds the replies until they are
-// committed.
+// Admits writes at the primary (PROTOCOL 5 R1, R4, R5; 6). The primary validates a clerk's requests, assigns each
+// request a log index, and copies its operation into the log record that is being filled. `PendingReplies` holds each
+// reply until the request's entry is committed.
 import {
   MAX_RECORD_BYTES,
   MAX_RECORD_ENTRIES,
@@ -65,15 +65,16 @@ export class Primary {
     this.machineTime = new MachineTime(shared, this)
   }
 
-  /** The epoch was activated with this server as primary. */
+  /** Called when an epoch has been activated with this server as its primary. */
   begin(): void {
     const s = this.#s
     const epoch = s.meta.epoch
-    // This server claimed the epoch before it restarted, so any member may hold records that it proposed then. It must
-    // not lead again, and its reports state this as `cannotLead`.
+    // This server was already the primary of this epoch before it restarted, so other members may hold records from
+    // that time that this server has lost. The server must not lead the epoch again, and reports this as `cannotLead`.
     if (s.recovered.meta.claim === epoch) return
-    // The claim must be durable before the first proposal (PROTOCOL 2.7). The claim was part of the ENTER write, and
-    // that write is durable before the replica accepts an activation.
+    // The claim (the stored fact that this server leads the epoch) must be durable before the first proposal (PROTOCOL
+    // 2.7). Here it already is: ENTER wrote the claim, and a replica accepts an activation only after that write is
+    // durable.
     if (s.meta.claim === epoch) return this.#lead(epoch)
     // The store entered the epoch under an older release, whose ENTER did not write the claim.
     s.writeMeta({ claim: epoch }, () => {
@@ -97,8 +98,8 @@ export class Primary {
   }
 
   /**
-   * Handles a clerk's run of requests. Known requests get their stored replies, new ones are admitted, and the rest are
-   * rejected with a reason.
+   * Handles a message with consecutive requests of one clerk. Requests that were executed before get their stored
+   * replies, new requests are admitted, and the rest are rejected with a reason.
    */
   onRequests(connection: ConnectionId, m: RequestsMessage): void {
     const mayWait = m.ops.end - m.ops.start > MAX_RECORD_BYTES && this.#mayPropose()
@@ -108,7 +109,10 @@ export class Primary {
     this.#onRequests(connection, m)
   }
 
-  /** Admits the held large requests that fit now. If this replica may no longer propose, it answers all of them. */
+  /**
+   * Admits the held large requests that fit now. If this replica may no longer propose entries, it redirects all held
+   * requests instead.
+   */
   admitHeld(): void {
     // This server will also be the primary of the next epoch, so the requests keep waiting.
     if (this.#s.draining && this.#s.drain?.target === this.#s.options.id) return
@@ -152,8 +156,8 @@ export class Primary {
     if (staleTo > first) s.reply(connection, refusedMessage(s, 'requests', m.clerkId, first, staleTo - first, 'stale'))
     if (knownTo > staleTo) this.#answerKnown(connection, session, staleTo, knownTo)
     if (newTo > knownTo) {
-      // The clerk repeats an unsupported request under another id, so a late copy of the original request must not be
-      // admitted.
+      // A clerk retries an unsupported request under a new id. A late copy of the original request must therefore be
+      // rejected again, or the operation could run twice.
       if (session.unsupported?.id === knownTo)
         return this.#refuseSome(connection, m, knownTo, 1, end, 'unsupported', session.unsupported.problem)
       if (isBeforeBarrier(s, session, m)) return s.reply(connection, waitMessage(s, session, knownTo, end))
@@ -163,8 +167,8 @@ export class Primary {
   }
 
   /**
-   * Handles a Skip. A Skip is never rejected because of load, because the clerk needs the reply to learn the outcome of
-   * a request.
+   * Handles a Skip, by which a clerk cancels requests that have not been executed yet. A Skip is never rejected because
+   * of load, because the clerk needs the reply to learn whether those requests were executed.
    */
   onSkip(connection: ConnectionId, m: SkipMessage): void {
     this.#admitHeldOf(m.clerkId)
@@ -194,8 +198,8 @@ export class Primary {
   }
 
   /**
-   * Handles a Register. The same nonce always gets the same clerkId, which is sent as soon as the Register entry is
-   * committed.
+   * Registers a clerk. A retry with the same nonce gets the same clerkId. The clerkId is sent as soon as the Register
+   * entry is committed.
    */
   onRegister(connection: ConnectionId, m: RegisterMessage): void {
     const s = this.#s
@@ -227,8 +231,9 @@ export class Primary {
   }
 
   /**
-   * Appends a barrier and returns its index, or undefined if this server may not propose. A read goes through the log
-   * this way.
+   * Appends a barrier, an entry with no effect whose commit proves that this epoch is still running. Reads use a
+   * barrier when no other proof is available. Returns the barrier's index, or undefined if this server may not propose
+   * entries.
    */
   barrier(): Index | undefined {
     if (!this.#mayPropose()) return undefined
@@ -271,18 +276,18 @@ export class Primary {
   /** Appends a token change. Once the change is committed, no member authorizes requests by the old tokens. */
   changeTokens(change: TokenChange): { readonly index: Index; readonly result: TokenResult } {
     const s = this.#s
-    // The change must be the first run of its record, where every receiver looks for it.
+    // Start a new record, because backups detect a token change only if it is the first entry of its record.
     this.#replication.close()
     this.#room(0)
     const index = s.log.nextIndex
     this.#open.tokens(JSON.stringify(change))
     s.log.nextIndex = index + 1
-    // The pending entries were admitted under the old tokens.
+    // Apply the pending entries first, because they were admitted before the token change.
     s.due.settle()
     return { index, result: s.tokens.apply(change, index, this.#open.elapsedMs) }
   }
 
-  /** Appends one Touch or Expire entry. */
+  /** Appends one entry that renews (`touch`) or expires (`expire`) the sessions of these clerks. */
   clerks(kind: 'touch' | 'expire', clerkIds: readonly number[]): void {
     const s = this.#s
     this.#room(0)
@@ -346,8 +351,8 @@ export class Primary {
       let refusal: Refusal | undefined
       let noRoom = false
       /**
-       * The offset of the run's last operation, if its reply must be checked before more operations are admitted;
-       * otherwise 0.
+       * The offset of the operation that was admitted last, if the client might have to repeat it; otherwise 0. That
+       * operation's reply must be checked before more operations are admitted.
        */
       let doubtful = 0
       while (id < to && id - runFirst < maxEntries && doubtful === 0) {
@@ -381,7 +386,7 @@ export class Primary {
       }
       if (problem !== undefined) {
         // A version switch is irreversible, so only two kinds of callers can trigger one: a caller that may write, and
-        // a caller with a token for locks whose scope covers the operation.
+        // a caller whose token has the scope `lock` and allows this operation.
         const end = at + 4 + readU32(buffer, at)
         const needsNewer = s.rules.needsNewer?.(buffer, at + 4, end) === true
         const mayChange =
@@ -394,8 +399,8 @@ export class Primary {
       }
       if (refusal !== undefined) return this.#refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
       if (noRoom) return this.#refuseFull(connection, m, at, id, to)
-      // The record was opened before this operation arrived, and the operation needs a time no earlier than its
-      // arrival.
+      // Start a new record. This operation needs a log time no earlier than its arrival, but the current record has the
+      // time at which it was opened.
       if (late) this.#replication.close()
     }
   }
@@ -437,8 +442,9 @@ export class Primary {
 
   /**
    * Rejects a request that needs free space. If only this server is full, another member may become the primary
-   * shortly, so the requests are rejected as overloaded and the clerk retries them. If the whole group is full, this
-   * request and the following ones that need space are rejected with the reason, and the clerk resends the rest.
+   * shortly, so all remaining requests are rejected as overloaded and the clerk retries them. If the whole group is
+   * full, this request fails with the reason, as do the directly following requests that also need space. The clerk
+   * then resends the remaining requests.
    */
   #refuseFull(connection: ConnectionId, m: RequestsMessage, at: number, id: RequestId, to: RequestId): void {
     const s = this.#s
@@ -460,8 +466,8 @@ export class Primary {
   }
 
   /**
-   * Rejects an unsupported request. The clerk will repeat it on another session, so all earlier requests must be
-   * committed first (rule O3).
+   * Rejects a request that the group's current version does not support. The clerk will retry the request on another
+   * session. To keep the order of writes, all earlier requests must be committed first (rule O3).
    */
   #refuseUnsupported(
     connection: ConnectionId,
@@ -480,7 +486,10 @@ export class Primary {
     this.#refuseSome(connection, m, id, 1, to, 'unsupported', problem)
   }
 
-  /** Rejects `count` requests with a reason. The clerk skips their ids and sends the rest again. */
+  /**
+   * Rejects `count` requests, starting at `id`, with a reason. The clerk then skips the rejected ids and resends the
+   * requests that followed them.
+   */
   #refuseSome(
     connection: ConnectionId,
     m: RequestsMessage,
@@ -499,8 +508,8 @@ export class Primary {
   }
 
   /**
-   * Answers the requests [from, to) with their stored replies, in one message for each run in which the requests
-   * originally arrived.
+   * Answers the retried requests [from, to) with their stored replies. The replies are grouped as the requests were
+   * when they were first executed.
    */
   #answerKnown(connection: ConnectionId, session: ClerkSession, from: RequestId, to: RequestId): void {
     const proof = this.#proofFor(connection)
@@ -524,8 +533,8 @@ export class Primary {
   }
 
   /**
-   * Whether the caller may act for the clerk. A caller that may not is rejected immediately, so that it cannot use up
-   * the clerk's buffer space.
+   * Whether the caller may use this clerk's session. The requests of a caller that may not are never held, so that such
+   * a caller cannot fill the buffer for held requests.
    */
   #speaksFor(connection: ConnectionId, clerkId: ClerkId): boolean {
     const s = this.#s
@@ -534,8 +543,8 @@ export class Primary {
   }
 
   /**
-   * Whether this caller may act for the clerk. If it may not, the caller is sent the reason. The check is needed
-   * because clerk ids are easy to guess, and a clerk's replies are meant only for the token that owns the clerk.
+   * Whether this caller may use the clerk's session. If not, the caller is sent the reason. The check is needed because
+   * clerk ids are easy to guess, and a clerk's replies are meant only for the token that owns the clerk.
    */
   #isServed(
     connection: ConnectionId,
@@ -569,7 +578,8 @@ export class Primary {
   ): void {
     const s = this.#s
     const message = refusedMessage(s, of, clerkId, first, count, 'denied', refusal.message)
-    // A caller without any token causes no log entry.
+    // Reject a caller without any token at once. Waiting for confirmation could need a log entry, which such a caller
+    // must not be able to cause.
     if (refusal.why === 'missing') s.reply(connection, message)
     else this.answerWhenSure(connection, message)
   }
@@ -584,8 +594,9 @@ export class Primary {
   }
 
   /**
-   * Sends a reply that depends on the whole state, such as the rejection of an unknown clerk. Only a current primary
-   * may send such a reply, and only once no newer primary can discard the entries that the reply depends on.
+   * Sends a reply that depends on the whole state, such as the rejection of an unknown clerk. The reply is held until
+   * the whole current log is committed and this primary's epoch is known to be current. Otherwise a newer primary could
+   * have made the reply wrong.
    */
   answerWhenSure(connection: ConnectionId, message: ReplicaToClient): void {
     const s = this.#s
@@ -596,9 +607,9 @@ export class Primary {
   }
 
   /**
-   * Returns an index whose commit proves two things: that the whole current log is committed, and that this epoch was
-   * still running at this moment. With a lease, this is the index of the last entry. Without a lease, it is the index
-   * of an entry that has not been sent yet.
+   * Returns the index of an entry whose commit proves two things: the whole current log is committed, and this epoch
+   * was still running at the time of this call. With a lease, the last entry of the log is enough. Without a lease, the
+   * entry must be one that has not been sent to the backups yet.
    */
   #proof(): Index {
     const s = this.#s
@@ -619,12 +630,12 @@ export class Primary {
     const s = this.#s
     const uncommitted = s.log.nextIndex - s.commitIndex
     if (uncommitted + operations > MAX_UNCOMMITTED_OPERATIONS) return false
-    // An operation larger than the window is admitted only on its own.
+    // An operation that exceeds MAX_UNCOMMITTED_BYTES is admitted only when nothing else is uncommitted.
     return uncommitted === 0 || this.#uncommittedBytes + bytes <= MAX_UNCOMMITTED_BYTES
   }
 }
 
-/** Whether the clerk belongs to another token than this one. */
+/** Whether the clerk's session is owned by a token other than `token`. */
 function isAnothers(session: ClerkSession | undefined, token: Index): boolean {
   return session !== undefined && session.token !== 0 && token !== 0 && session.token !== token
 }

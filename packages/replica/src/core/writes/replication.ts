@@ -9,13 +9,13 @@ import type { Shared } from '../shared.js'
 import type { Supervision } from '../state/supervision.js'
 
 /**
- * While this many records are uncommitted, the open record is not closed and keeps growing. This spreads the cost of a
- * batch over more operations.
+ * While this many records are uncommitted, the next record stays open and keeps collecting operations. This spreads the
+ * cost of a record over more operations.
  */
 const RECORDS_IN_FLIGHT = 2
 /**
- * A record with fewer entries than this waits until all earlier records are committed. Sending it separately would cost
- * three disk writes and five wake-ups for very little work.
+ * A record with fewer entries than this waits until all earlier records are committed. Sending such a small record
+ * earlier would cost three disk writes and five wake-ups for very little work.
  */
 const WORTHY_ENTRIES = 24
 /** A record of this size is sent without waiting. */
@@ -48,7 +48,7 @@ interface Backup {
   resendAt: Millis
   /** The number of retransmissions since the backup last made progress. */
   resends: number
-  /** The last time at which the backup's log or disk made progress, or had nothing to catch up on. */
+  /** The last time at which the backup's log or disk made progress, or at which the backup was fully caught up. */
   progressAt: Millis
   sentAt: Millis
   sentCommit: Index
@@ -68,8 +68,8 @@ export class Replication {
   }
 
   /**
-   * Called when this replica starts an epoch as its primary. All members have entered the epoch, so they hold exactly
-   * the entries [0, start) durably.
+   * Called when this replica starts an epoch as its primary. All members have entered the epoch, so each member has
+   * exactly the entries [0, start) on its disk.
    */
   begin(start: Index): void {
     const s = this.#s
@@ -93,8 +93,9 @@ export class Replication {
   }
 
   /**
-   * Called at the end of a turn. Closes the batch unless enough records are in flight. A commit index that no append
-   * will carry soon is sent on its own (C1).
+   * Called at the end of an event loop turn. Closes and sends the open record, unless enough records are already in
+   * flight. If no append is about to carry the new commit index to the backups, the commit index is sent in a separate
+   * message (C1).
    */
   flush(): void {
     const s = this.#s
@@ -111,9 +112,8 @@ export class Replication {
   }
 
   /**
-   * Whether the commit index must be sent in a message of its own, because the pipeline is empty and no append will
-   * carry it. If the pipeline is not empty, either an append carries the commit index, or this check runs again when
-   * the records in flight commit.
+   * Whether the commit index must be sent in a separate message, because no record is open or in flight. In any other
+   * case, either an append carries the commit index, or this check runs again when the records in flight are committed.
    */
   get #owesCommit(): boolean {
     if (this.tail.count > 0 || this.#open.entries > 0) return false
@@ -128,7 +128,10 @@ export class Replication {
     return this.tail.count === 0 && this.#open.entries === 0 && this.#backups.every(has)
   }
 
-  /** Closes the open record, and sends it to the local disk and, unless sealed, to every backup. */
+  /**
+   * Closes the open record and writes it to the local disk. Unless this replica is sealed, also sends the record to
+   * every backup.
+   */
   close(): void {
     const s = this.#s
     const { entries, firstIndex, elapsedMs, openedAt } = this.#open
@@ -150,7 +153,10 @@ export class Replication {
     }
   }
 
-  /** R7: no other member sees an entry before it has finished or has been aborted here. */
+  /**
+   * R7: applies the record's entries before the record is sent, and notes any aborted commands in the record. No other
+   * member therefore sees a command that has not finished or been aborted at the primary.
+   */
   #applyFirst(supervision: Supervision): void {
     this.#s.due.settle()
     for (const { index, bytes } of supervision.takeAborts()) this.#open.abort(index, bytes)
@@ -224,16 +230,16 @@ export class Replication {
   }
 
   /**
-   * Returns the time since which the oldest uncommitted operation has waited, and the members whose acknowledgements of
-   * it are overdue.
+   * Returns the time at which the oldest uncommitted record was sent, and the members that are overdue in acknowledging
+   * that record.
    */
   waiting(): { since: Millis; waitingFor: NodeId[] } | undefined {
     const s = this.#s
     const oldest = this.tail.oldest
     if (!s.leading || oldest === undefined) return undefined
-    // A member that writes data at a plausible rate is not faulty, so the timeout allows time for this record and for
-    // the records that were uncommitted before it. A member that makes no progress at all is allowed time for this
-    // record only.
+    // A member that writes at a plausible rate is not faulty. Its timeout therefore includes the time to write this
+    // record and the uncommitted records that preceded it. The timeout for a member that makes no progress at all
+    // includes only the time for this record.
     const { failMs } = s.params
     const late = s.now - oldest.closedAt > failMs + (oldest.bytesBefore + oldest.bytes.length) / SLOWEST_BYTES_PER_MS
     const stuckMs = failMs + oldest.bytes.length / SLOWEST_BYTES_PER_MS

@@ -4,7 +4,7 @@ import type { ClerkId, Index, RefusalReason, RefusedMessage, RepliesMessage, Req
 import type { Segment } from '../state/clerk-session.js'
 import type { Shared } from '../shared.js'
 
-/** Refusal of `count` ids from `first` on. */
+/** Builds the rejection of `count` consecutive requests, starting with the id `firstId`. */
 export function refusedMessage(
   s: Shared,
   of: RefusedMessage['of'],
@@ -31,8 +31,8 @@ export function movedMessage(
 }
 
 /**
- * Returns the newest active epoch that this replica knows, with its primary or the server that is about to become its
- * primary.
+ * Returns the newest active epoch that this replica knows, and the primary to which clients should go. During a planned
+ * change, that is the primary of the next epoch.
  */
 function whoLeads(s: Shared): { epoch: number; primary: string } {
   const known = s.configuration
@@ -43,8 +43,8 @@ function whoLeads(s: Shared): { epoch: number; primary: string } {
 }
 
 /**
- * Splits the replies of one run into messages that fit any connection. `bytes` holds all of them in the message's
- * layout.
+ * Splits the replies to consecutive requests into messages that are small enough for any connection. `bytes` holds all
+ * the replies, already encoded as in a message.
  */
 export function* storedReplies(
   s: Shared,

@@ -25,8 +25,8 @@ export class StateHash {
   readonly #s: Shared
   readonly #replication: Replication
   /**
-   * The index of the newest hash, whether requested, in progress or complete. The hash covers the state before this
-   * entry.
+   * The log index of the newest hash, whether that hash is requested, in progress or complete. The hash covers the
+   * state after all entries below this index.
    */
   #index: Index = 0
   #epoch: Epoch = 0
@@ -52,7 +52,7 @@ export class StateHash {
       return answer(this.#index, 'running')
     }
     if (m.index !== this.#index || this.#neverBegins) return answer(m.index, 'missed')
-    // Uncommitted entries may still be truncated and replaced by a different history.
+    // Do not report the hash until the hashed entries are committed, because uncommitted entries may still be replaced.
     if (this.#hash === '' || s.commitIndex < m.index) return answer(m.index, 'running')
     answer(m.index, 'done', this.#hash)
   }
@@ -65,7 +65,7 @@ export class StateHash {
     this.reached(s.log.nextIndex)
   }
 
-  /** The log ends at `index` now. */
+  /** Called when the log has grown to `index`. Starts hashing if a hash was requested at that index. */
   reached(index: Index): void {
     if (index !== this.#index || this.#machine !== undefined || this.#hash !== '') return
     if (this.#epoch !== this.#s.meta.epoch) return
@@ -92,7 +92,10 @@ export class StateHash {
     this.#machine = undefined
   }
 
-  /** Releases everything held from the state, because it is being discarded or replaced. */
+  /**
+   * Abandons the current hash and releases its hold on the state. Called when the state is discarded or replaced, or
+   * when a new hash is requested.
+   */
   drop(): void {
     this.#machine?.release()
     this.#machine = undefined

@@ -25,7 +25,7 @@ export class VersionSwitch {
   #askedIn = 0
   /** The members' answers in this round. */
   readonly #said = new Map<NodeId, readonly string[]>()
-  /** The members that the group was waiting for when that was last logged. */
+  /** The members that were last logged as delaying the version switch. */
   #told = ''
   /**
    * Whether the config leader compares versions in the same way as this program. An older config leader would reject
@@ -60,7 +60,7 @@ export class VersionSwitch {
   get wakeAt(): Millis {
     const s = this.#s
     if (!s.leading || s.versions.next === undefined || !s.running || s.draining) return Infinity
-    // Commands wait for the answers, so a new primary asks at once.
+    // A new primary asks the members at once, because it admits no commands until they have answered.
     return this.#askedIn === s.meta.epoch || s.now >= s.admitsFrom ? this.#askAt : -Infinity
   }
 
@@ -123,8 +123,8 @@ export class VersionSwitch {
   }
 
   /**
-   * Called after each step. Records the version in the durable metadata, so that a program without it refuses to open
-   * this store.
+   * Called after each step. Records the group's version in the durable metadata, so that a program that lacks this
+   * version refuses to open the store.
    */
   mark(): void {
     const s = this.#s

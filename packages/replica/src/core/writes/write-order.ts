@@ -1,15 +1,19 @@
 // Rule O3: if a clerk has to repeat a request, the later requests of its ordered session must not overtake that
-// request. The primary therefore sets a barrier at the request, and refuses later requests that the clerk sent before
-// it had received the answer. The clerk then holds those requests back until it has finished the repetition.
+// request. The primary therefore remembers the request's id as the session's barrier. It rejects later requests that
+// the clerk sent before receiving the reply to the barrier request. The clerk holds those requests back until it has
+// completed the repeated request.
 import { readU32, type RefusedMessage, type RequestId, type RequestsMessage } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 import type { ClerkSession } from '../state/clerk-session.js'
 import { refusedMessage } from './replies.js'
 
-/** The status byte and the length that precede each reply of a run. */
+/** The size of the status byte and the length field that precede each encoded reply. */
 const REPLY_HEAD_BYTES = 5
 
-/** Whether the clerk sent this ordered frame before it had the answer to the request at the barrier. */
+/**
+ * Whether these ordered requests must wait. They must if the clerk sent them before it received the reply to an earlier
+ * request that it may have to repeat (`session.barrier`).
+ */
 export function isBeforeBarrier(s: Shared, session: ClerkSession, m: RequestsMessage): boolean {
   if (m.ordered !== true) return false
   if (session.segments.length > 0 && session.segments[0]!.index < s.meta.start) restoreBarrier(s, session)
@@ -17,8 +21,8 @@ export function isBeforeBarrier(s: Shared, session: ClerkSession, m: RequestsMes
 }
 
 /**
- * Sets the barrier at the session's last request from an earlier epoch. Barriers do not survive a failover, so any such
- * request may be one that has to be repeated.
+ * Treats the session's last request from an earlier epoch as one that the clerk may have to repeat. The real value of
+ * `session.barrier` does not survive a failover, so the new primary cannot know which requests must be repeated.
  */
 function restoreBarrier(s: Shared, session: ClerkSession): void {
   if (s.rules.repeats === undefined) return
@@ -26,14 +30,17 @@ function restoreBarrier(s: Shared, session: ClerkSession): void {
   session.barrier = Math.max(session.barrier, first + count - 1)
 }
 
-/** The refusal of the requests [from, to), which must wait for the answer to the one at the barrier. */
+/**
+ * Builds the rejection of the requests [from, to). The clerk must resend them after it has received the reply to the
+ * request `session.barrier`.
+ */
 export function waitMessage(s: Shared, session: ClerkSession, from: RequestId, to: RequestId): RefusedMessage {
   return { ...refusedMessage(s, 'requests', session.clerkId, from, to - from, 'wait'), expected: session.barrier + 1 }
 }
 
 /**
- * Applies the newest run immediately, and returns whether its last operation, which begins at `start`, has to be
- * repeated.
+ * Applies the pending entries immediately, and returns whether the client has to repeat the operation that was admitted
+ * last. That operation begins at `start` in `buffer`.
  */
 export function lastNeedsRepeat(s: Shared, buffer: Uint8Array, start: number): boolean {
   const replies = s.applier.fullReplies

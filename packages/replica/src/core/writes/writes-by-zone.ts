@@ -4,7 +4,8 @@ import type { ConnectionId, Millis, ZoneWrites } from '@coppice/protocol'
 import type { Shared } from '../shared.js'
 
 /**
- * The number of times that the counts are reported to the config leader within the window that the leader evaluates.
+ * The number of times that the write counts are reported to the config leader in each affinity window, the period over
+ * which the leader compares the zones.
  */
 const TOLD_PER_WINDOW = 15
 
@@ -32,7 +33,7 @@ export class WritesByZone {
     this.#tallyByConnection.set(connection, { zone, operations: 0 })
   }
 
-  /** Operations of a clerk without a zone are not counted. */
+  /** Counts admitted operations for the connection's zone. Operations of a clerk without a zone are not counted. */
   admitted(connection: ConnectionId, operations: number): void {
     const tally = this.#tallyByConnection.get(connection)
     if (tally !== undefined) tally.operations += operations
@@ -72,7 +73,8 @@ export class WritesByZone {
     return [...operationsByZone].map(([zone, operations]) => ({ zone, operations }))
   }
 
-  // Only members' zones are kept, so that clerks cannot make the map grow without bound.
+  // Saves the count of a connection that has closed or changed its zone. Only zones that contain a member are kept, so
+  // that clerks cannot make the map grow without bound.
   #keep({ zone, operations }: Tally): void {
     if (operations > 0 && this.#zones().has(zone)) this.#past.set(zone, (this.#past.get(zone) ?? 0) + operations)
   }

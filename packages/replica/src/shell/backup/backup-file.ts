@@ -21,7 +21,7 @@ export interface GroupSection {
 }
 
 /**
- * A backup file that is being read. The file is known to be complete only when `groups` has ended.
+ * A backup file that is being read. The file is known to be complete only after `groups` has been iterated to the end.
  * @internal
  */
 export interface BackupFile {
@@ -31,7 +31,7 @@ export interface BackupFile {
 }
 
 /**
- * The bytes of a file. `sectionOf` is called for each group of the manifest in turn.
+ * Yields the bytes of a backup file. `sectionOf` is called for each group of the manifest in turn.
  * @internal
  */
 export async function* encodeBackupFile(
@@ -59,8 +59,8 @@ export async function openBackupFile(source: AsyncIterable<Uint8Array>): Promise
 }
 
 /**
- * The format 1 stream of one group, or of the first group if the file has none of that name. The checksums of the
- * other groups are verified before the stream ends.
+ * Extracts one group's backup (a format 1 stream) from a file. If the file has no group named `group`, the first group
+ * is used. The checksums of the other groups are verified before the stream ends.
  */
 export async function* streamOfGroup(
   source: AsyncIterable<Uint8Array>,
@@ -85,7 +85,7 @@ async function* sectionsIn(bytes: ByteQueue, manifest: BackupManifest | undefine
   await expectEnd(bytes)
 }
 
-/** Yields one section, then skips the blocks that its consumer did not read. */
+/** Yields one group's section, then skips any of its blocks that the caller did not read. */
 async function* section(bytes: ByteQueue, settings: GroupSettings, group?: GroupName): AsyncGenerator<GroupSection> {
   let block = await readBlock(bytes, 0)
   const head = parseBlock({ kind: block.kind, content: block.content() }, BLOCK_HEAD, backupHeadSchema, 'header')

@@ -7,13 +7,16 @@ import type { ReplicaStorage } from '../storage.js'
 import { takeBackup } from './take-backup.js'
 
 /**
- * How long to wait for those entries to be committed, in ms. Nothing is committed without a primary, so the timeout is
- * long enough for a failover.
+ * How long a backup waits for the replica's entries to be committed, in ms. Nothing is committed without a primary, so
+ * the timeout is long enough for a failover.
  */
 const COMMIT_TIMEOUT_MS = 5_000
 const POLL_MS = 5
 
-/** `endNow` returns undefined while the replica is loading. Rejects if the replica has no complete state. */
+/**
+ * Returns a stream with a backup of the store. `endNow` returns the current end of the log, or undefined while the
+ * replica is loading. Rejects if the replica has no complete state.
+ */
 export async function backupOf(
   store: ReplicaStorage,
   endNow: () => ReplicaEnd | undefined,

@@ -17,7 +17,10 @@ import { ByteQueue } from './byte-queue.js'
 const MAGIC = 'coppice backup '
 const HEAD_BYTES = 10
 const CRC_BYTES = 4
-/** A block must hold a record or a chunk with the largest possible value. */
+/**
+ * The maximum content size of a block. It must fit a log record or snapshot chunk that contains the largest possible
+ * value.
+ */
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
 /** The compression level. Higher levels save too little space for the CPU time that they cost. */
 const LEVEL = 1
@@ -48,7 +51,10 @@ export interface StoredBlock {
   content(): Uint8Array
 }
 
-/** The input is not a backup file, or is incomplete or damaged. The message is written to follow the file's name. */
+/**
+ * The input is not a backup file, or is incomplete or corrupt. The message is a phrase to append to the file's name,
+ * such as "is empty".
+ */
 export class BackupError extends Error {
   override readonly name = 'BackupError'
 }
@@ -135,7 +141,10 @@ export async function readBlock(bytes: ByteQueue, number: number): Promise<Store
   return { kind: head[0]!, raw: [head, rest], content: () => unpacked(stored, head[1]!, bytes) }
 }
 
-/** Only the trailer of `etcdctl snapshot save` may follow: zeros up to a multiple of 512 bytes, and a SHA-256. */
+/**
+ * Checks that the input ends here. The only data that may follow is the trailer of `etcdctl snapshot save`: zeros up to
+ * a multiple of 512 bytes, and a SHA-256 hash.
+ */
 export async function expectEnd(bytes: ByteQueue): Promise<void> {
   const length = bytes.taken
   const padding = (512 - (length % 512)) % 512

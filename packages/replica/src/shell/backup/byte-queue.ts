@@ -12,7 +12,7 @@ export class ByteQueue {
     this.#source = source[Symbol.asyncIterator]()
   }
 
-  /** Returns undefined if the stream ends first. */
+  /** Returns the next `length` bytes, or undefined if the stream ends first. */
   async take(length: number): Promise<Uint8Array | undefined> {
     while (this.#length < length) {
       const next = await this.#source.next()

@@ -1,5 +1,5 @@
-// Rewrites one group's backup as a single snapshot. A log can contain entries of several versions of a state machine,
-// while a snapshot needs only the last version to be loaded.
+// Rewrites one group's backup as a single snapshot. Replaying a log can need several versions of the state machine,
+// whereas loading a snapshot needs only the last version.
 import type { BackupEnd, BackupHead } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { StateImage } from '../../core/transfer/state-image.js'

@@ -8,7 +8,7 @@ import type { CallerCredentials } from '@coppice/runtime/server'
 const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
 
 /**
- * The bundles in a group's data directory. The result is empty for the key-value store.
+ * Reads the state machine's code bundles from a group's data directory. The result is empty for the key-value store.
  * @internal
  */
 export function readMachineCode(dataDir: string): MachineCode {
@@ -18,7 +18,7 @@ export function readMachineCode(dataDir: string): MachineCode {
   return Object.fromEntries(stored.map((name) => [name, readFileSync(join(dir, name), 'utf8')]))
 }
 
-/** Creates the route, which admits the same callers as /backup. */
+/** Creates the route /backup/code, which is open to the same callers as /backup. */
 export function machineCodeRoute(
   dataDir: string | undefined,
   refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,

@@ -29,8 +29,8 @@ export async function readBackupHead(source: AsyncIterable<Uint8Array>): Promise
 }
 
 /**
- * Reads and verifies the whole file, and passes one group to `taker`: `group` if the file has it, otherwise the first.
- * Rejects with a BackupError that names the problem.
+ * Reads and verifies the whole file, and passes the content of one group to `taker`. That group is `group` if the file
+ * contains it, and otherwise the first group. Rejects with a BackupError that names the problem.
  */
 export async function readBackup(
   source: AsyncIterable<Uint8Array>,
@@ -42,7 +42,10 @@ export async function readBackup(
   return reading.head!
 }
 
-/** Verifies and compresses one group's backup as it streams through. `taker` receives its content. */
+/**
+ * Verifies and compresses one group's backup while streaming it. `taker` receives the backup's header, snapshot and
+ * log.
+ */
 export async function* packBackup(
   source: AsyncIterable<Uint8Array>,
   taker: BackupTaker,

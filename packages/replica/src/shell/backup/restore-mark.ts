@@ -26,7 +26,7 @@ export function refuseExistingStore(dataDir: string): void {
 }
 
 /**
- * Marks the directory, and removes the remains of an interrupted restore.
+ * Creates the marker file that shows that a restore is in progress, and removes the remains of an interrupted restore.
  * @internal
  */
 export function beginRestore(dataDir: string): void {
@@ -38,7 +38,7 @@ export function beginRestore(dataDir: string): void {
 }
 
 /**
- * Removes the mark. Everything else must be durable by now.
+ * Removes the marker file that `beginRestore` created. All restored data must already be durable.
  * @internal
  */
 export function endRestore(dataDir: string): void {

@@ -1,4 +1,5 @@
-// Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from it.
+// Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from that
+// replica.
 import { MIN_LOG_BYTES_KEPT } from '@coppice/protocol'
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, StoreId } from '@coppice/protocol'
 import { makeDirectory, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
@@ -17,8 +18,8 @@ import { beginRestore, endRestore } from './restore-mark.js'
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
 
 /**
- * The version in the backup header of a stopped store that does not name its version. The store's log then determines
- * the version.
+ * The placeholder version in a backup header, for a stopped store that does not record its version. The store's log
+ * then determines the version.
  */
 export const UNKNOWN_VERSION = 'unknown'
 
@@ -35,7 +36,10 @@ export interface RestoreReplicaOptions {
   readonly machine: MakeMachine
   /** Receives the state machine's warnings while it loads. They contain no keys or values. */
   readonly report?: ((words: string) => void) | undefined
-  /** The highest index that any client may remember, if that is known to be above 2^44. */
+  /**
+   * The highest log index that any client may have seen. The restored log starts above this index. It needs to be set
+   * only if it is above 2^44.
+   */
   readonly above?: Index | undefined
   /** @internal */
   readonly placement?: Placement | undefined
@@ -48,7 +52,7 @@ export interface RestoreReplicaOptions {
 export interface Placement {
   /** The group's new name. */
   readonly as?: GroupName | undefined
-  /** For an additional group, the id of the server's first store. */
+  /** For an additional group, the store id of the first group in the same process. */
   readonly within?: StoreId | undefined
   /** Makes the store the only member of an epoch above `afterEpoch` in a rebuilt cluster (P8). */
   readonly founds?: { readonly clusterId: ClusterId; readonly afterEpoch: Epoch } | undefined

@@ -1,9 +1,12 @@
-// Authorizes access to everything that a replica stores (PROTOCOL 10). A secured cluster grants it to its servers, to an
-// operator with a server's certificate, and to a token with the scope admin.
+// Authorizes requests for all of a replica's data, such as a backup (PROTOCOL 10). A secured cluster grants this access
+// to its servers, to an operator with a server's certificate, and to a token with the scope admin.
 import { isServer, type HttpRefusal } from '@coppice/lookout'
 import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 
-/** Returns undefined if access is granted. Only the primary can check the scopes of a token. */
+/**
+ * Returns the reason for denying the caller access to all of the replica's data, or undefined if access is granted.
+ * Only the primary can check the scopes of a token.
+ */
 export async function refusalOfAll(
   who: CallerCredentials,
   wire: Pick<HostWire<'replica'>, 'door' | 'ask'>,

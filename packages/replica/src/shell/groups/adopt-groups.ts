@@ -63,7 +63,8 @@ export class GroupAdoption {
     // A peer that was just restored from a backup may host groups that it has not registered yet.
     let isDone = known.every(({ group }) => hosted.includes(group) || shared.some(([name]) => name === group))
     for (const [group] of shared) {
-      // A peer that cannot start the group may not know its state machine.
+      // Take the group's settings only from a peer on which the group is running. A peer that cannot start the group
+      // may not know which state machine the group uses.
       const spec = known.find((each) => each.group === group && each.problem === undefined)
       if (this.#isStopped) break
       if (spec === undefined || !(await this.#adopt(spec))) isDone = false

@@ -8,7 +8,7 @@ import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
 const MAX_BYTES = 10_000
 
-/** `process` returns undefined until the process has started. */
+/** Creates the /groups routes. `process` returns undefined until the process has started. */
 export function groupRoutes(
   process: () => ReplicaProcess | undefined,
   refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,

@@ -131,7 +131,10 @@ export class ReplicaProcess implements RunningServer {
     }
   }
 
-  /** Returns false if the group is already hosted here. */
+  /**
+   * Checks that the group can be hosted here, and rejects with GroupRefused if not. Returns false if the group is
+   * already hosted with the same state machine.
+   */
   async #isNew(group: GroupName, spec: GroupSpec): Promise<boolean> {
     const { dataDir, id } = this.#options
     const held = this.#specs.get(group)
@@ -236,7 +239,7 @@ export class ReplicaProcess implements RunningServer {
       sharedHost: this.#host.sharedHost,
       onGroupEnded: () => this.#onGroupEnded(group),
     })
-    // `begin` reports any resulting failure.
+    // Ignore errors from stopping, because `begin` below reports any resulting failure.
     const end = (): void => void host.life.stop().catch(() => undefined)
     if (ended.aborted) end()
     return host.life.begin().finally(whenAborted(ended, end))

@@ -8,7 +8,10 @@ const SLOW_MEAN_MS = 0.4
 const SLOW_ONCE_MS = 10
 /** The weight of one write in the moving average. */
 const WEIGHT = 1 / 16
-/** The number of offloaded writes before an inline write is tried again. It doubles after each failed try. */
+/**
+ * The initial and the maximum number of writes that run in the thread pool before an inline write is tried again. The
+ * number doubles each time inline writes prove too slow.
+ */
 const FIRST_ASIDE = 64
 const MAX_ASIDE = 4_096
 /** After this many fast inline writes, earlier failures are forgotten. */

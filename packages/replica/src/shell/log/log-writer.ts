@@ -1,14 +1,18 @@
-// Appends records to the segments, durably and in order (PROTOCOL 7). Records that arrive during a write go into the
-// next one, which is a single system call (group commit). The next segment is prepared while the current one fills.
+// Appends records to the log's segment files, durably and in order (PROTOCOL 7). Records that arrive during a write are
+// combined into the next write, which is a single system call (group commit). The next segment is prepared while the
+// current segment fills.
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
 import { DurableWriter } from './durable-write.js'
 import { FRAME_BYTES, writeFrameHead } from './segment-format.js'
 import type { Segment } from './segment.js'
 
-/** The maximum number of records in one write. Each takes two buffers, and a system call accepts 1,024. */
+/**
+ * The maximum number of records in one write. Each record needs two buffers, and a system call accepts at most 1,024
+ * buffers.
+ */
 const MAX_GROUP_RECORDS = 256
-/** Bytes of one write, unless one record alone is larger. */
+/** The maximum size of one write in bytes, unless a single record is larger. */
 const MAX_GROUP_BYTES = 4 * 1024 * 1024
 
 export interface WriterPorts {
@@ -99,7 +103,8 @@ export class LogWriter {
     for (; to < queue.length && to - from < MAX_GROUP_RECORDS; to++) {
       const { bytes: record, marks } = queue[to]!
       const size = FRAME_BYTES + record.length
-      // A record that is larger than a segment extends an empty segment.
+      // Stop when the segment is full. The exception is a record that is larger than a whole segment: it goes into an
+      // empty segment, whose file then grows.
       if (at + bytes + size > segment.capacity && !(segment.empty && bytes === 0)) break
       if (bytes > 0 && bytes + size > MAX_GROUP_BYTES) break
       const head = this.#heads[to - from]!
@@ -143,7 +148,8 @@ export class LogWriter {
       this.#queue = queue.slice(to)
       this.#head = 0
     }
-    // Start the next write before the completion callbacks run, unless that write would block them.
+    // Schedule the next write before the completion callbacks run. The write is only scheduled, not started, because it
+    // could block those callbacks.
     if (this.#head < this.#queue.length) this.#schedule()
     if (this.#upcoming === undefined) this.#prepare()
     for (let i = from; i < to; i++) queue[i]!.durable?.()

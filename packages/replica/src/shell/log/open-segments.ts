@@ -1,5 +1,6 @@
-// Opens the segments and finds the end of the log (PROTOCOL 7). A torn end is truncated, because it was never
-// acknowledged. Corruption in the middle is rejected with an error that names it.
+// Opens the log's segment files and finds the end of the log (PROTOCOL 7). An incomplete (torn) write at the end is
+// erased, because it was never acknowledged. Corruption in the middle of the log causes an error that names the corrupt
+// record.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nextTurn, nodeBytes } from '@coppice/runtime'
 import { lastGeneration, limitOf, type Manifest } from '../manifest.js'
@@ -13,15 +14,16 @@ export interface LogMarks extends LogMark {
 }
 
 /**
- * Returns every segment that may be live, in ascending order, with its records verified. Throws a StartupError that
- * names the corrupt part.
+ * Returns every segment that may hold part of the current log, in ascending order, after verifying the records. Throws
+ * a StartupError that names any corrupt part.
  */
 export async function openSegments(path: string, files: SegmentFiles, marks: LogMarks): Promise<Segment[]> {
   const first = marks.manifest.stretches[0]!.generation
   const segments: Segment[] = []
   try {
     for (const number of files.numbers()) {
-      // The segment was dead but not yet reclaimed when the process exited, or was not ready yet.
+      // When the previous process exited, this segment was either obsolete but not yet removed, or not yet fully
+      // prepared.
       if (number < first || number > marks.prepared) {
         // A segment beyond `prepared` must be empty, because nothing is written to a segment before the metadata
         // records it as prepared.
@@ -37,7 +39,7 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
     }
     checkAllThere(files, segments, marks)
     checkWhole(path, segments, marks)
-    // Torn ends are removed only now, so that a rejected store stays as it was found.
+    // Incomplete writes are erased only after all checks have passed, so that a rejected store stays as it was found.
     for (const segment of segments) segment.cutTorn()
     segments.findLast((segment) => !segment.empty)?.writeLastAgain()
     return segments
@@ -47,12 +49,15 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
   }
 }
 
-/** Scans a segment's frames up to the first incomplete one, and distinguishes corruption from the end of the log. */
+/**
+ * Scans a segment's frames (records with their headers) up to the first invalid frame. Throws if that frame is
+ * corruption rather than the end of the log.
+ */
 function findEnd(segment: Segment, mixed: number): void {
   for (const { at, group, marks, record } of segment.frames(undefined, segment.capacity)) {
     const header = wholeRecord(record)
-    // Stop at a frame that is torn or corrupt. Also stop at a frame whose metadata never became durable, because its
-    // effect then counts as not written.
+    // Stop at a record that is incomplete or corrupt. Also stop at a record that was written together with metadata
+    // that never became durable, because the whole write then counts as lost.
     if (header === undefined || marks > mixed) break
     if (!segment.empty && header.firstIndex !== segment.end)
       throw damaged(segment.path, `log record ${segment.end} is missing (the next one is ${header.firstIndex})`)
@@ -61,8 +66,8 @@ function findEnd(segment: Segment, mixed: number): void {
   }
   for (const head of segment.headsBehind(segment.at)) {
     segment.tornTo = head.end
-    // A later frame that was written after the incomplete frame had become durable proves that the incomplete frame is
-    // corrupt, and is not just a torn end.
+    // Look for a later frame whose write began after the invalid frame was already durable. Such a frame proves that
+    // the invalid frame is corrupt, and not just an incomplete last write.
     if (head.group <= segment.at || head.marks > mixed) continue
     const which = segment.empty ? 'its first log record' : `log record ${segment.end}`
     throw damaged(segment.path, `${which} is damaged, and it is not the last record`)
@@ -80,9 +85,10 @@ function wholeRecord(record: Uint8Array): RecordHeader | undefined {
 }
 
 /**
- * Checks that no segment is missing. Since the last truncation of the log's end, only segments that lie wholly below
- * the compaction point have been reclaimed, so all later segments must be present. A missing segment from before that
- * truncation is detected elsewhere, as a hole or through the log end that the truncation recorded.
+ * Checks that no segment file is missing. Among the segments that were started after the last truncation of the log's
+ * end, compaction removes only those that lie wholly below the compaction point. All later segments must therefore be
+ * present. A missing segment from before that truncation is detected by `checkWhole`, as a gap or as a log that ends
+ * too early.
  */
 function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { manifest, prepared }: LogMarks): void {
   const { below, stretches } = manifest

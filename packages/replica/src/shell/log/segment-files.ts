@@ -1,5 +1,5 @@
-// Manages the log's files: finds them, prepares the next one before it is needed, and reuses dead ones. Preparing is
-// slow, because the file is filled with zeros and made durable.
+// Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
+// Preparing is slow, because the file is filled with zeros and made durable.
 import { closeSync, existsSync, openSync, readdirSync, readSync, rmSync } from 'node:fs'
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,7 +16,8 @@ const MiB = 1024 * 1024
 const SEGMENT_BYTES = 16 * MiB
 const FIRST_SEGMENT_BYTES = MiB
 /**
- * The number of dead files that are kept for reuse, which is about as many as a snapshot frees. The rest are removed.
+ * The maximum number of obsolete segment files that are kept for reuse, which is about as many as one snapshot frees.
+ * Any further obsolete files are deleted.
  */
 const MAX_IDLE_FILES = 8
 const ZEROS = new Uint8Array(MiB)
@@ -92,7 +93,7 @@ export class SegmentFiles {
     for (const name of readdirSync(dir)) if (IDLE.test(name)) rmSync(join(dir, name))
   }
 
-  /** Bytes of dead files that will be used again. */
+  /** The total size of the obsolete segment files that are kept for reuse, in bytes. */
   get idleBytes(): number {
     return this.#idle.reduce((sum, { bytes }) => sum + bytes, 0)
   }
@@ -106,7 +107,10 @@ export class SegmentFiles {
     return pathOf(this.dir, number)
   }
 
-  /** Opens a prepared segment. Throws a StartupError that names the file if it is not the one that was prepared. */
+  /**
+   * Opens a prepared segment. Throws a StartupError that names the file if the file is corrupt, is truncated or belongs
+   * to another store.
+   */
   async open(number: number): Promise<Segment> {
     const path = this.pathOf(number)
     const file = await open(path, 'r')
@@ -161,12 +165,13 @@ export class SegmentFiles {
     const again = this.#idle.pop()
     if (again !== undefined && again.bytes >= size) await rename(again.path, path)
     else if (again !== undefined) await rm(again.path)
-    // The tag is never zero, because a new file is full of zeros.
+    // The tag marks every record that is written during this use of the file. It must not be zero, because a new file
+    // is full of zeros.
     const tag = (randomSeed() | 1) >>> 0
     const file = await open(path, existsSync(path) ? 'r+' : 'w+')
     try {
       // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
-      // because their frames have a different tag.
+      // because the old records carry a different tag and are ignored.
       for (let at = (await file.stat()).size; at < size;) {
         at += (await file.write(ZEROS, 0, Math.min(ZEROS.length, size - at), at)).bytesWritten
       }
@@ -179,7 +184,10 @@ export class SegmentFiles {
     return new Segment(path, number, tag)
   }
 
-  /** Reclaims a segment that is durably dead. Its number is never used again. */
+  /**
+   * Deletes a segment, or keeps its file for reuse. The durable manifest must no longer reference the segment. The
+   * segment's number is never used again.
+   */
   async retire(segment: Segment): Promise<void> {
     segment.close()
     // Removing a file of this size takes milliseconds, so it must not run on the event loop.
@@ -189,7 +197,7 @@ export class SegmentFiles {
     this.#idle.push({ path, bytes: segment.capacity })
   }
 
-  /** Removes a file that is dead, or that a process left behind before it was used. */
+  /** Deletes a segment file that is obsolete, or that an earlier process created but never used. */
   remove(number: number): void {
     rmSync(this.pathOf(number))
   }

@@ -1,20 +1,22 @@
 // The layout of a log segment (PROTOCOL 7). The file is filled with zeros and made durable before it is used, so that a
-// durable write to it changes no file system metadata. All numbers are little-endian.
+// durable write to it changes no file system metadata. A frame is one log record with a short header, the frame head.
+// All numbers are little-endian.
 //
 //   header, at 0, HEADER_BYTES:   8 bytes magic · u32 number · u32 tag · u32 CRC of the 16 bytes before · u32 store
 //   frames, from HEADER_BYTES on: u32 tag · u32 group · u32 marks · u32 length · u32 CRC of the 16 bytes before · record
 //
-// `store` is the CRC of the storeId, which detects a file copied from another store; it is 0 in older files. `tag` is
-// chosen randomly each time a file is reused, so that frames from its earlier use are ignored. `group` is the offset at
-// which the write that contained this frame began. Everything before that offset was durable by then, which
-// distinguishes corruption from a torn end. `marks` is 0, or the number of the effect with metadata that this record
-// belongs to; the record then counts only once lmdb stores that number.
+// - `store` is the CRC of the storeId, which detects a file copied from another store. It is 0 in older files.
+// - `tag` is chosen randomly each time a file is reused, so that frames from the file's earlier use are ignored.
+// - `group` is the offset at which the write that contained this frame began. Everything before that offset was already
+// durable, which lets recovery distinguish corruption from an incomplete last write.
+// - `marks` is 0 for a record that was written without metadata. Otherwise it is the sequence number of the write, and
+// the record counts only once lmdb has stored that number together with the metadata.
 import { crc32 } from 'node:zlib'
 import { readU32, writeU32 } from '@coppice/protocol'
 
-/** Bytes of a log segment before its first frame. */
+/** The size of a log segment's file header, in bytes. */
 export const HEADER_BYTES = 4_096
-/** Bytes of a frame before its record. */
+/** The size of the header that precedes each record in a log segment, in bytes. */
 export const FRAME_BYTES = 20
 const CHECKED_BYTES = 16
 const MAGIC = Buffer.from('COPLOG2\n', 'latin1')
@@ -42,7 +44,7 @@ export function decodeHeader(b: Uint8Array): SegmentHeader | undefined {
   return { number: readU32(b, 8), tag: readU32(b, 12), store: readU32(b, 20) }
 }
 
-/** Writes the head of one frame to target[0 … FRAME_BYTES). */
+/** Writes the header that precedes one log record into the first FRAME_BYTES bytes of `target`. */
 export function writeFrameHead(target: Uint8Array, tag: number, group: number, marks: number, length: number): void {
   writeU32(target, 0, tag)
   writeU32(target, 4, group)
@@ -58,7 +60,10 @@ export interface FrameHead {
   readonly length: number
 }
 
-/** Returns the head of this segment's frame at `at`, or undefined if there is none. */
+/**
+ * Decodes the frame head (the header that precedes a record) at offset `at`. Returns undefined if those bytes are not a
+ * valid frame head with this `tag`.
+ */
 export function frameHeadAt(b: Uint8Array, at: number, tag: number): FrameHead | undefined {
   if (at + FRAME_BYTES > b.length || readU32(b, at) !== tag) return undefined
   if (readU32(b, at + CHECKED_BYTES) !== crc32(b.subarray(at, at + CHECKED_BYTES))) return undefined

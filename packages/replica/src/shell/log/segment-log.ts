@@ -1,5 +1,6 @@
-// The write-ahead log as a sequence of segments (PROTOCOL 7). The manifest determines which records are live.
-// Truncating the end starts a new segment, and compacting the beginning reclaims the segments below the cut.
+// The write-ahead log as a sequence of segment files (PROTOCOL 7). The manifest determines which records are live, that
+// is, still part of the log. Truncating the end of the log starts a new segment. Compacting the beginning of the log
+// frees the segments below the compaction point.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import type { OpenFile } from '@coppice/runtime/server'
@@ -28,7 +29,7 @@ export class SegmentLog {
   /** The store's path, for error messages. */
   readonly path: string
   readonly #files: SegmentFiles
-  /** Ascending by number; the last one is written to. */
+  /** The segments in ascending order of their numbers. New records go to the last segment. */
   readonly #segments: Segment[]
   /** The segments after the last one that are prepared or being prepared, by number. */
   readonly #ready: Map<number, Promise<Segment>>
@@ -85,7 +86,7 @@ export class SegmentLog {
     return this.#segments
   }
 
-  /** The exclusive end of the live records, or null if there are none. */
+  /** Returns the index after the last record that is still part of the log, or null if there is no such record. */
   end(m: Manifest): Index | null {
     let end: Index | null = null
     for (const segment of this.#countedSegments(m)) end = Math.min(segment.end, limitOf(m, segment.number))
@@ -93,8 +94,8 @@ export class SegmentLog {
   }
 
   /**
-   * The first index of the first live record, which is the one that contains `below` or the first one above it.
-   * Undefined if there is none.
+   * Returns the first index of the oldest record that is still part of the log, or undefined if there is no such
+   * record. That record contains the compaction point `m.below`, or is the first record above that point.
    */
   first(m: Manifest): Index | undefined {
     for (const { header } of this.records(m, m.below)) return header.firstIndex
@@ -161,7 +162,7 @@ export class SegmentLog {
   }
 }
 
-/** Throws an error that names the record if it is corrupt. */
+/** Verifies a record and returns its header. Throws an error that names the record if it is corrupt. */
 function check(path: string, record: Uint8Array, expected: Index): RecordHeader {
   try {
     const header = openRecord(record, nodeBytes.crc32)
@@ -175,7 +176,10 @@ function check(path: string, record: Uint8Array, expected: Index): RecordHeader 
   }
 }
 
-/** Whether the segment may contain a live record. Records that are not written yet count as live. */
+/**
+ * Whether the segment may contain a record that is still part of the log. An empty segment counts too, because records
+ * may still be written to it.
+ */
 function isCounted(m: Manifest, segment: Segment): boolean {
   if (segment.number < m.stretches[0]!.generation) return false
   return segment.empty || (segment.end > m.below && segment.firstIndex < limitOf(m, segment.number))

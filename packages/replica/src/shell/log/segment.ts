@@ -3,7 +3,7 @@ import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, sta
 import type { Index } from '@coppice/protocol'
 import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, type FrameHead } from './segment-format.js'
 
-/** The minimum distance between two indexed offsets. */
+/** The minimum distance between two file offsets in the segment's sparse index, in bytes. */
 const MARK_EVERY_BYTES = 64 * 1024
 /** The read size for scanning records. */
 const WINDOW_BYTES = 512 * 1024
@@ -17,12 +17,12 @@ const ZEROS = new Uint8Array(WINDOW_BYTES)
 export const O_DSYNC = process.platform === 'linux' ? constants.O_DSYNC : 0
 
 export interface StoredFrame {
-  /** The file offset of the frame's head. */
+  /** The file offset of the header that precedes the record. */
   readonly at: number
   /** The offset at which the write that contained this frame began. */
   readonly group: number
   readonly marks: number
-  /** The unverified record, as a view that nothing else writes to. */
+  /** The record's bytes, whose checksum has not been verified yet. The underlying buffer is never overwritten. */
   readonly record: Uint8Array
 }
 
@@ -38,9 +38,12 @@ export class Segment {
   firstIndex: Index = 0
   /** Exclusive end of its records. */
   end: Index = 0
-  /** The offset of the next frame. */
+  /** The file offset at which the next record and its header will be written. */
   at = HEADER_BYTES
-  /** The end of the data that a torn write has left after `at`, or 0 if there is none. */
+  /**
+   * The file offset up to which an incomplete write has left data beyond the last valid record, or 0 if there is no
+   * such data.
+   */
   tornTo = 0
   /** The offset at which the write that contained the last record began. It is set when the segment is opened. */
   lastWriteAt = HEADER_BYTES
@@ -64,7 +67,7 @@ export class Segment {
     return this.at - HEADER_BYTES
   }
 
-  /** Registers a record at `at`, which is where the previous one ended. */
+  /** Registers a record that is stored at file offset `at`, directly after the previous record. */
   added(at: number, firstIndex: Index, entries: number, length: number): void {
     if (this.empty) this.firstIndex = firstIndex
     const marks = this.#marks
@@ -87,7 +90,10 @@ export class Segment {
     return { firstIndex: marks[2 * low] ?? this.firstIndex, at: marks[2 * low + 1] ?? HEADER_BYTES }
   }
 
-  /** Yields the frames from `at` on, and stops at the first one that does not belong to this segment. */
+  /**
+   * Yields the frames (records with their headers), starting at file offset `at`. Stops at the first frame whose header
+   * is invalid or was left by an earlier use of the file.
+   */
   *frames(at = HEADER_BYTES, until = this.at): Generator<StoredFrame, void, void> {
     let window: Uint8Array = NO_BYTES
     let windowAt = at
@@ -109,7 +115,10 @@ export class Segment {
     }
   }
 
-  /** Yields this segment's frame heads at any offset from `at` on. */
+  /**
+   * Searches the rest of the file, byte by byte from offset `at`, and yields every valid frame head (the header that
+   * precedes a record) that carries this segment's tag.
+   */
   *headsBehind(at: number): Generator<FrameHead & { readonly end: number }, void, void> {
     const bytes = this.#read(at, this.capacity - at)
     const tag = Buffer.from([this.tag & 0xff, (this.tag >>> 8) & 0xff, (this.tag >>> 16) & 0xff, this.tag >>> 24])
@@ -121,8 +130,8 @@ export class Segment {
   }
 
   /**
-   * Durably erases the remains of a torn write, so that they can never be mistaken for a record, whatever is written
-   * here later.
+   * Durably erases the remains of an incomplete write, so that they can never be mistaken for a record, whatever is
+   * written here later.
    */
   cutTorn(): void {
     for (let at = this.at; at < this.tornTo; at += ZEROS.length) {
@@ -133,8 +142,8 @@ export class Segment {
   }
 
   /**
-   * Writes the last records again, durably. A failed write may have left them only in the page cache, from where they
-   * can be read although they are not on disk. All earlier records were already durable.
+   * Repeats the segment's last write, durably. If that write failed, its records may be readable from the page cache
+   * although they are not on the disk. All earlier records were already durable.
    */
   writeLastAgain(): void {
     const bytes = this.#read(this.lastWriteAt, this.at - this.lastWriteAt)
