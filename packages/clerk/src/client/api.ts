@@ -23,8 +23,8 @@ import type {
 /** Options of one call. */
 export interface CallOptions {
   /**
-   * Aborting this signal fails the call with an AbortError. A request that was already sent is skipped in the
-   * background.
+   * Aborting this signal fails the call with an AbortError. If the request was already sent, the clerk tries to cancel
+   * it in the background.
    */
   readonly signal?: AbortSignalLike | undefined
   /** The timeout of the whole call in ms, including queueing, connecting and retries. Default: the clerk's timeout. */
@@ -39,8 +39,8 @@ export interface SubmitOptions extends CallOptions {
    */
   readonly ordered?: boolean | undefined
   /**
-   * Called with the reply or the error before the clerk sends anything else, so the callback can still call
-   * `pauseWrites` in time. Only `submit` supports this option.
+   * Called with the reply or the error before the clerk sends any other request. The callback can therefore hold back
+   * later writes with `pauseWrites`. Only `submit` supports this option.
    * @internal
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
@@ -60,8 +60,8 @@ export interface WritePause {
 /** Options of one read. */
 export interface ReadOptions extends CallOptions {
   /**
-   * `primary`: read at the primary. `any` (default): read at the clerk's preferred replica, which is equally
-   * linearizable.
+   * The replica that serves the read: `primary`, or `any` (the default) for the clerk's preferred replica. Both choices
+   * are linearizable.
    */
   readonly from?: 'any' | 'primary' | undefined
   /**
@@ -104,8 +104,8 @@ export interface Resolution {
 }
 
 /**
- * Decodes the reply in [start, end) of `buffer`, which is valid only during this call. An exception fails the user's
- * call. If a promise is returned, the call settles with it.
+ * Decodes the reply in [start, end) of `buffer`. The buffer is valid only until the function returns. If the function
+ * throws, the user's call fails. If it returns a promise, the user's call settles with that promise.
  */
 export type Decode<T, C = undefined> = (
   buffer: Uint8Array,
@@ -117,8 +117,8 @@ export type Decode<T, C = undefined> = (
 /** The buffer into which the next operation is encoded. */
 export interface Space {
   /**
-   * Reserves `bytes` bytes and returns their offset in `buffer`. The next `begin` reuses these bytes unless a call has
-   * been started with them.
+   * Reserves `bytes` bytes and returns their offset in `buffer`. If no call is started with the reserved bytes, the
+   * next `begin` reuses them.
    */
   begin(bytes: number): number
   /** The buffer in which `begin` has reserved space. Each `begin` may replace it. */
@@ -126,9 +126,10 @@ export interface Space {
 }
 
 /**
- * The zero-copy hot path of portable clients. Operations are encoded directly into the send buffer, and replies are
- * decoded directly in the receive buffer. The operation (or query) of a call consists of the bytes of `operations` (or
- * `queries`) from the offset of the last `begin` up to `end`. Otherwise the methods behave like `submit` and `read`.
+ * The zero-copy hot path of a clerk. Operations are encoded directly into the send buffer, and replies are decoded
+ * directly in the receive buffer. To make a call, reserve space with `operations.begin` (`queries.begin` for a read),
+ * encode the operation there, and pass its end offset as `end`. In other respects the methods behave like the clerk's
+ * `submit` and `read`.
  */
 export interface DirectCalls {
   readonly operations: Space
@@ -137,12 +138,18 @@ export interface DirectCalls {
   read<T, C>(end: number, decode: Decode<T, C>, context: C, options?: ReadOptions): Promise<T>
 }
 
-/** Selects the changes of `stream` whose topic equals `topic` (if `exact`) or starts with it. */
+/**
+ * Selects the changes of `stream` by their topic. If `exact` is true, a change's topic must equal `topic`. Otherwise it
+ * must start with `topic`.
+ */
 export interface WatchFilter {
   readonly stream: number
   readonly topic: Uint8Array
   readonly exact: boolean
-  /** The first index to deliver. Default 0: start now, at the index that the first `synced` reports. */
+  /**
+   * The first log index whose changes are delivered. The default, 0, starts the watch now; the first call of `synced`
+   * then reports the start index.
+   */
   readonly from?: Index | undefined
   /**
    * The flow control window: the number of bytes that the replica may send before the client has consumed them. A
@@ -154,8 +161,8 @@ export interface WatchFilter {
 /** Receives the changes of a watch, in order and exactly once. Its methods must not throw. */
 export interface WatchHandler {
   /**
-   * Delivers a batch of changes. The handler may keep their bytes. After this call, all changes below `next` have been
-   * delivered, and possibly also the first changes of entry `next`.
+   * Delivers a batch of changes. The handler may keep the bytes of the changes. After this call, all changes with an
+   * index below `next` have been delivered. The first few changes with index `next` may have been delivered too.
    */
   changes(batch: readonly Change[], next: Index): void
   /**
@@ -164,20 +171,20 @@ export interface WatchHandler {
    */
   synced?(next: Index): void
   /**
-   * Reports that the watch has ended: COMPACTED (a CompactedError: the changes that it needs are no longer kept),
-   * CLOSED, OVERLOADED (too many watches), or another permanent error (see `isPermanent`). Nothing else ends a watch;
-   * it continues through failovers and reconfigurations.
+   * Reports that the watch has ended. The error is COMPACTED (a CompactedError: the changes that the watch needs are no
+   * longer kept), CLOSED, OVERLOADED (too many watches), or another permanent error (see `isPermanent`). Nothing else
+   * ends a watch; it continues through failovers and reconfigurations.
    */
   end(error: CoppiceError): void
 }
 
 /** An open watch. */
 export interface WatchHandle {
-  /** Closes the watch. The handler is not called again, not even its `end`. Idempotent. */
+  /** Closes the watch. No method of the handler is called afterwards, not even `end`. Idempotent. */
   close(): void
   /**
-   * Acknowledges this many delivered bytes (the sum of `size`). Without acknowledgements, delivery stops after one
-   * window.
+   * Acknowledges that `bytes` delivered bytes have been consumed (the sum of the changes' `size` fields). Delivery
+   * pauses while a whole flow control window is unacknowledged.
    */
   consumed(bytes: number): void
 }
@@ -191,7 +198,9 @@ export interface ClerkLike {
   readonly random: Random
   /** The default timeout of a call, in ms. */
   readonly timeoutMs: number
-  /** clerkId of the session that carries this clerk's writes by default; 0 until it is registered. */
+  /**
+   * The id of the client session that carries this clerk's writes by default. It is 0 until the session is registered.
+   */
   readonly clerkId: ClerkId
   /** The newest configuration this clerk has learned. */
   readonly configuration: Configuration | undefined
@@ -209,9 +218,9 @@ export interface ClerkLike {
    */
   submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array>
   /**
-   * Holds back the ordered writes that have not been executed yet, while an earlier write is being repeated. `ordered`
-   * is the option with which that earlier write was submitted. If the earlier write is unordered, nothing is held back
-   * and the result is undefined. See `WriteSlot`.
+   * Holds back the ordered writes that have not been executed yet, so that an earlier write can be retried ahead of
+   * them. Pass the `ordered` option of that earlier write. If the earlier write is unordered, nothing is held back and
+   * the result is undefined. See `WriteSlot`.
    * @internal
    */
   pauseWrites?(ordered: boolean | undefined): WritePause | undefined
@@ -221,8 +230,9 @@ export interface ClerkLike {
   readAnswer(query: Uint8Array, options?: ReadOptions): Promise<ReadAnswer>
   /**
    * Returns the final outcome of a request of this clerk that failed with the outcome `unknown`. Pass the error or its
-   * requestId. The clerk sends a Skip for such a request, and this call waits for the reply to that Skip. The newest
-   * 1,024 outcomes are remembered; an older one is reported as `unknown`.
+   * requestId. For such a request the clerk sends a Skip, which cancels the request unless it has already been
+   * executed. This call waits for the reply to that Skip. The newest 1,024 outcomes are remembered; an older one is
+   * reported as `unknown`.
    */
   resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution>
   /**
@@ -237,8 +247,8 @@ export interface ClerkLike {
    */
   onPermanentError?(listener: (error: CoppiceError) => void): () => void
   /**
-   * Returns the current time by the clocks of the group's servers. To act no earlier than a given time, wait until
-   * `earliest` has reached that time. To act no later than a given time, act only while `latest` is below that time.
+   * Returns bounds on the current time, according to the clocks of the group's servers. To act no earlier than a time
+   * T, wait until `earliest` has reached T. To act no later than T, act only while `latest` is below T.
    */
   time?(options?: CallOptions): Promise<TimeRange>
   /** Fails pending calls and open watches with CLOSED, and releases all links, timers and listeners. */

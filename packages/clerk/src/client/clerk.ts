@@ -215,7 +215,7 @@ export class Clerk implements ClerkLike {
 
   async resolve(request: RequestId | RequestName, options?: CallOptions): Promise<Resolution> {
     const { requestId, clerkId } = typeof request === 'number' ? { requestId: request, clerkId: undefined } : request
-    // A request without an id was never sent.
+    // A request gets its id when it is sent, so a request without an id was never sent.
     if (requestId === undefined) return { outcome: 'not-applied' }
     const known = this.#outcomes.find(requestId, clerkId)
     const open: Call[] = []
@@ -293,7 +293,7 @@ export class Clerk implements ClerkLike {
 
   #endLongLived(error: () => CoppiceError): void {
     this.#watches.endAll(error)
-    // A listener may remove others, and only those that are still registered are called.
+    // A listener may remove other listeners. Call only the listeners that are still registered.
     for (const listener of [...this.#permanentListeners])
       if (this.#permanentListeners.delete(listener)) listener(error())
   }

@@ -2,8 +2,8 @@
 import type { GroupName, NodeId } from '@coppice/protocol'
 
 /**
- * Only a server that knows a leader can say that a group does not exist. A server that cannot verify the client's token
- * names no leader either.
+ * Only a config server that knows the current leader can report that a group does not exist. `leader` is '' if the
+ * server knows no leader, and also if the server cannot verify the client's token.
  */
 export function noGroupMessage(group: GroupName, leader: NodeId | ''): string {
   return leader === ''

@@ -22,7 +22,7 @@ export function settingsOf(options: ClerkOptions): Settings {
   return {
     group: options.group ?? DEFAULT_GROUP,
     timeoutMs: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-    // No more requests than the window holds can be in flight.
+    // The cluster tracks at most CLERK_WINDOW requests per client session, so no more than that can be in flight.
     maxInFlight: Math.min(options.maxInFlight ?? DEFAULT_IN_FLIGHT, CLERK_WINDOW),
     maxInFlightBytes: options.maxInFlightBytes ?? DEFAULT_IN_FLIGHT_BYTES,
     silenceMs: options.silenceMs ?? DEFAULT_SILENCE_MS,

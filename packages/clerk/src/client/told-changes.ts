@@ -52,7 +52,7 @@ export class ToldChanges<Event> {
   #synced: Index | undefined = undefined
   #error: CoppiceError | undefined = undefined
   #over = false
-  /** `eventOf` has thrown, so nothing more is delivered. */
+  /** True once `eventOf` has thrown. No more events are delivered after that. */
   #unfit = false
   #begun = false
   /** The error that ended the watch before it started. */
@@ -98,9 +98,9 @@ export class ToldChanges<Event> {
   }
 
   /**
-   * Resolves when the watch has started. The watch delivers every write that any client begins after that point, and
-   * every write that this client has made since the `watch` call. Rejects if an error ends the watch before it has
-   * started.
+   * Resolves when the watch has started. The watch delivers every write that any client begins after this promise
+   * resolves. It also delivers every write that this client has made since calling `watch`. Rejects if an error ends
+   * the watch before it has started.
    */
   get ready(): Promise<void> {
     this.#ready ??= new Promise((resolve, reject) => {
@@ -163,7 +163,7 @@ export class ToldChanges<Event> {
   }
 
   #told(changes: readonly Change[], next: Index): void {
-    // The new changes supersede a pending progress notification. Another one will follow.
+    // Drop any pending progress notification, because the new changes supersede it. Another notification will follow.
     this.#synced = undefined
     this.#batches.push({ changes, next, at: 0 })
     this.#give()

@@ -1,7 +1,7 @@
-// Determines the first index of a watch that starts "now". The replica starts the watch at the end of its log. By that
-// time, this client may already have made a write that its user expects the watch to deliver. Delivery therefore waits
-// until the index of the client's first write since the `watch` call is known, and the watch starts at that index if it
-// is the earlier one.
+// Determines the first index of a watch that starts "now". The replica starts the watch at the end of its log. But the
+// client may have written something between its `watch` call and that moment, and the user expects the watch to deliver
+// that write. Delivery therefore waits until the index of the client's first write after the `watch` call is known. The
+// watch starts at that index or at the replica's start index, whichever is lower.
 import type { Change, Index } from '@coppice/protocol'
 import type { Moment } from './writes/moments.js'
 
@@ -14,7 +14,7 @@ export interface Told {
 }
 
 export class WatchStart {
-  /** The position of each session at the time when the watch was opened. */
+  /** For each client session, its position in its sequence of requests at the time when the watch was opened. */
   readonly moments: readonly Moment[]
   /** The messages received from the replica so far. */
   told: Told[] = []
@@ -36,7 +36,10 @@ export class WatchStart {
     return own
   }
 
-  /** An upper bound on the index at which the replica started; undefined until its first message. */
+  /**
+   * An upper bound on the index at which the replica started the watch. It is undefined until the replica's first
+   * message arrives.
+   */
   get latest(): Index | undefined {
     const first = this.told[0]
     return first === undefined ? undefined : (first.changes[0]?.index ?? first.next)

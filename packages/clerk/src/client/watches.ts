@@ -32,10 +32,13 @@ import type { Routing } from './routing/routing.js'
 import { type Told, WatchStart } from './watch-start.js'
 
 const AVOID_BASE_MS = 10
-/** Credit is returned in portions of this fraction of the window. A portion is at most WATCH_CREDIT_BYTES. */
+/**
+ * The client returns flow control credit to the replica once it has consumed this fraction of the window, or
+ * WATCH_CREDIT_BYTES if that is less.
+ */
 const CREDIT_PART = 1 / 4
 const DENIED = 'the token does not allow this watch, or has expired or been revoked'
-/** A watch fails after this many consecutive rejections per member. */
+/** A watch fails when its number of consecutive rejections exceeds this value times the number of members. */
 const MAX_REFUSALS_PER_MEMBER = 3
 /** The timeout for a replica's first reply doubles at most this many times. */
 const MAX_SILENCE_DOUBLINGS = 3
@@ -48,13 +51,16 @@ export interface WatchesPorts {
   readonly zone: string
   /** The time to wait for a reply before trying another replica, in ms. */
   readonly silenceMs: number
-  /** Captures the current position of every session. */
+  /** Captures each client session's current position in its sequence of requests. */
   readonly takeMoments: () => readonly Moment[]
   readonly releaseMoments: (moments: readonly Moment[]) => void
 }
 
 interface OpenWatch {
-  /** Changes with every restart of the watch, so that late messages for an earlier attempt are ignored. */
+  /**
+   * The id of the watch on the wire. A new id is assigned whenever the watch restarts, so that late messages for an
+   * earlier attempt are ignored.
+   */
   id: number
   readonly filter: WatchFilter
   readonly handler: WatchHandler
@@ -69,7 +75,7 @@ interface OpenWatch {
   skip: number
   /** The link on which the watch is served; undefined while it waits for a replica. */
   link: ReplicaLink | undefined
-  /** The member at that link, and the time at which the watch was sent to it. */
+  /** The member that serves the watch. `askedAt` is the time at which the watch request was sent to that member. */
   member: Member | undefined
   askedAt: Millis
   /** The number of consecutive timeouts. */
@@ -90,7 +96,7 @@ export class Watches {
   readonly #waiting = new Set<OpenWatch>()
   /** Watches that were sent and have had no reply yet. */
   readonly #asked = new Set<OpenWatch>()
-  /** Watches whose replies are held until their first index is determined. */
+  /** Watches whose start index is not determined yet. Their replies are buffered until it is. */
   readonly #held = new Set<OpenWatch>()
   #nextId = 1
   #cancelRetry: (() => void) | undefined = undefined
@@ -235,7 +241,8 @@ export class Watches {
     watch.skip = watch.partial
     watch.consumed = 0
     const credit = Math.max(0, watch.windowBytes - watch.outstanding)
-    // Without credit the replica may send nothing, so no reply is expected.
+    // Expect a reply only if the watch has flow control credit, because without credit the replica is not allowed to
+    // send anything.
     if (credit > 0) this.#asked.add(watch)
     link.send({ kind: 'watch', watchId: watch.id, stream, exact, topic, from: watch.next, credit })
   }
@@ -246,7 +253,8 @@ export class Watches {
     if (own === undefined || latest === undefined) return
     this.#forgetStart(watch)
     if (own < latest) {
-      // The replica may have started after the client's own write.
+      // The replica may have started the watch after the client's own write, so restart the watch at the index of that
+      // write.
       this.#leave(watch)
       watch.next = own
       this.#wait(watch)
@@ -295,7 +303,7 @@ export class Watches {
     watch.member = undefined
     this.#asked.delete(watch)
     this.#held.delete(watch)
-    // The next replica will start at the end of its own log.
+    // Discard the buffered messages, because the next replica will start the watch at the end of its own log.
     if (watch.start !== undefined) watch.start.told = []
     this.#waiting.add(watch)
     this.#ports.schedule()

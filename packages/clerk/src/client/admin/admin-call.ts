@@ -1,4 +1,5 @@
-// One call of the admin client: its deadline, its abort signal, the requests that it has sent, and its error.
+// This file implements one call of the admin client. It tracks the call's deadline, abort signal and sent requests, and
+// builds the call's error.
 import { asKnownBy, CoppiceError, positiveDuration, whenAborted } from '@coppice/protocol'
 import type {
   AbortSignalLike,
@@ -46,7 +47,7 @@ export interface Silence {
   readonly said: string
   /** Set if the server rejects this client permanently. */
   readonly refused: ErrorCode | undefined
-  /** The server has rejected the client's token, as every other server would. */
+  /** True if the server has rejected the client's token. Every other server would reject the token too. */
   readonly denied?: true
   /** The server has reached its limit of clients. */
   readonly overloaded?: boolean
@@ -64,7 +65,9 @@ export class AdminCall {
   #attempts = 0
   /** The number of sent requests that ask for a change. */
   #changes = 0
-  /** The deadline's timer has fired. It may fire slightly before the clock reaches the deadline. */
+  /**
+   * True once the timer for the deadline has fired. The timer may fire slightly before the clock reaches the deadline.
+   */
   #late = false
   /** Interrupts the current wait of this call. */
   #wake: () => void = () => undefined
@@ -80,7 +83,7 @@ export class AdminCall {
     if (unknown !== undefined)
       throw refusedCall('INVALID_ARGUMENT', `unknown option "${unknown}"; the options are signal and timeout`, epoch)
     if (host.closed()) throw refusedCall('CLOSED', 'the client is closed', epoch)
-    // A signal without `addEventListener` could never abort the call.
+    // Reject a signal that has no `addEventListener` method, because such a signal could never abort the call.
     if (signal !== undefined && !isSignal(signal))
       throw refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal?.aborted === true)
@@ -193,8 +196,9 @@ export class AdminCall {
     return this.#error(code, `no answer: ${words}`, refused === undefined, full && refusedCall('OVERLOADED', full.said))
   }
 
-  // Creates the call's error. As for any call, the error is retryable only if the call certainly had no effect.
-  // However, a change can always be retried safely under the same adminId.
+  // Creates the call's error. The error is marked as retryable only if the call certainly had no effect. Even without
+  // that mark, the caller can safely retry a change under the same adminId (the id by which servers deduplicate
+  // changes).
   #error(code: ErrorCode, message: string, passing: boolean, cause?: unknown): CoppiceError {
     const outcome: Outcome = this.#changes === 0 ? 'not-applied' : 'unknown'
     const retryable = passing && outcome === 'not-applied'

@@ -29,8 +29,8 @@ import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 /** The time to wait for one config server before trying the next, in ms. */
 const TIMEOUT_MS = 1_000
 /**
- * A change that has no result after this many ms is retried. The retry goes to another server first, because the
- * original server may have stalled.
+ * The time to wait for the result of a change before retrying, in ms. The retry goes to another server first, because
+ * the original server may have stalled.
  */
 const ADMIN_TIMEOUT_MS = 5_000
 const POLL_BASE_MS = 50
@@ -71,8 +71,11 @@ export interface GroupView {
 export interface ReplicaHash {
   readonly index: number
   /**
-   * `running`: ask again. `missed`: this replica has no hash at that index, because it was not a member then or has
-   * restarted. `notPrimary`: only the primary can choose an index.
+   * The progress of the hash computation.
+   * - `running`: the hash is not ready, so ask again.
+   * - `done`: the hash is ready.
+   * - `missed`: this replica has no hash at that index, because it was not a member then or has restarted.
+   * - `notPrimary`: the request asked the replica to choose an index, which only the primary can do.
    */
   readonly state: 'running' | 'done' | 'missed' | 'notPrimary'
   /** The hash. Valid once the state is `done`, which requires all entries before `index` to be committed. */
@@ -90,8 +93,8 @@ type Taken<T> = { readonly value: T } | { readonly tryLeader: NodeId | ''; reado
 /**
  * The admin client queries the status of servers and requests changes from the config service. Every failure is a
  * CoppiceError: UNAVAILABLE if no server can be reached, TIMEOUT if a server was reached but did not reply, ABORTED,
- * CLOSED, WRONG_CLUSTER, PROTOCOL_VERSION or INVALID_ARGUMENT. The outcome of a failed query is `not-applied`; that of
- * a change is `unknown` once it has been sent.
+ * CLOSED, WRONG_CLUSTER, PROTOCOL_VERSION or INVALID_ARGUMENT. A failed query has the outcome `not-applied`. A failed
+ * change has the outcome `unknown` if the change was sent.
  */
 export class AdminClient {
   /** Manages the access tokens of a secured cluster. */
@@ -145,7 +148,7 @@ export class AdminClient {
         const { members, servers } = await this.#configOf(call)
         const primary = servers.find((server) => server.id === members[0])
         if (primary === undefined) {
-          // The group is being formed.
+          // The group has no primary yet, because it is still being formed. Wait and retry.
           await call.pause(backoffMs(tries, POLL_BASE_MS, POLL_MAX_MS, this.#ports.random))
           continue
         }
@@ -163,8 +166,8 @@ export class AdminClient {
   }
 
   /**
-   * Returns the group's whole register: from the leader if it answers promptly, otherwise from the first server that
-   * answers.
+   * Returns the group's register (everything that the config service stores about the group). The result comes from the
+   * config leader if the leader answers promptly, and otherwise from the first server that answers.
    */
   async getGroup(options?: AdminCallOptions): Promise<GroupView> {
     return this.#calling(options, (call) => this.#groupOf(call))
@@ -200,29 +203,32 @@ export class AdminClient {
     return this.#change({ adminId, to: [...to] }, options)
   }
 
-  /** Makes a member the primary without changing the members. Otherwise the same as `reconfigure`. */
+  /** Makes a member the primary without changing the members. The result and `adminId` work as in `reconfigure`. */
   async handover(to: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [to], handover: true }, options)
   }
 
-  /** Sets whether the primary moves to the zone from which most writes come. Otherwise the same as `reconfigure`. */
+  /**
+   * Sets whether the primary moves to the zone from which most writes come. The result and `adminId` work as in
+   * `reconfigure`.
+   */
   async setAffinity(affinity: Affinity['mode'], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], affinity }, options)
   }
 
   /**
-   * Removes the group permanently; its name is never reused. The caller must also notify the servers that host it.
-   * Otherwise the same as `reconfigure`.
+   * Removes the group permanently. The group's name is never reused. The caller must also notify the servers that host
+   * the group. The result and `adminId` work as in `reconfigure`.
    */
   async endGroup(adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], remove: true }, options)
   }
 
   /**
-   * Removes lost replicas from the group's register, without changing the number of members that the group should have.
-   * If one of the replicas is a member, the call only starts an epoch without these replicas, and the caller must
-   * repeat it under a new `adminId` to remove them. Replicas that are still running cannot be removed. Otherwise the
-   * same as `reconfigure`.
+   * Makes the config service forget lost replicas of the group. The number of members that the group should have does
+   * not change. If one of the replicas is still a member, two calls are needed: the first only starts an epoch without
+   * these replicas, and a second call with a new `adminId` removes them. Replicas that are still running cannot be
+   * removed. The result and `adminId` work as in `reconfigure`.
    */
   async unregister(replicas: readonly NodeId[], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     return this.#change({ adminId, to: [], unregister: [...replicas] }, options)
@@ -291,8 +297,8 @@ export class AdminClient {
   }
 
   /**
-   * Returns the state hash of one replica at `index`. With `index` 0, the primary chooses an index, at which every
-   * member then computes its hash in idle time. Poll until the state is `done`.
+   * Returns the hash of one replica's state at log index `index`. If `index` is 0, the primary chooses an index, and
+   * every member then computes its hash for that index in idle time. Poll until the result's `state` is `done`.
    */
   async hash(address: string, index: number, options?: AdminCallOptions): Promise<ReplicaHash> {
     const question: ReplicaQuestion = { kind: 'hash', requestId: ++this.#requestId, index }

@@ -1,5 +1,5 @@
-// Manages the access tokens of a group (PROTOCOL 10). Secrets are generated here and only their hashes are sent, so no
-// server can reveal one.
+// Manages the access tokens of a group (PROTOCOL 10). The client generates the secrets and sends only their hashes, so
+// no server can reveal a secret.
 import {
   CoppiceError,
   listedScopesOf,
@@ -28,13 +28,16 @@ export interface NewToken {
   readonly expiresIn?: Duration | undefined
   /** The number of times that a join secret may be used. Default: unlimited. */
   readonly uses?: number | undefined
-  /** A secret that `create` returned for another group, so that one secret covers several groups. Default: a new one. */
+  /**
+   * An existing secret that `create` returned for another group. Pass it to use one secret for several groups. Default:
+   * a new secret is generated.
+   */
   readonly secret?: string | undefined
 }
 
 /** A token's new secret, which cannot be retrieved again. */
 export interface TokenSecret {
-  /** `cop_…`, or `join-…` for joining. */
+  /** The secret. It starts with `cop_`, or with `join-` if hosts use it to join the cluster. */
   readonly secret: string
   readonly token: TokenInfo
 }
@@ -71,8 +74,9 @@ const ID_CHARS = 'abcdefghijkmnpqrstuvwxyz23456789'
 const ID_LENGTH = 8
 
 /**
- * Manages the access tokens of a secured cluster. A rejection is a CoppiceError with the server's message: CONFLICT, or
- * UNAUTHORIZED without the scope `admin`. If the outcome of a change is unknown, look it up with `list`.
+ * Manages the access tokens of a secured cluster. A rejected request fails with a CoppiceError that carries the
+ * server's message. The code is CONFLICT, or UNAUTHORIZED if the caller's token lacks the scope `admin`. If the outcome
+ * of a change is unknown, call `list` to see whether the change was applied.
  */
 export class Tokens {
   readonly #ports: TokensPorts
@@ -162,7 +166,7 @@ function listed(token: TokenInfo): TokenInfo {
  * Validates a secret that the caller wants to reuse. Servers store an unsalted hash, which is safe only for secrets
  * that are as random as the generated ones.
  */
-// The form `certificate:…` is the token that corresponds to a client certificate.
+// A secret of the form `certificate:…` stands for a client certificate.
 function reusable(secret: string | undefined): string | undefined {
   if (secret === undefined || /^(cop_[\w-]{43,}|certificate:[0-9a-f]{64})$/.test(secret)) return secret
   throw refusedCall('INVALID_ARGUMENT', 'secret: must be a secret that was returned by create() or rotate()')

@@ -1,5 +1,5 @@
-// A user's call and the queue in which it waits. A call is a single object with intrusive links for its queue and its
-// deadline list, so it is removed from either in constant time.
+// A user's call, and the queue in which calls wait. Each call object holds its own links for the queue and for the
+// deadline list, so a call can be removed from either in constant time.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, Millis, Outcome, RequestId } from '@coppice/protocol'
 import type { Decode } from '../api.js'
@@ -9,8 +9,8 @@ import { copyOut } from './run-builder.js'
 /** The component that processes a call: a session, the reads, or the request outcomes. */
 export interface CallOwner {
   /**
-   * Called when the user stops waiting for the call. The owner either forgets the call or keeps its id until the
-   * outcome is known. Returns the outcome as far as it is known now.
+   * Called when the user stops waiting for the call. The owner either forgets the call, or keeps the call's id until
+   * the outcome is known. Returns the outcome as currently known.
    */
   withdraw(call: Call): Outcome
   /** Returns the latest rejection that the owner has received, for the call's error message; '' if there was none. */
@@ -26,11 +26,14 @@ const nothing = (): void => undefined
 
 export class Call {
   readonly owner: CallOwner
-  /** Holds the operation or query in [start, end). Released once no transmission can need it. */
+  /**
+   * The buffer that holds the operation or query in [start, end). It is released once the call can no longer be
+   * retransmitted.
+   */
   buffer: Uint8Array
   start: number
   end: number
-  /** The operation is preceded by its length, as in a frame. */
+  /** True if, in `buffer`, the operation is preceded by its length, which is the layout of a network frame. */
   framed = false
   /** Decodes the reply in place into the call's result. */
   decode: Decode<unknown, never> = copyOut
@@ -38,7 +41,7 @@ export class Call {
   context: unknown = undefined
   resolve: Resolve
   reject: Reject
-  /** requestId or readId; 0 until the call was put into a frame. */
+  /** The call's requestId (for a write) or readId (for a read). It is 0 until the call is first sent. */
   id: RequestId = 0
   /** The ids of earlier transmissions whose replies are still accepted (reads only). */
   earlierIds: number[] | undefined = undefined
@@ -47,14 +50,14 @@ export class Call {
   /** Whether the call's promise is settled. */
   settled = false
   /**
-   * The message of a `noSpace` rejection, or ''. The clerk sends a Skip for a call that was rejected in this way. The
-   * reply to the Skip determines the call's outcome, because another server may have accepted another copy of the
-   * request.
+   * The message with which a server rejected this call for lack of space, or ''. After such a rejection the clerk sends
+   * a Skip, which cancels the request unless it has already been executed. Only the reply to the Skip determines the
+   * outcome, because another server may have accepted another copy of the request.
    */
   noSpace = ''
   /** The caller wants a ReadAnswer instead of bytes. */
   detailed = false
-  /** The owner's lane in which the call waits (reads only). */
+  /** The index of the queue in which a read waits. There is one queue for each combination of read options. */
   lane = 0
   /** The time and the link of the latest transmission. */
   sentAt: Millis = 0
@@ -83,7 +86,7 @@ export class Call {
     this.reject = reject
   }
 
-  /** Whether a Skip is sent instead of the request. */
+  /** Whether the clerk sends a Skip (a message that cancels the request's id) instead of the request. */
   get skipped(): boolean {
     return this.settled || this.noSpace !== ''
   }
@@ -93,7 +96,7 @@ export class Call {
     return this.end - this.start
   }
 
-  /** Releases the buffer and the callbacks, which only the caller needed. */
+  /** Drops the references to the buffer and the callbacks, which are not needed once the call has settled. */
   release(): void {
     this.buffer = EMPTY_BYTES
     this.start = 0

@@ -19,7 +19,10 @@ export class Deadlines {
   readonly #clock: Clock
   readonly #onDue: (call: Call) => void
   readonly #bucketByDue = new Map<Millis, DeadlineBucket>()
-  /** A binary heap ordered by `due`. An empty bucket stays until it is due or no call is open. */
+  /**
+   * A binary heap of buckets, ordered by `due`. An empty bucket stays in the heap until the bucket is due or until no
+   * call is open.
+   */
   readonly #heap: DeadlineBucket[] = []
   #armedFor: Millis = Infinity
   #disarm: (() => void) | undefined = undefined
@@ -59,7 +62,7 @@ export class Deadlines {
     this.size--
   }
 
-  /** Forgets empty buckets and the timer once no call is open. */
+  /** If no call is open, drops the empty buckets and cancels the timer. */
   maybeRest(): void {
     if (this.size > 0) return
     this.#bucketByDue.clear()

@@ -42,7 +42,7 @@ export function refusalAtOnce(
 ): CoppiceError | undefined {
   if (closed) return refusedCall('CLOSED', 'the clerk is closed', epoch)
   if (signal !== undefined) {
-    // A signal without `addEventListener` could never abort the call.
+    // Reject a signal that has no `addEventListener` method, because such a signal could never abort the call.
     if (!isSignal(signal)) return refusedCall('INVALID_ARGUMENT', 'signal must be an AbortSignal', epoch)
     if (signal.aborted) return refusedCall('ABORTED', 'the call was aborted before it was sent', epoch, signal.reason)
   }

@@ -17,7 +17,9 @@ export interface OpenCallsPorts {
   readonly timeoutMs: number
   /** Schedules a call of `endTurn`. */
   readonly schedule: () => void
-  /** The call's deadline passed or its signal was aborted: it must be failed now. */
+  /**
+   * Called when a call's deadline has passed or its signal was aborted. The callback must fail the call immediately.
+   */
   readonly giveUp: (call: Call, why: 'timeout' | 'aborted') => void
 }
 
@@ -62,7 +64,7 @@ export class OpenCalls {
   answer(call: Call, buffer: Uint8Array, start: number, end: number): void {
     if (call.settled) return
     const { resolve, reject, decode, context } = call
-    // End the call first, because a user's codec may do anything, even abort this call.
+    // Mark the call as ended before decoding, because a user's codec may run any code, and may even abort this call.
     this.#end(call)
     let value: never
     try {

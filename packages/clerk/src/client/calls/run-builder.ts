@@ -1,5 +1,5 @@
-// Puts the operations of calls into one frame: count × (u32 length · operation). Operations that were encoded
-// consecutively (space.ts) already have this layout and are sent without a copy.
+// Puts the operations of several calls into one network frame. In the frame, each operation is preceded by its length
+// as a u32. Operations that were encoded consecutively (space.ts) already have this layout and are sent without a copy.
 import { writeU32 } from '@coppice/protocol'
 import type { Ops } from '@coppice/protocol'
 import type { Call } from './call.js'
@@ -51,7 +51,10 @@ function copyInto(target: Uint8Array, at: number, source: Uint8Array, start: num
   else target.set(n === source.length ? source : source.subarray(start, start + n), at)
 }
 
-/** Copies a reply for the user out of a frame that is valid only during this step. */
+/**
+ * Copies a reply out of the receive buffer, so that the user can keep it. The buffer is valid only while its message is
+ * being handled.
+ */
 export function copyOut(buffer: Uint8Array, start: number, end: number): Uint8Array {
   const copy = new Uint8Array(end - start)
   copyInto(copy, 0, buffer, start, end - start)

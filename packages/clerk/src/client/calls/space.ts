@@ -1,11 +1,14 @@
-// The chunked buffer into which operations are encoded and from which they are sent. Each operation follows its length,
-// so consecutive operations form the body of a frame. A chunk lives as long as any call that refers to it.
+// The buffer into which operations are encoded and from which they are sent. It is allocated in chunks. Each operation
+// is preceded by its length, so consecutive operations already form the body of a network frame. A chunk stays in
+// memory while any call refers to it.
 import { EMPTY_BYTES, writeU32 } from '@coppice/protocol'
 import type { Decode, Space } from '../api.js'
 import { type Call, type CallOwner, newCall } from './call.js'
 
 const CHUNK_BYTES = 64 * 1024
-/** A larger operation gets its own buffer, because it would leave chunks half empty. */
+/**
+ * An operation larger than this many bytes gets its own buffer, because such operations would leave chunks half empty.
+ */
 const LARGE_BYTES = 8 * 1024
 const LENGTH_BYTES = 4
 

@@ -25,7 +25,10 @@ import { SentReads } from './sent-reads.js'
 
 const FRAME_BYTES = FRAGMENT_BYTES - 64
 const AVOID_BASE_MS = 10
-/** A read is retried elsewhere after this multiple of silenceMs, even if its replica sends other messages. */
+/**
+ * An unanswered read is retried at another replica after this multiple of silenceMs, even if the first replica is still
+ * sending other messages.
+ */
 const OVERDUE_SILENCES = 2
 
 export interface ReadsPorts {
@@ -47,7 +50,10 @@ interface Lane {
 }
 
 export class Reads implements CallOwner {
-  /** Read-your-writes: every later read must see this epoch and everything below this index. */
+  /**
+   * The lowest epoch and log index that the answer to any later read must reflect. They give the clerk read-your-writes
+   * consistency.
+   */
   minEpoch: Epoch = 0
   minIndex: Index = 0
   readonly #ports: ReadsPorts

@@ -1,6 +1,6 @@
-// Time queries (PROTOCOL 3, timeRange). They go to the primary, which knows the error bound of its clock. All calls of
-// one turn share one request, but a later call never reuses an earlier request. `earliest` therefore never decreases,
-// even across clients.
+// Time queries (PROTOCOL 3, timeRange). The queries go to the primary, which knows the error bound of its clock. All
+// calls of one event loop turn share one request. A call never uses the answer to a request that was sent before the
+// call started. As a result, the lower bound `earliest` never decreases, even across clients.
 import { DEFAULT_PARAMS, latestOf } from '@coppice/protocol'
 import type { Clock, Millis, Outcome, ReplicaToClient } from '@coppice/protocol'
 import type { TimeRange } from '../api.js'
@@ -10,7 +10,7 @@ import type { OpenCalls } from '../calls/open-calls.js'
 import type { ReplicaLink } from '../routing/members.js'
 import type { Routing } from '../routing/routing.js'
 
-/** Servers with an older protocol version do not support time queries. */
+/** The first protocol version that supports time queries. */
 const SINCE_VERSION = 4
 /** The delay before retrying at a primary that cannot yet prove its leadership, in ms. */
 const PAUSE_MS = 30
@@ -21,7 +21,7 @@ interface Question {
   readonly calls: readonly Call[]
   readonly link: ReplicaLink
   readonly sentAt: Millis
-  /** The value of `latestOf` when the request was sent. */
+  /** The local time at which the request was sent, as returned by `latestOf`. */
   readonly latestAt: Millis
 }
 
@@ -73,12 +73,15 @@ export class Times implements CallOwner {
     if (range === null) return this.#askLater(question.calls)
     const { clock, routing } = this.#ports
     const drift = routing.configuration?.params.drift ?? DEFAULT_PARAMS.drift
-    // The primary read its clock after the request was sent. Add the time since then, allowing for a slow local clock.
+    // The primary read its clock at some point after the request was sent. Compute the time since the request was sent,
+    // allowing for a slow local clock. That time is added to the upper bound.
     const passed = (latestOf(clock) - question.latestAt) / (1 - drift)
     this.#settle(question.calls, range.earliestMs, (range.latestMs ?? Infinity) + passed)
   }
 
-  /** Fails the calls of a request that the client's token does not allow. */
+  /**
+   * Called when the server denies a time request because of the client's token. Fails all calls that share the request.
+   */
   onDenied(requestId: number, why: string): void {
     const question = this.#asked.get(requestId)
     if (question === undefined) return
@@ -114,8 +117,8 @@ export class Times implements CallOwner {
 
   #settle(calls: readonly Call[], earliestMs: Millis, latestMs: Millis): void {
     this.#earliest = Math.max(this.#earliest, earliestMs)
-    // An `earliest` that was returned before is reliable. If the upper bound is below it, a clock was set back, and the
-    // upper bound is discarded.
+    // A lower bound that was returned earlier is reliable. If the new upper bound is below that lower bound, a clock
+    // was set back, so the upper bound is discarded.
     const latest = latestMs < this.#earliest ? Infinity : Math.ceil(latestMs)
     const range: TimeRange = { earliest: this.#earliest, latest }
     for (const call of calls) this.#ports.calls.succeed(call, range)

@@ -1,5 +1,5 @@
-// Finds the configuration of a group. It queries the config servers in turn (P6) until one has a newer configuration
-// than the clerk, and follows hints to the leader.
+// Finds the configuration of a group. The finder queries the config servers in turn (P6) until one returns a newer
+// configuration than the clerk has. If a server names the config leader, the finder asks the leader next.
 import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
@@ -34,7 +34,7 @@ export interface FinderPorts {
   readonly onFruitless: () => void
   /** The client's token was rejected, with this message. */
   readonly onDenied: (why: string) => void
-  /** The group was removed permanently, as the message explains. */
+  /** Called when the group has been removed permanently. `why` is the error message. */
   readonly onEnded: (why: string) => void
   /** Every known config server rejects this client permanently. */
   readonly onRefused: (code: ErrorCode, message: string) => void
@@ -111,8 +111,8 @@ export class ConfigurationFinder {
   }
 
   /**
-   * The error code with which any config server has permanently rejected this client. Undefined unless the last attempt
-   * to connect has failed for every config server.
+   * The error code with which a config server has permanently rejected this client. The code is returned only if the
+   * latest connection attempt to every config server has failed. Otherwise the result is undefined.
    */
   get shutOutBy(): ErrorCode | undefined {
     if (!this.#servers.every(({ dialFailed }) => dialFailed)) return undefined
@@ -217,7 +217,8 @@ export class ConfigurationFinder {
     this.#adopt(configuration)
   }
 
-  // The config server has checked the token with the group's members, so the others would reject it too.
+  // Stops the search when a config server rejects the client's token. That server has checked the token with the
+  // group's members, so the other config servers would reject the token too.
   #onDenied(server: Server, why: string): void {
     server.askedAt = undefined
     server.said = why
@@ -232,8 +233,9 @@ export class ConfigurationFinder {
     this.#ports.onConfiguration(configuration)
   }
 
-  // Updates the list of config servers. The configuration's addresses come first. The user's addresses are kept after
-  // them, because they may be DNS names that stay valid when servers are replaced.
+  // Updates the list of config servers. The addresses from the configuration come first, followed by the addresses that
+  // the user gave. The user's addresses are kept because they may be DNS names that stay valid when servers are
+  // replaced.
   #follow(configuration: Configuration): void {
     const current = this.#servers[this.#at % this.#servers.length]
     const byAddress = new Map(this.#servers.map((s) => [s.address, s]))

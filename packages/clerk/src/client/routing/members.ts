@@ -1,5 +1,5 @@
-// Connections to the members of the configuration. They are opened as soon as the members are
-// known, so that a failover finds them open.
+// The clerk's connections to the members of the configuration. A connection is opened as soon as its member is known,
+// so that no time is spent on connecting during a failover.
 import { backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
@@ -26,9 +26,12 @@ export interface Member {
   readonly address: string
   /** Undefined while waiting to dial again. */
   link: ReplicaLink | undefined
-  /** The time of the last message from the member, or at which its link opened. */
+  /** The time at which the member last sent a message, or at which the link to the member opened. */
   heardAt: Millis
-  /** The last time at which fragments of a large message were arriving, and the byte count at the last tick. */
+  /**
+   * The last time at which fragments of a large message were arriving from the member. `receivedBytes` is the link's
+   * byte count at the last tick.
+   */
   arrivingAt: Millis
   receivedBytes: number
   /** The number of consecutive failed dials. */

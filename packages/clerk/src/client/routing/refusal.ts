@@ -1,4 +1,4 @@
-// Translates the reason for which a server refused a hello or a request into an error code.
+// Converts a server's reason for refusing a connection handshake or a request into an error code.
 import { CODES_PROTOCOL, saysUnsupported, type ErrorCode, type RefusedMessage } from '@coppice/protocol'
 
 const LASTING: ReadonlyMap<string | undefined, ErrorCode> = new Map([
@@ -8,7 +8,7 @@ const LASTING: ReadonlyMap<string | undefined, ErrorCode> = new Map([
   ['NOT_PROVED', 'UNAUTHORIZED'],
 ])
 
-/** The error code for a refused hello, or undefined if another attempt may succeed. */
+/** Returns the error code for a refused connection handshake, or undefined if another attempt may succeed. */
 export function lastingRefusal(refusal: string | undefined): ErrorCode | undefined {
   return LASTING.get(refusal)
 }

@@ -25,16 +25,24 @@ import { codeOfRefusal } from './refusal.js'
 
 const MOVED_BASE_MS = 10
 const MOVED_MAX_MS = 300
-/** The time for which a hint overrides the primary of the configuration, in ms. */
+/**
+ * The time for which a hint (a replica's report of who the primary is) overrides the primary named in the
+ * configuration, in ms.
+ */
 const HINT_MS = 1_000
-/** The time for which announced members stay connected if no configuration includes them, in ms. */
+/**
+ * The time for which the clerk stays connected to announced future members that no configuration includes yet, in ms.
+ */
 const ANNOUNCED_MS = 30_000
-/** All clients receive an announcement at once, so each dials at a random time within this many ms. */
+/**
+ * The maximum random delay before dialling announced future members, in ms. The delay spreads the load, because all
+ * clients receive an announcement at the same time.
+ */
 const ANNOUNCED_DIAL_MS = 500
 /** A link that does not open within this multiple of silenceMs is dialled again. */
 const DIAL_SILENCES = 3
 
-/** The explanation for a client that the cluster served earlier but now refuses, by error code. */
+/** The error messages, by error code, for a client that the cluster served earlier but now refuses. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
   WRONG_CLUSTER:
     'the cluster of this client was replaced by another one, for example by a restore from a backup; open a new connection',
@@ -52,7 +60,10 @@ export interface RoutingPorts {
   /** The clerk's zone; '' for none. */
   readonly zone: string
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
-  /** Links or roles have changed: queued requests may now have a target, and sent ones may need a new one. */
+  /**
+   * Called when links or the roles of members have changed. Queued requests may now be sendable, and requests that were
+   * already sent may have to go to another member.
+   */
   readonly onChange: () => void
   /** The cluster rejects this client permanently. */
   readonly onRefused: (code: ErrorCode, message: string) => void
@@ -62,14 +73,18 @@ export class Routing {
   readonly members: Members
   readonly #ports: RoutingPorts
   readonly #finder: ConfigurationFinder
-  /** The primary according to a former primary. The hint may be newer than the configuration. */
+  /**
+   * The member that a former primary has named as the current primary. This hint may be newer than the configuration.
+   */
   #hint: { readonly id: NodeId; readonly until: Millis } | undefined = undefined
   /**
    * Members of an epoch that is being prepared: links to them are opened before they are needed.
    */
   #announced: { readonly servers: readonly ServerEntry[]; readonly until: Millis } | undefined = undefined
   #cancelDial: (() => void) | undefined = undefined
-  /** After a rejection by the primary, nothing is sent to it before this time. */
+  /**
+   * The end of the backoff that follows a rejection by the primary. No request is sent to the primary before this time.
+   */
   #blockedUntil: Millis = 0
   #cancelBlock: (() => void) | undefined = undefined
   #refusals = 0
@@ -158,17 +173,21 @@ export class Routing {
     if (epoch > (this.configuration?.epoch ?? 0)) this.#finder.need()
   }
 
-  /** Called when `member` is not the primary or is behind. `primary` is the server that it names instead. */
+  /**
+   * Called when `member` has rejected a request because it is not the primary or its log is lagging. `primary` is the
+   * server that `member` believes to be the primary.
+   */
   onNotPrimary(member: Member, primary: NodeId | ''): void {
-    // Frames that were sent before the first rejection are rejected too. Handle only the first.
+    // After one rejection, the other requests in flight to that member are rejected too. Handle only the first
+    // rejection.
     if (!this.isPrimary(member) || this.#blockedUntil > 0) return
     if (primary !== '' && primary !== member.id) this.#take(primary)
     else this.#hint = undefined
-    // If the named primary is reachable, its replies will report the new epoch. After a handover, the clerk therefore
-    // need not query the config service first.
+    // Query the config service only if the rejection does not lead to a reachable primary. After a handover the named
+    // primary is usually reachable, and its replies report the new epoch.
     if (this.#refusals > 0 || this.primary() === undefined || this.isPrimary(member)) this.#finder.need()
-    // Two servers may name each other, or the primary may not be activated yet. Retry at once the first time, then with
-    // backoff.
+    // Two servers may each name the other as the primary, or the new primary may not be activated yet. Retry at once
+    // the first time, then with backoff.
     const n = this.#refusals++
     if (n > 0 || this.isPrimary(member)) this.#block(backoffMs(n, MOVED_BASE_MS, MOVED_MAX_MS, this.#ports.random))
     this.#ports.onChange()
@@ -189,8 +208,8 @@ export class Routing {
   }
 
   /**
-   * Looks up an unreachable primary again and restarts hanging dials. Called a few times per silenceMs while calls
-   * wait.
+   * If the primary is unreachable, looks for a newer configuration and restarts connection attempts that hang. Called a
+   * few times per silenceMs while calls wait.
    */
   tick(now: Millis, silenceMs: number): void {
     this.members.tick(now)
@@ -204,8 +223,8 @@ export class Routing {
 
   /** The error code for a call that reached no server. */
   unreachableCode(): ErrorCode {
-    // If one member's address now belongs to another cluster, the error is not permanent as long as other members
-    // answer.
+    // One member's address may now belong to another cluster. Such a refusal counts as permanent only if no other
+    // member can be reached.
     const byMembers = this.#refusedBy === 'OVERLOADED' || this.members.allFailed ? this.#refusedBy : undefined
     return this.#finder.refused ?? byMembers ?? (this.#finder.full ? 'OVERLOADED' : 'UNAVAILABLE')
   }
@@ -233,15 +252,15 @@ export class Routing {
     else this.#ports.onRefused(cause.code, cause.message)
   }
 
-  // Called when the primary is unreachable. Also contacts the other members, because a quiescent group does not notice
-  // the loss of its primary until another member receives a message.
+  // Called when the primary is unreachable. Queries the config service and also the other members. The members are
+  // contacted because an idle group does not notice the loss of its primary until another member receives a message.
   #missPrimary(): void {
     this.#finder.need()
     this.#askMembers()
   }
 
-  // Asks the replicas for the configuration. All config servers that this clerk knows may have been replaced since its
-  // last query, and the replicas know the new ones.
+  // Asks the replicas for the configuration. This helps if all config servers that the clerk knows have been replaced,
+  // because the replicas know the new config servers.
   #askMembers(): void {
     const { group } = this.#ports
     for (const { link } of this.members.all())
@@ -296,15 +315,16 @@ export class Routing {
     this.#newestEpoch = Math.max(this.#newestEpoch, configuration.epoch)
     this.#follow()
     if (begun) for (const member of this.members.all()) this.#tellZone(member)
-    // Keep searching in two cases: the configuration changed only within the epoch (a reservation, a new server) and
-    // the primary is still unreachable, or a server has reported a newer epoch.
+    // Keep searching for a newer configuration in two cases. In the first, the epoch is unchanged (the update was only
+    // an epoch reservation or a new server) and the primary is still unreachable. In the second, a server has reported
+    // a newer epoch.
     const lost = !begun && this.primary() === undefined
     if (lost || configuration.epoch < this.#newestEpoch) this.#finder.need()
     this.#ports.onChange()
   }
 
-  // Sends the clerk's zone, by which the primary counts writes. The zone is sent again in each epoch, because a server
-  // that was rebuilt from disk has forgotten it.
+  // Sends the clerk's zone to a member, so that the primary can count writes per zone. The zone is sent again in each
+  // epoch, because a server that was rebuilt from disk has forgotten the zone.
   #tellZone(member: Member): void {
     const { zone } = this.#ports
     if (zone !== '' && member.link?.open === true) member.link.send({ kind: 'zone', zone })
@@ -324,9 +344,9 @@ export class Routing {
     this.#ports.onChange()
   }
 
-  // Reports a permanent error if one config server refuses the client permanently and no known server admits it. The
-  // other servers may be merely unreachable, because a restored cluster need not have a server at each of the old
-  // addresses.
+  // Reports a permanent error if one config server refuses the client permanently and the client cannot connect to any
+  // other known server. The other servers need not refuse explicitly, because a restored cluster may have no server at
+  // some of the old addresses.
   #maybeShutOut(): void {
     const code = this.#finder.shutOutBy
     if (code === undefined || this.configuration === undefined || !this.members.allFailed) return

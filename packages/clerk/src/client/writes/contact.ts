@@ -17,8 +17,8 @@ export class Contact {
   }
 
   /**
-   * The time, by `latestOf`, at which the cluster last confirmed that it knows this session. The session counts as
-   * expired when 0.8 of its TTL has passed since then.
+   * The local time (from `latestOf`) at which the cluster last confirmed that it knows this session. The session counts
+   * as expired when 80% of its TTL has passed since then.
    */
   get provenAt(): Millis {
     return this.#provenAt
@@ -45,7 +45,8 @@ export class Contact {
   /** `words` is the server's message, or '' if it sent only the reason. */
   onRefusal(reason: RefusalReason, words: string, now: Millis): void {
     this.#progressAt = now
-    // `outOfOrder` is the consequence of an earlier rejection, which is the one to report.
+    // An `outOfOrder` rejection is only the consequence of an earlier rejection. Keep the earlier one for the error
+    // message.
     if (reason === 'outOfOrder') return
     this.#lastReason = reason
     this.#lastRefusal = words === '' ? reason : `${words}: ${reason}`

@@ -1,5 +1,6 @@
 // A moment is a position in a session's sequence of requests. For each moment, the session records the index of the
-// first entry that a later request created. A watch that starts "now" must not start after that entry.
+// first log entry that was created by a request after that position. A watch that starts "now" takes a moment, and must
+// not start after the recorded index.
 import { REPLY_SKIPPED, readU32 } from '@coppice/protocol'
 import type { Index, RepliesMessage, RequestId } from '@coppice/protocol'
 import type { RequestWindow } from './window.js'
@@ -8,7 +9,10 @@ export class Moment {
   readonly #window: RequestWindow
   /** The first request id after this moment. */
   first: RequestId
-  /** The lowest later id that is known to have created an entry, and that entry's index. */
+  /**
+   * The lowest request id after this moment that is known to have created a log entry. `index` is the index of that
+   * entry.
+   */
   executed: RequestId = Infinity
   index: Index = Infinity
   users = 1
@@ -65,7 +69,8 @@ export class Moments {
       at += 5 + readU32(replies.buffer, at + 1)
       // Skipped requests changed nothing, and many of them may share one entry.
       if (status === REPLY_SKIPPED) continue
-      // The executed requests of one message have consecutive entries, the last one just below `minIndex`.
+      // The executed requests of one message have consecutive log indexes, and the last of these indexes is `minIndex -
+      // 1`.
       const index = minIndex - (firstRequestId + count - id)
       for (const moment of this.#all) {
         if (id < moment.first || id >= moment.executed) continue

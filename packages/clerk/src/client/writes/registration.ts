@@ -16,7 +16,7 @@ export class Registration {
     this.#nonce = newNonce(random)
   }
 
-  /** 0 until the cluster has assigned one. */
+  /** The id of the client session, or 0 until the cluster has assigned an id. */
   get clerkId(): ClerkId {
     return this.#clerkId
   }
@@ -39,7 +39,10 @@ export class Registration {
     link.send({ kind: 'register', nonce: this.#nonce })
   }
 
-  /** Stops waiting for the reply, so that the next turn may retry. */
+  /**
+   * Stops waiting for the reply to the registration, so that the registration can be retried in the next event loop
+   * turn.
+   */
   forgetQuestion(): void {
     this.#asked = false
   }

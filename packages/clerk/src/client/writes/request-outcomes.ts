@@ -27,8 +27,8 @@ export class RequestOutcomes implements CallOwner {
   }
 
   /**
-   * Delivers a request's outcome to its waiters. With `remember`, also stores it, because the original caller did not
-   * receive it.
+   * Delivers a request's outcome to the `resolve` calls that wait for it. If `remember` is true, also stores the
+   * outcome, because the original caller did not receive it.
    */
   settle(clerkId: ClerkId, target: Call, resolution: Resolution, remember: boolean): void {
     if (remember) this.#remember(clerkId, target.id, resolution)

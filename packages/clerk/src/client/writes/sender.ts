@@ -1,5 +1,6 @@
-// The sending half of a session (PROTOCOL 6). It registers first, then pipelines requests within the window and numbers
-// them in the order of their frames. After a failover it retransmits them in order, with a Skip for each abandoned id.
+// The sending half of a client session (PROTOCOL 6). The sender first registers the session. It then pipelines
+// requests, up to the limit of the request window, and numbers them in sending order. After a failover it retransmits
+// the requests in order. For each abandoned request it sends a Skip, a message that cancels the request's id.
 import { BULK_OPERATION_BYTES, FRAGMENT_BYTES, latestOf, MAX_RUN_REQUESTS } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { SessionParts, SessionPorts, SessionLimits } from './parts.js'
@@ -11,7 +12,8 @@ import type { ReplicaLink } from '../routing/members.js'
 import type { RequestWindow } from './window.js'
 import { buildOps } from '../calls/run-builder.js'
 
-// Small operations travel in frames that need no fragments, and so no reassembly.
+// The bytes reserved for a frame's header. Small operations are sent in frames that fit into one fragment, so the
+// receiver need not reassemble them.
 const FRAME_HEADER_BYTES = 64
 const WHOLE_FRAME_BYTES = FRAGMENT_BYTES - FRAME_HEADER_BYTES
 const BULK_FRAME_BYTES = 1024 * 1024
@@ -22,7 +24,7 @@ const BULK_FRAME_BYTES = 1024 * 1024
 const IDLE_PART = 0.5
 
 export class Sender {
-  /** The number of earlier writes that are being repeated. No request is sent while it is above 0. */
+  /** The number of earlier writes that are being retried. No request is sent while this number is above 0. */
   holds = 0
   readonly #ports: SessionPorts
   readonly #limits: SessionLimits
@@ -31,17 +33,17 @@ export class Sender {
   readonly #moments: Moments
   readonly #registration: Registration
   readonly #contact: Contact
-  /** The link to which `#cursor` refers. */
+  /** The link on which requests are being sent. `#cursor` is the send position on this link. */
   #link: ReplicaLink | undefined = undefined
   /**
    * The next id to be put into a frame on this link. All incomplete requests with lower ids are in flight on this link.
    */
   #cursor: RequestId = 1
-  /** Abandoned ids below `#cursor` whose Skip is still to be sent. */
+  /** The ids of abandoned requests that were already sent, and for which a Skip (a cancellation) must still be sent. */
   #skips: RequestId[] = []
   /**
-   * The primary rejects requests from this id on until all lower ones are answered (rule O3); 0 if there is no such
-   * barrier.
+   * The first request id that must be held back, or 0 if there is none. The primary rejects this id and all higher ids
+   * until every request with a lower id is answered (rule O3).
    */
   #awaited: RequestId = 0
   #cancelPause: (() => void) | undefined = undefined
@@ -79,7 +81,8 @@ export class Sender {
     if (link !== this.#link) this.#moveTo(link)
     this.#maybeReplaceIdle()
     const { clerkId, doubted } = this.#registration
-    // A repeated registration serves as a small, idempotent probe, because only the primary answers it.
+    // Register if the session has no id yet. Also register again before sending a large request to a server that may
+    // not be the primary. A registration is a cheap, idempotent probe, because only the primary answers it.
     if (clerkId === 0 || (doubted && this.#hasLarge)) {
       this.#maybeRegister(link)
       return
@@ -91,21 +94,21 @@ export class Sender {
   }
 
   /**
-   * Abandons a request. If the request was sent, a Skip is sent after it. If the request awaits retransmission, a Skip
-   * is sent instead of it.
+   * Abandons a request by sending a Skip, a message that cancels the request's id. If the request was already sent, the
+   * Skip follows the request. If the request awaits retransmission, the Skip replaces the request.
    */
   skip(id: RequestId): void {
     if (this.hasSent(id)) this.#skips.push(id)
     this.#ports.schedule()
   }
 
-  /** Retransmits all requests from `id` on. */
+  /** Retransmits the request `id` and all later requests. */
   rewind(id: RequestId): void {
     this.#cursor = Math.min(this.#cursor, Math.max(id, this.#window.firstIncomplete))
     this.#ports.schedule()
   }
 
-  /** Sends no request from `id` on until all requests with lower ids are answered. */
+  /** Holds back the request `id` and all later requests until every earlier request is answered. */
   awaitAnswersBelow(id: RequestId): void {
     this.#awaited = id
   }
@@ -126,7 +129,10 @@ export class Sender {
     return calls.map(({ buffer, start, end }) => buffer.subarray(start, end))
   }
 
-  /** Sends no request for `ms`. Skips at the head of the window are still sent. */
+  /**
+   * Stops sending requests for `ms` milliseconds. Skips (cancellations of abandoned requests) that are next in line are
+   * still sent.
+   */
   pause(ms: number): void {
     this.#cancelPause?.()
     this.#cancelPause = this.#ports.clock.after(ms, () => {

@@ -24,7 +24,7 @@ import type { SessionParts, SessionPorts } from './parts.js'
 const OVERLOAD_BASE_MS = 5
 const OVERLOAD_MAX_MS = 500
 const BULK_OVERLOAD_FACTOR = 4
-/** The minimum interval between retransmissions for the same gap, in ms. */
+/** The minimum interval between two retransmissions that start at the same missing request, in ms. */
 const RESEND_GAP_MS = 50
 /** PROTOCOL 6: a clerk that is out of contact for this fraction of the TTL treats its session as expired. */
 const CONTACT_PART = 0.8
@@ -196,7 +196,7 @@ export class SessionAnswers {
     outcomes.settle(this.#registration.clerkId, call, resolution, abandoned)
   }
 
-  // Handles a rejection that means that the primary has not received an earlier frame.
+  // Handles an `outOfOrder` rejection, which means that the primary is missing an earlier request.
   #onOutOfOrder(member: Member, message: RefusedMessage): void {
     const { expected } = message
     if (expected < this.#window.firstIncomplete) {
@@ -205,7 +205,7 @@ export class SessionAnswers {
       this.#ports.routing.onNotPrimary(member, message.primary)
       return
     }
-    // The sender has already been rewound, but has not retransmitted yet.
+    // A retransmission of the expected request is already scheduled, so there is nothing to do.
     if (!this.#sender.hasSent(expected)) return
     const now = this.#ports.clock.now()
     if (expected !== this.#resentFrom || now - this.#resentAt >= RESEND_GAP_MS) {
@@ -249,7 +249,8 @@ export class SessionAnswers {
     }
   }
 
-  // The operation can never enter the log. A Skip fills its id, and the requests after it are retransmitted.
+  // Fails a request whose operation can never enter the log. The clerk sends a Skip (a placeholder for the request's
+  // id) instead, and retransmits the later requests.
   #onInvalid(message: RefusedMessage): void {
     const call = this.#window.get(message.firstId)
     if (call !== undefined && !call.settled) {
@@ -264,7 +265,8 @@ export class SessionAnswers {
     this.#sender.rewind(message.firstId)
   }
 
-  // The requests need free space that the group lacks. A Skip fills each of their ids.
+  // Handles requests that were rejected because the group has no free space. For each of them, the clerk sends a Skip,
+  // which cancels the request's id.
   #onNoSpace(message: RefusedMessage): void {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
@@ -274,8 +276,9 @@ export class SessionAnswers {
     this.#sender.rewind(message.firstId)
   }
 
-  // Handles a denial (PROTOCOL 10): either the token does not allow this operation, or the token is not valid at all.
-  // In the second case a retry cannot succeed and even a Skip is rejected, so the next call starts a new session.
+  // Handles a denial (PROTOCOL 10). Either the token does not allow this operation, or the token is not valid at all.
+  // With an invalid token the server rejects every retry and every Skip (cancellation), so this session is ended and
+  // the next call starts a new one.
   #onDenied(message: RefusedMessage): void {
     if (message.of === 'requests' && message.expected === message.firstId) return this.#onInvalid(message)
     this.#expire(
@@ -292,8 +295,8 @@ export class SessionAnswers {
   }
 
   /**
-   * Ends the session; none of its requests is sent again. Requests from `neverFrom` on that were sent only once were
-   * not executed.
+   * Ends the session and fails its pending requests, which are never sent again. A request is reported as not applied
+   * if it was never sent, or if it was sent only once and its id is at least `neverFrom`.
    */
   #expire(neverFrom: RequestId, why: string, code: ErrorCode = 'SESSION_EXPIRED'): void {
     const { clerkId } = this.#registration
