@@ -6,11 +6,15 @@ import type { Socket } from './node-types.js'
 
 /** Returns the access token that a connection's client certificate represents, or '' if there is none. */
 export function tokenOfConnection(socket: Socket, peer: CertificateName | undefined): string {
-  // `peer` is set only if the cluster's CA has signed the certificate. A server's certificate grants nothing here.
+  // `peer` is set only if the cluster's CA has signed the certificate. Only a client certificate counts as a token; a
+  // server certificate grants no access here.
   return peer?.role === 'client' ? certificateToken(certificateFrom(socket as TLSSocket)!.publicKey) : ''
 }
 
-/** Returns the token in an authorization header, or ''. etcd's clients send it bare, and others with a scheme. */
+/**
+ * Returns the token in an authorization header, or ''. etcd's clients send only the token, while other clients put a
+ * scheme such as `Bearer` before it.
+ */
 export function tokenOfHeader(header = ''): string {
   if (header === '') return ''
   const [first = '', second] = header.trim().split(/\s+/)
@@ -20,8 +24,8 @@ export function tokenOfHeader(header = ''): string {
     const pair = Buffer.from(token, 'base64').toString()
     token = pair.slice(pair.indexOf(':') + 1)
   }
-  // A certificate token is derived from a public key, so anyone could put it into a header. Only the TLS handshake
-  // proves that the caller has the private key.
+  // Reject a certificate token (the token that stands for a client certificate) in a header. Such a token is derived
+  // from a public key, so anyone could send it. Only the TLS handshake proves that the caller has the private key.
   if (isCertificateToken(token)) throw invalidToken('this token is valid only as a client certificate')
   return token
 }

@@ -1,5 +1,5 @@
-// The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so both are the same as
-// in etcd. Coppice's own explanation is sent in addition, as `details`.
+// The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so each error has the
+// same message and code as in etcd. Coppice's own explanation is sent separately, as `details`.
 import { CoppiceError } from '@coppice/protocol'
 
 /** The status codes of gRPC that this API uses. */
@@ -32,7 +32,7 @@ export class EtcdError extends Error {
 
 /** The requested revision is no longer available. */
 export class CompactedRevision extends EtcdError {
-  /** The first revision from which a watch can start, or 0 if the reply did not name it. */
+  /** The first revision from which a watch can start, or 0 if the reply did not include that revision. */
   readonly floor: number
 
   constructor(floor: number) {

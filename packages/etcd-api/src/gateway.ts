@@ -1,5 +1,5 @@
-// The part of the API that is loaded with the first request, so that a replica that never receives an etcd request does
-// not load it.
+// The gRPC and JSON servers. This module is loaded on the first etcd request, so a replica that receives no etcd
+// requests never loads it.
 import type { Call as HttpCall } from '@coppice/lookout'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Http2Connection } from '@coppice/runtime/server'
@@ -9,7 +9,7 @@ import { createGateway, METHODS } from './services/index.js'
 import { unsupported } from './services/unsupported.js'
 
 export interface Servers {
-  /** `path` is below the version prefix, such as /kv/range. */
+  /** Serves one JSON request. `path` is the request's path without the version prefix, such as /kv/range. */
   json(path: string, call: HttpCall): Promise<void>
   grpc(connection: Http2Connection): void
 }

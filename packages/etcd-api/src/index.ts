@@ -9,14 +9,14 @@ import { UNSUPPORTED_PATHS } from './services/unsupported.js'
 
 export type { EtcdImport, EtcdSource }
 
-/** Clients choose among these prefixes by the version that they expect. */
+/** The URL prefixes of the JSON API. A client picks the prefix that matches the etcd version that it expects. */
 const PREFIXES = ['/v3', '/v3beta', '/v3alpha']
 
 const noLocalReads: ReadAs = async () => ({ status: 503, words: 'this server cannot hash its own copy of the keys' })
 
 /**
- * Returns the routes of the API for a replica that hosts the store. `readLocal` queries that replica's own state,
- * which only HashKV needs.
+ * Returns the HTTP routes of the etcd API for a replica that hosts the KV store. `readLocal` queries that replica's own
+ * copy of the state; only the HashKV method needs it.
  */
 export function etcdRoutes(access: GroupAccess, readLocal: ReadAs = noLocalReads): ReadonlyMap<string, Route> {
   let loading: Promise<Servers> | undefined
@@ -50,15 +50,15 @@ export function etcdRoutes(access: GroupAccess, readLocal: ReadAs = noLocalReads
   return routes
 }
 
-/** Returns the parts of a key-value group with this API added to their routes. */
+/** Returns `parts` (the definition of a key-value group) with the routes of the etcd API added. */
 export function withEtcdApi<Parts extends Pick<GroupParts, 'routes' | 'shows'>>(parts: Parts): Parts {
   const own = parts.routes ?? parts.shows
   return withRoutes(parts, (read, access) => new Map([...(own?.(read, access) ?? []), ...etcdRoutes(access, read)]))
 }
 
 /**
- * Copies the keys and leases of a running etcd cluster into an empty group. Keys keep their revisions and versions,
- * and the group continues above the revision of the source. Rejects if the group already has keys.
+ * Copies the keys and leases of a running etcd cluster into an empty group. Keys keep their revisions and versions, and
+ * the group's later writes get higher revisions than the source had. Rejects if the group already has keys.
  */
 export async function importFromEtcd(clerk: ClerkLike, source: EtcdSource): Promise<EtcdImport> {
   return (await import('./import/copy.js')).copyFromEtcd(clerk, source)

@@ -1,13 +1,13 @@
 // The facts about the API that a replica needs before it has loaded the rest of this package.
 
 /**
- * The release of etcd that the API reports. Kubernetes serves lists from its cache only from 3.5.13 on, because
- * the progress notifications of earlier releases could overtake events.
+ * The etcd release that the API reports. Kubernetes serves lists from its cache only if etcd is at least 3.5.13,
+ * because in earlier releases a progress notification could overtake events.
  */
 export const ETCD_VERSION = '3.5.13'
 export const ETCD_CLUSTER_VERSION = '3.5.0'
 
-/** The JSON paths of all methods, below the version prefix. A test keeps this list equal to the method table. */
+/** The JSON paths of all methods, without the version prefix. A test checks that this list matches the method table. */
 export const JSON_PATHS: readonly string[] = [
   ...['range', 'put', 'deleterange', 'txn', 'compaction'].map((name) => `/kv/${name}`),
   ...['grant', 'keepalive'].map((name) => `/lease/${name}`),

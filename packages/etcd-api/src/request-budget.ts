@@ -1,4 +1,5 @@
-// Bounds the memory of requests that are still arriving. Their senders may not have shown a token yet.
+// Limits the memory used by requests that are still arriving. The limit is needed because the senders of these requests
+// may not be authenticated yet.
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import { tooManyRequests } from './errors.js'
 
@@ -20,7 +21,7 @@ export class RequestBuffer {
     return this.#length
   }
 
-  /** Throws if the budget is exhausted. */
+  /** Appends a chunk. Throws if this request is large and all incomplete requests together exceed the memory limit. */
   add(chunk: Buffer): void {
     this.#chunks.push(chunk)
     this.#length += chunk.length
@@ -29,7 +30,7 @@ export class RequestBuffer {
       throw tooManyRequests('too many large requests are arriving at once')
   }
 
-  /** Returns the bytes and gives their share of the budget back. */
+  /** Returns the buffered bytes, which then no longer count toward the process's memory limit for requests. */
   take(): Buffer {
     const chunks = this.#chunks
     this.release()

@@ -1,6 +1,6 @@
 // @coppice/vkv/adapter: building blocks for adapters that let another library keep its data in the KV store. The keys,
-// durations and batches that such a library passes on can exceed Coppice's limits, because its users chose them without
-// knowing those limits.
+// durations and batches that such a library passes on can exceed Coppice's limits, because the library's users chose
+// those values without knowing the limits.
 export { AdapterStore, type AdapterChange, type AdapterEntry } from './shell/adapter/adapter-store.js'
 export { isHashedKey, storedKey } from './shell/adapter/stored-key.js'
 export { requireLibrary } from './shell/adapter/require-library.js'

@@ -47,8 +47,8 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
-  // Dial only replicas that already know their cluster id. An older replica keeps serving requests even if it learns
-  // after the handshake that it belongs to another cluster.
+  // Connect only to replicas that already know their cluster id. A replica of an older release could learn after the
+  // handshake that it belongs to another cluster, and would still keep serving the connection.
   const dialers = dialersFor(group, target.token, target.dial, true, target.routes)
   return new Clerk(
     {
@@ -118,8 +118,8 @@ function optionalMs(duration: ConnectOptions['timeout']): number | undefined {
   return duration === undefined ? undefined : positiveDuration(duration)
 }
 
-// Returns a function that keeps the process alive while the client is busy. Timers and reconnecting sockets do not keep
-// it alive, so it would otherwise exit during an outage.
+// Returns a function that keeps the process alive while the client is busy. Without that function the process would
+// exit during an outage, because the client's timers and reconnecting sockets do not keep it alive.
 function newHold(): (busy: boolean) => void {
   let release: (() => void) | undefined
   return (busy) => {

@@ -24,7 +24,10 @@ export interface Target {
   readonly token: string | undefined
   /** Undefined for plain TCP. */
   readonly dial: Dial | undefined
-  /** With a custom `dial`, the routes contain only the address map. */
+  /**
+   * Determines the address that is dialled for each server. If the caller passes a custom `dial`, the routes contain
+   * only the address map.
+   */
   readonly routes: Routes
 }
 

@@ -10,11 +10,14 @@ import { untilReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
 import { encodeFrame, FrameReader } from './frames.js'
 
-/** A message that has begun to arrive must be complete within this time, because it holds memory. */
+/**
+ * The time within which a partly received message must arrive completely, in ms. The limit exists because a partial
+ * message occupies memory.
+ */
 const MESSAGE_TIMEOUT_MS = 30_000
 
 const RESPONSE_HEADERS = { ':status': 200, 'content-type': 'application/grpc' }
-/** The typings of Node lack `sendDate`, which keeps a date header out of every response. */
+/** `sendDate: false` omits the date header from the response. Node's type declarations lack this option. */
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false }
 const OK_TRAILERS = { 'grpc-status': '0' }
 
@@ -97,7 +100,10 @@ export class GrpcCall implements Call {
     }
   }
 
-  /** Short calls avoid the async iterator of the stream, which costs more than the rest of a get. */
+  /**
+   * Reads the single request of a unary call. It uses stream events, because the stream's async iterator would cost
+   * more than all the other work of a get.
+   */
   #firstMessage(): Promise<Buffer> {
     const stream = this.#stream
     return new Promise((resolve, reject) => {
@@ -120,7 +126,10 @@ export class GrpcCall implements Call {
     })
   }
 
-  /** The stream is read only as fast as the method takes requests, so HTTP/2 flow control holds the client back. */
+  /**
+   * Yields the requests of a streaming call. The stream is read only as fast as the method consumes requests, so HTTP/2
+   * flow control applies backpressure to the client.
+   */
   async *#requests(method: Method): AsyncGenerator<unknown> {
     const stream = this.#stream
     for await (const chunk of stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
@@ -152,7 +161,10 @@ export class GrpcCall implements Call {
   }
 }
 
-/** Ends a stream with an error status. `grpc-message` is etcd's exact text, so the details have a trailer of their own. */
+/**
+ * Ends a stream with an error status. The trailer `grpc-message` must be etcd's exact text, so Coppice's details are
+ * sent in a separate trailer.
+ */
 export function failStream(stream: ServerHttp2Stream, { code, message, details }: EtcdError): void {
   const trailers: OutgoingHttpHeaders = { 'grpc-status': String(code), 'grpc-message': percentEncoded(message) }
   if (details !== undefined) trailers['coppice-details'] = percentEncoded(details)

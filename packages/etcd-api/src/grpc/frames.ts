@@ -1,4 +1,5 @@
-// The framing of gRPC messages on an HTTP/2 stream: u8 compressed · u32 length, big-endian · message.
+// The framing of gRPC messages on an HTTP/2 stream. A frame consists of a compression flag (u8), the message's length
+// (u32, big-endian) and the message.
 import protobuf from 'protobufjs/minimal.js'
 import { Code, EtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
@@ -20,7 +21,7 @@ export function encodeFrame<Out>(type: Message<unknown, Out>, value: Out): Buffe
 export class FrameReader {
   readonly #maxBytes: number
   readonly #partial = new RequestBuffer()
-  /** The partial frame is examined again when it has this many bytes. */
+  /** The number of bytes that the buffered partial frame must reach before it is parsed again. */
   #neededBytes = 0
 
   constructor(maxBytes: number) {

@@ -8,7 +8,10 @@ import type { Gateway } from '../services/method.js'
 import { unsupported } from '../services/unsupported.js'
 import { failStream, GrpcCall, type Peer } from './call.js'
 
-/** The limit applies to open streams, and also to calls that still run after their stream was reset. */
+/**
+ * The maximum number of calls per connection. It limits the open streams, and also counts calls that are still running
+ * after their stream was reset.
+ */
 const MAX_CALLS_PER_CONNECTION = 4_096
 /** The flow-control windows, which bound the unread request bytes of a stream and of a connection. */
 const STREAM_WINDOW_BYTES = 256 * 1024
@@ -31,7 +34,8 @@ export class GrpcServer {
 
   accept(connection: Http2Connection): void {
     const onSession = (session: ServerHttp2Session): void => this.#serve(session, connection)
-    // The server creates the session synchronously, or closes the socket if TLS negotiated another protocol.
+    // The HTTP/2 server emits `session` synchronously, so the listener can be removed right afterwards. If TLS
+    // negotiated another protocol, the server closes the socket instead.
     this.#http2.on('session', onSession).emit('connection', connection.socket)
     this.#http2.off('session', onSession)
   }
@@ -50,7 +54,7 @@ export class GrpcServer {
     const finished = (): void => void running--
     session.once('connect', () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES))
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-      // A reset by the client is also reported as `close`, which ends the call.
+      // Stream errors can be ignored: a reset by the client also emits `close`, and that event ends the call.
       stream.on('error', ignore)
       if (headers[':method'] !== 'POST' || headers['content-type']?.startsWith('application/grpc') !== true) {
         stream.respond({ ':status': 415, 'content-type': 'text/plain' })

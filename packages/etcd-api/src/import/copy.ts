@@ -14,13 +14,14 @@ import { SourceClient } from './source.js'
 import type { EtcdImport, EtcdSource } from './types.js'
 
 /**
- * After the import, the group's revisions continue this far above the revision of the source. A client that saw later
- * writes at the source then finds its revision compacted and lists the keys again, instead of silently missing events.
+ * The gap between the copied revision of the source and the group's first revision after the import. A client may have
+ * seen later revisions at the source. Because of the gap, such a client gets a "compacted" error and lists the keys
+ * again, instead of silently missing events.
  */
 const REVISION_GAP = 1_000_000_000
 /**
- * etcd counts the rest of the range for every page, so fewer pages are cheaper. Pages start with this many keys, and
- * grow as long as they stay below PAGE_BYTES.
+ * The number of keys in the first page that is read from etcd. Later pages grow as long as they stay below PAGE_BYTES.
+ * Large pages are cheaper, because etcd counts all remaining keys of the range for every page.
  */
 const FIRST_PAGE_KEYS = 64
 const MAX_PAGE_KEYS = 1_024
@@ -79,15 +80,15 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
     throw importError(error, advice, keys === 0 ? 'not-applied' : 'unknown')
   }
   await leases.renewDue()
-  // Compact the history of the import. It is of no use to a watcher, because its events carry the revisions of the
-  // source.
+  // Compact the history that the import has produced. That history is of no use to a watcher, because its events carry
+  // the revisions of the source cluster.
   const { revision } = await store.status()
   await store.write({ kind: OP_ETCD_COMPACT, revision }, EtcdStatus.COMPACTED)
   const laterRevisions = (await range({ key: ALL, limit: 1 })).header!.revision - sourceRevision
   return { keys, leases: leases.count, sourceRevision, laterRevisions, revision }
 }
 
-/** Rejects a source with a key that the group cannot hold, before anything is copied. */
+/** Checks, before anything is copied, that no key of the source is too long for the group. Throws if one is. */
 async function checkKeys(source: SourceClient, revision: number): Promise<void> {
   for (let key: Uint8Array = ALL; ;) {
     const request = { key, rangeEnd: ALL, revision, keysOnly: true, limit: CHECKED_PAGE_KEYS }

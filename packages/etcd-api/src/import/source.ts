@@ -26,7 +26,8 @@ export class SourceClient {
         ...tls,
         maxSessionMemory: 256,
       })
-      // An error of the session also fails each of its calls, which report it.
+      // Errors of the HTTP/2 session can be ignored here, because each call on the session fails too and reports the
+      // error.
       session.on('error', () => undefined)
       try {
         await once(session, 'remoteSettings', { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) })

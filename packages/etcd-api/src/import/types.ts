@@ -1,10 +1,14 @@
-// The public types of an import. They are separate, so that users' compilers need not read the types of protobufjs.
+// The public types of an import from etcd. They have their own file, so that a user's compiler need not load the types
+// of protobufjs.
 
 /** The address of an etcd cluster, and the credentials for it. */
 export interface EtcdSource {
   /** The client ports as host:port. The first one that accepts a connection is used. */
   readonly endpoints: readonly string[]
-  /** PEM texts. With this field the connection uses TLS, and without `ca` it trusts the CAs that Node trusts. */
+  /**
+   * The CA certificate, client certificate and client key, in PEM format. If this field is set, the connection uses
+   * TLS. If `ca` is omitted, the CAs that Node trusts are used.
+   */
   readonly tls?:
     | { readonly ca?: string | undefined; readonly cert?: string | undefined; readonly key?: string | undefined }
     | undefined
@@ -20,7 +24,9 @@ export interface EtcdImport {
   readonly leases: number
   /** The revision of the source that was copied. */
   readonly sourceRevision: number
-  /** The number of revisions that the source has written since. They were not copied. */
+  /**
+   * The number of revisions that the source has written after the copied revision. These later writes were not copied.
+   */
   readonly laterRevisions: number
   /** The revision of the group after the import. */
   readonly revision: number

@@ -5,7 +5,7 @@ import { MAX_REQUEST_BYTES, RequestBuffer } from '../request-budget.js'
 
 /** The largest JSON body. It is a third larger than the largest gRPC request, because values are encoded as base64. */
 const MAX_BODY_BYTES = Math.ceil((MAX_REQUEST_BYTES * 4) / 3)
-/** The limit for the requests of a streaming method in one body. */
+/** The maximum number of requests that one body may contain for a streaming method. */
 const MAX_VALUES = 16_384
 /** An integer with this many digits may not fit a double. */
 const LONG_INTEGER = /^-?\d{16,}$/

@@ -1,5 +1,6 @@
-// Keeps the JSON API available during a rolling upgrade. Until every member has vkv/7, only the gateway of
-// an earlier release can write, so an upgraded replica passes its requests on to such a member.
+// Keeps the JSON API available during a rolling upgrade. Until every member supports state machine version vkv/7, only
+// a member that still runs an earlier release can serve etcd writes. An upgraded replica therefore forwards its
+// requests to such a member.
 import { request as httpRequest } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import type { GroupAccess } from '@coppice/replica/server'
@@ -25,8 +26,8 @@ export async function findOlderMember({ id, connect }: GroupAccess, { clerk }: S
 }
 
 /**
- * Forwards a request to an older member. That member authorizes it by its authorization header alone, as it does for a
- * direct caller.
+ * Forwards a request to a member that runs an earlier release. That member authorizes the request by the authorization
+ * header alone, as it does for a direct caller.
  */
 export async function forward(
   { connect }: GroupAccess,

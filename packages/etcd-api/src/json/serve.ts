@@ -31,7 +31,10 @@ const HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store
 /** nginx holds a response back until its buffer is full, unless this header is set. */
 const STREAM_HEADERS = { ...HEADERS, 'x-accel-buffering': 'no' }
 
-/** Ends a call whose response an older member has already given. */
+/**
+ * Thrown to end a call that was forwarded to a member of an earlier release and has already been answered by that
+ * member.
+ */
 const FORWARDED = new EtcdError(Code.CANCELED, 'the request was forwarded')
 
 class JsonCall implements Call {

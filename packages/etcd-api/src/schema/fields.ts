@@ -6,10 +6,16 @@ import type { Reader, Writer } from 'protobufjs/minimal.js'
 export const VARINT = 0
 export const LENGTH_DELIMITED = 2
 
-/** Splits a 64-bit integer without bigint arithmetic, which allocates. Every response header has two of them. */
+/**
+ * A scratch buffer for splitting a 64-bit integer into 32-bit halves without bigint arithmetic, which allocates. Speed
+ * matters because every response header has two 64-bit integers.
+ */
 const HALVES = new DataView(new ArrayBuffer(8))
 
-/** A value in a request does not fit its field. `path` is filled in while the error passes the enclosing messages. */
+/**
+ * Thrown when a value in a request is not valid for its field. Each enclosing message adds its field name to `path` as
+ * the error propagates.
+ */
 export class FieldError extends Error {
   readonly path: (string | number)[] = []
 }
@@ -17,7 +23,7 @@ export class FieldError extends Error {
 /** `In` is the type of decoded values, and `Out` the type of values that can be encoded. */
 export interface FieldType<In, Out = In> {
   readonly wireType: number
-  /** The value of an absent field. It is left out when encoding. */
+  /** The default value, which an absent field has. A field with this value is omitted when encoding. */
   readonly zero: In
   write(w: Writer, value: Out): void
   /** `depth` counts the enclosing messages. */

@@ -31,9 +31,12 @@ type OutOf<T> =
 export interface Message<In, Out> extends FieldType<In | undefined, Out> {
   /** Appends the fields of `value`, without a length prefix. */
   writeFields(w: Writer, value: Out): void
-  /** Throws an INVALID_ARGUMENT error. Byte fields are views of `data`. */
+  /**
+   * Decodes a binary message. Throws INVALID_ARGUMENT if `data` is malformed. Byte fields of the result are views of
+   * `data`, not copies.
+   */
   decode(data: Uint8Array): In
-  /** Throws an INVALID_ARGUMENT error. */
+  /** Converts parsed JSON into a message. Throws INVALID_ARGUMENT if the JSON does not match the message type. */
   parseJson(json: unknown): In
 }
 
@@ -52,7 +55,7 @@ interface Field {
 
 type Values = Record<string, unknown>
 
-/** The number of messages that the request which is being decoded may still contain. */
+/** The number of further nested messages that the current request may contain. It is counted down during decoding. */
 let remainingMessages = Infinity
 
 export function repeated<In, Out>(each: FieldType<In, Out>): Repeated<In, Out> {
@@ -135,7 +138,7 @@ class MessageType implements Message<Values, Values> {
     if (typeof json !== 'object' || json === null || Array.isArray(json)) return fail('must be an object')
     const values = this.#empty(depth)
     for (const { name, jsonName, type, isRepeated } of this.#fields) {
-      // The JSON mapping of protobuf accepts both spellings, and treats null as absent.
+      // Protobuf's JSON mapping accepts a field name in snake case or in camel case, and treats null as absent.
       const value = (json as Values)[jsonName] ?? (json as Values)[name] ?? undefined
       if (value === undefined) continue
       values[name] = within(jsonName, () => {
@@ -181,7 +184,10 @@ class MessageType implements Message<Values, Values> {
   }
 }
 
-/** Responses, which the importer decodes, can legitimately be larger than any request. */
+/**
+ * Decodes a response of etcd for the importer. The limit on the number of nested messages does not apply, because a
+ * valid response can be larger than any request.
+ */
 export function decodeResponse<In>(type: Message<In, never>, data: Uint8Array): In {
   return type.read(protobuf.Reader.create(protobuf.Writer.create().bytes(data).finish()), 0)!
 }

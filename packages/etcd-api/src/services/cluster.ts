@@ -17,7 +17,10 @@ const HEALTH_POLL_MS = 1_000
 /** The size of the parts of a snapshot, well below the 4 MiB that gRPC clients accept by default. */
 const SNAPSHOT_PART_BYTES = 256 * 1024
 
-/** etcd identifies clusters and members by 64-bit numbers, where Coppice has names. */
+/**
+ * Derives a 64-bit number from a name. etcd identifies clusters and members by such numbers, whereas Coppice uses
+ * names.
+ */
 export function numericId(name: string): bigint {
   return createHash('sha256').update(name).digest().readBigUInt64BE()
 }
@@ -30,8 +33,8 @@ export const clusterMethods: readonly Method[] = [
     response: pb.MemberListResponse,
     unary: async ({ gateway, token, authority }) => {
       const { access, connections } = gateway
-      // Clients ask for the members before they log in. Without a token, the response lists only this replica, which
-      // they already know.
+      // Clients ask for the member list before they log in. A caller without a token gets a list with only this
+      // replica, whose address the caller already knows.
       if (access.door() === 'closed' && token === '')
         return { header: gateway.header(undefined, 0), members: [memberAt(access.id, authority, access)] }
       return connections.use(token, async (store) => {
@@ -133,7 +136,10 @@ async function healthOf({ gateway }: Call): Promise<number> {
   return (await gateway.access.whyNotReady()) === undefined ? pb.SERVING : pb.NOT_SERVING
 }
 
-/** The password is an access token, and the user name is ignored. A valid token is returned as it is. */
+/**
+ * Implements etcd's login. The password is an access token, and the user name is ignored. If the token is valid, the
+ * response returns the same token.
+ */
 async function authenticate({ gateway }: Call, token: string): Promise<Encodable<typeof pb.AuthenticateResponse>> {
   if (gateway.access.door() === 'open')
     throw new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: authentication is not enabled')

@@ -10,8 +10,8 @@ import { checked, pause, type Store } from '../store/store.js'
 import type { Call } from './method.js'
 
 /**
- * How long to wait for this replica to catch up. It may apply the newest revision slightly later than the replica that
- * reported it.
+ * How long to wait for this replica to reach the requested revision, in ms. The revision may have been reported by
+ * another replica that is slightly ahead of this one.
  */
 const CATCH_UP_TIMEOUT_MS = 1_000
 const CATCH_UP_POLL_MS = 5
@@ -33,8 +33,8 @@ export async function hashKeys(call: Call, store: Store, wanted: Revision) {
 
 async function readLocally({ gateway, token }: Call, request: EtcdRequest, mayLag: boolean): Promise<EtcdReply> {
   const { access } = gateway
-  // For a certificate token, this server presents its own identity to confirm that it has verified the client
-  // certificate, as it does on its connections to the group.
+  // A token that stands for a client certificate is accepted only from a server that has verified the certificate. For
+  // such a token, this server therefore presents its own identity, as it does on its connections to the group.
   const peer = isCertificateToken(token) ? ({ cluster: '', role: 'replica', id: access.id } as const) : undefined
   const caller = { peer, secure: true, token, group: access.group }
   const deadline = monotonicMs() + CATCH_UP_TIMEOUT_MS

@@ -27,7 +27,7 @@ export async function grantLease(store: Store, wantedId: bigint, wantedTtl: numb
   if (wantedTtl > MAX_ETCD_TTL_S) throw new EtcdError(Code.OUT_OF_RANGE, 'etcdserver: too large lease TTL')
   const ttl = Math.max(MIN_TTL_S, wantedTtl)
   for (;;) {
-    // An ID below 2^53 survives clients that parse it as a floating-point number.
+    // Generate an ID below 2^53, so that clients that parse the ID as a floating-point number do not round it.
     const id = wantedId === 0n ? (randomBytes(8).readBigUInt64BE() >> 12n) | (1n << 52n) : wantedId
     const collision = wantedId === 0n ? EtcdStatus.LEASE_EXISTS : undefined
     const { status, revision } = await store.write({ kind: OP_ETCD_GRANT, id, ttlSeconds: ttl }, collision)
@@ -82,7 +82,10 @@ export const leaseMethods: readonly Method[] = [
   }),
 ]
 
-/** A client renews all its leases over one stream, so the renewals overlap. The responses keep the order of the requests. */
+/**
+ * Serves a keep-alive stream. A client renews all its leases over one stream, so the renewals run concurrently. The
+ * responses are sent in the order of the requests.
+ */
 function keepAlive(
   call: Call,
   store: Store,

@@ -27,13 +27,19 @@ export interface Call {
   readonly authority: string
   /** The caller wants its stream to fail when the group is unreachable. */
   readonly requiresLeader: boolean
-  /** Aborts when the caller has gone. It is created on first use, so that short calls do not pay for it. */
+  /**
+   * Aborts when the caller has disconnected or cancelled the call. The signal is created on first use, so that short
+   * calls avoid its cost.
+   */
   readonly signal: AbortSignal
   /** Runs `work` with the caller's connection to the group, once the group can serve etcd requests. */
   withStore<T>(work: (store: Store) => Promise<T>): Promise<T>
 }
 
-/** Resolves when the caller can take more, and rejects when it has gone. */
+/**
+ * Sends one response of a stream. Resolves when the caller can receive more, and rejects if the caller has
+ * disconnected.
+ */
 export type Send<Out> = (response: Out) => Promise<void>
 
 interface Signature<In, Out> {
@@ -56,12 +62,18 @@ interface StreamingMethod<In, Out> extends Signature<In, Out> {
 
 export type Method = UnaryMethod<unknown, unknown> | StreamingMethod<unknown, unknown>
 
-/** Checks the handler against its messages, and erases the types for the method table. */
+/**
+ * Defines a method. The compiler checks the handler against the method's message types, and the result has the untyped
+ * form that the method table needs.
+ */
 export function method<In, Out>(definition: UnaryMethod<In, Out> | StreamingMethod<In, Out>): Method {
   return definition as Method
 }
 
-/** A unary handler that needs the store. The header is added from the revision that `run` returns. */
+/**
+ * Builds a unary handler that runs `run` with the store. The handler adds a response header, which contains the
+ * revision that `run` returns.
+ */
 export function withHeader<In, Out extends object>(
   run: (store: Store, request: In, call: Call) => Promise<Out & { readonly revision: Revision }>,
 ): (call: Call, request: In) => Promise<Out & { header: Header }> {

@@ -1,6 +1,6 @@
-// The queue behind locks and elections. It follows the recipe of etcd's client libraries: each candidate
-// puts a key below a common name, bound to its lease, and the oldest key wins. Clients that run the
-// recipe themselves therefore exclude clients that call these services, and the other way round.
+// The queue that implements locks and elections. It follows the recipe of etcd's client libraries: each candidate puts
+// a key under a common prefix and binds the key to its lease, and the oldest key wins. Mutual exclusion therefore also
+// holds between clients that run the recipe themselves and clients that call these services.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { CompareResult, CompareTarget, plainRange, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
@@ -10,7 +10,7 @@ import { runStep, runTxn } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import { grantLease } from './lease.js'
 
-/** The TTL of the lease that a candidate gets if it brings none. */
+/** The TTL, in seconds, of the lease that is created for a candidate whose request specifies no lease. */
 const DEFAULT_TTL_S = 60
 
 export interface Place {
@@ -18,13 +18,14 @@ export interface Place {
   readonly lease: bigint
   /** The create revision of the key. */
   readonly rev: Revision
-  /** The revision at which the place was found to be the first. */
+  /** The revision at which this candidate was found to be first in the queue. */
   readonly revision: Revision
 }
 
 /**
- * Joins the queue, or reuses the place that this lease already has, and waits until that place is first. Every request
- * rewrites the key, so a cancelled request can tell whether a later request is still waiting in the same place.
+ * Joins the queue and waits until this candidate is first. If the lease already has a key in the queue, that key keeps
+ * its position. Every request rewrites the key. A cancelled request can therefore tell from the key's revision whether
+ * a later request is still waiting on the same key.
  */
 export async function waitForTurn(
   store: Store,
@@ -38,7 +39,8 @@ export async function waitForTurn(
     success: [{ requestPut: putOf(key, { value, lease }) }],
     failure: [{ requestPut: putOf(key, { value, lease, ignoreValue: value.length === 0, prevKv: true }) }],
   }).catch((error: unknown) => {
-    // etcd's Lock and Election services report a missing lease without its code.
+    // etcd's Lock and Election services report a missing lease with the code UNKNOWN instead of NOT_FOUND, so do the
+    // same.
     throw hasCode(error, Code.NOT_FOUND) ? new EtcdError(Code.UNKNOWN, error.message) : error
   })
   const [put] = result.results

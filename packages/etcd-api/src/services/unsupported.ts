@@ -1,11 +1,14 @@
-// The etcd methods that are not supported because a `coppice` command does their job. Their error names that command.
+// The etcd methods that are not supported because a `coppice` command does the same job. The error for each method
+// tells the user which command to run.
 import { Code, EtcdError } from '../errors.js'
 
 const TOKEN_SCOPES = 'a token gets its scopes and prefixes from "coppice token create"'
 const TOKEN_LIST = '"coppice token ls" lists the tokens with their scopes and prefixes'
 const ADD_MEMBER = '"coppice replica add" makes a spare a member'
 
-/** The gRPC method in the package etcdserverpb, the JSON path, and the alternative. */
+/**
+ * Each row has a gRPC method of the package etcdserverpb, the method's JSON path, and advice on what to use instead.
+ */
 const UNSUPPORTED: readonly (readonly [string, string, string])[] = [
   ['Auth/AuthEnable', '/auth/enable', '"coppice secure" turns on TLS and access tokens'],
   ['Auth/AuthDisable', '/auth/disable', 'a cluster that "coppice secure" has secured stays secured'],

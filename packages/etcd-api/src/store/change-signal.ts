@@ -1,6 +1,6 @@
-// Notifies the gateway when keys of a range change. The signal is a native watch, which follows failovers and ends when
-// the token is revoked. Only the log indexes of its changes are used. The events themselves, with etcd's fields, are
-// read from the history.
+// Notifies the gateway when keys of a range change. The notifications come from a native Coppice watch, which survives
+// failovers and ends when the token is revoked. The gateway uses only the log indexes that this watch reports. It reads
+// the events themselves, with etcd's fields, from the store's history.
 import type { WatchHandle } from '@coppice/clerk/core'
 import { CompactedError, MAX_KEY_BYTES, type CoppiceError, type Index } from '@coppice/protocol'
 import { STREAM_KEYS } from '@coppice/vkv/core'
@@ -8,11 +8,11 @@ import { spanOf, type KeyRange } from '@coppice/vkv/etcd'
 import type { Store } from './store.js'
 
 export interface ChangeListener {
-  /** Keys that may be in the range have changed in the entries from `first` to `last`. */
+  /** Called when the log entries from `first` to `last` have changed keys that may be in the range. */
   changed(first: Index, last: Index): void
   /** All changes below this index have been reported. */
   synced?(next: Index): void
-  /** A `CompactedError` means that changes were missed. */
+  /** Called when the watch has ended. If the error is a `CompactedError`, some changes were missed. */
   ended(error: CoppiceError): void
 }
 
@@ -63,7 +63,8 @@ export function commonPrefix(range: KeyRange): Uint8Array {
     return start.subarray(0, length)
   }
   while (length < start.length && start[length] === end[length]) length++
-  // The range [a/, a0) holds exactly the keys that begin with a/, and [a\xff, b) those that begin with a\xff.
+  // In some ranges the common prefix is longer than the bytes that both bounds share. For example, all keys in [a/, a0)
+  // begin with a/, and all keys in [a\xff, b) begin with a\xff.
   if (end.length === length + 1 && start.length > length && end[length] === start[length]! + 1)
     for (length++; start[length] === 0xff;) length++
   return start.subarray(0, length)

@@ -43,14 +43,15 @@ function checkPut({ value, lease, ignoreValue, ignoreLease }: PutRequest): void 
 }
 
 interface Writes {
-  /** The keys that may be put, by their bytes as Latin-1. */
+  /** The keys that the steps may put. The map is keyed by each key's bytes, read as a Latin-1 string. */
   readonly puts: Map<string, Uint8Array>
   readonly deletes: KeyRange[]
 }
 
 /**
- * Rejects a branch that puts a key twice, or puts a key that it also deletes. Like etcd, this does not notice a
- * delete without an upper bound, nor a nested delete that follows a nested put. Such steps then run in order.
+ * Rejects a branch that puts a key twice, or puts a key that it also deletes. Like etcd, this check misses two cases: a
+ * delete without an upper bound, and a nested delete that follows a nested put. In those cases the steps simply run in
+ * order.
  */
 function checkOverlaps(steps: readonly RequestOp[]): Writes {
   const puts = new Map<string, Uint8Array>()

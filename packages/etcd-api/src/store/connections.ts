@@ -1,5 +1,5 @@
-// The connections of the gateway to its group. All requests with the same token share one, which is
-// closed after a minute without use.
+// The gateway's connections to its group. All requests with the same token share one connection. A connection is closed
+// after a minute without use.
 import { connectClerk } from '@coppice/clerk'
 import { CoppiceError, isPermanent } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
@@ -10,8 +10,8 @@ import { pause, Store } from './store.js'
 const IDLE_TIMEOUT_MS = 60_000
 const MAX_TOKENS = 1_024
 /**
- * How long a request waits for the group to upgrade to vkv/7. That normally happens within a second of the first
- * request that needs it.
+ * How long a request waits for the group to upgrade its state machine to version vkv/7, in ms. The upgrade normally
+ * happens within a second of the first request that needs it.
  */
 const UPGRADE_TIMEOUT_MS = 10_000
 const UPGRADE_POLL_MS = 50
@@ -24,7 +24,10 @@ interface Connection {
   timer: Timer | undefined
 }
 
-/** Serves a request by other means while the group cannot. Returns false if that is not possible either. */
+/**
+ * Tries to serve a request by other means while the group cannot serve etcd requests yet. Returns whether the request
+ * was served.
+ */
 export type Fallback = (store: Store) => Promise<boolean>
 
 export class Connections {
@@ -37,9 +40,9 @@ export class Connections {
     access.atEnd(() => this.#closeAll())
   }
 
-  /** Runs `work` with the connection of a token, and translates its errors into those of etcd. */
+  /** Runs `work` with the connection that belongs to `token`. Errors are translated into etcd's errors. */
   async use<T>(token: string, work: (store: Store) => Promise<T>): Promise<T> {
-    // An open cluster ignores tokens, so all callers share one connection.
+    // A cluster that is not secured ignores tokens, so all callers share one connection.
     const key = this.#access.door() === 'open' ? '' : token
     const connection = this.#byToken.get(key) ?? this.#open(key)
     connection.users++
@@ -76,14 +79,15 @@ export class Connections {
 
   async #connect(token: string): Promise<Store> {
     const { group, configServers, dial, dialAsServer } = this.#access
-    // The group accepts a certificate token only from a server, which has verified the client certificate.
+    // The group accepts a token that stands for a client certificate only from a server that has verified the
+    // certificate. For such a token, connect with this server's identity.
     const way = isCertificateToken(token) ? dialAsServer : dial
     return new Store(await connectClerk(configServers(), { group, token, signal: this.#closing.signal }, way))
   }
 
   /**
-   * Translates an error, and distinguishes an invalid token from a denied request. Clients log in again after the
-   * former, but not after the latter.
+   * Translates an error into etcd's error. An invalid token and a denied request get different errors, because clients
+   * log in again only if the token is invalid.
    */
   async #explain(error: unknown, token: string, store: Store | undefined): Promise<EtcdError> {
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') return toEtcdError(error)
@@ -121,7 +125,10 @@ export async function untilReady(store: Store, fallback?: Fallback): Promise<boo
   }
 }
 
-/** Whether the next request needs a new connection. A denial may concern a single request, so it does not count. */
+/**
+ * Whether this error means that the next request needs a new connection. An UNAUTHORIZED error does not, because it may
+ * concern only a single request.
+ */
 function isBroken(error: unknown): boolean {
   if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false
   return error.code === 'SESSION_EXPIRED' || isPermanent(error)

@@ -1,5 +1,6 @@
-// Runs a transaction as one operation, or as one query if it cannot write. The state machine leaves
-// very large results out of its reply, and they are then read page by page at the revision that it names.
+// Runs a transaction as one operation, or as one query if the transaction contains no writes. If a result is very
+// large, the state machine returns only the revision at which to read it. The gateway then reads that result page by
+// page.
 import { comparatorOf, mayWrite, OP_ETCD_TXN, plainRange, QUERY_ETCD_PAGE, QUERY_ETCD_TXN } from '@coppice/vkv/etcd'
 import { readStepResult, readTxnResult, RESULT_RANGE, RESULT_TXN, someStep } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyValue, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
@@ -25,7 +26,7 @@ export async function runTxn(store: Store, txn: TxnRequest): Promise<TxnOutcome>
   return { revision: reply.revision, result }
 }
 
-/** Runs a single range, put or delete. The result has the revision of the store after it. */
+/** Runs a single range, put or delete. The result includes the store's revision after that step. */
 export async function runStep(store: Store, step: RequestOp): Promise<StepResult> {
   const { result } = await runTxn(store, { compare: [], success: [step], failure: [] })
   return result.results[0] as StepResult

@@ -1,5 +1,5 @@
-// The group's state machine as one caller reaches it: over a clerk that carries the caller's token,
-// so the replicas apply the same access rules as for a native client.
+// One caller's access to the group's state machine. Requests go through a clerk that carries the caller's token, so the
+// replicas apply the same access rules as for a native client.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, type Index } from '@coppice/protocol'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
@@ -7,7 +7,10 @@ import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_E
 import { readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, timedOut } from '../errors.js'
 
-/** The pause before a write is retried that client caches have blocked. It doubles up to the maximum. */
+/**
+ * The first delay, in ms, before retrying a write that was blocked by the leases of client caches. The delay doubles
+ * with each retry, up to MAX_BLOCKED_PAUSE_MS.
+ */
 const FIRST_BLOCKED_PAUSE_MS = 2
 const MAX_BLOCKED_PAUSE_MS = 50
 
@@ -15,7 +18,9 @@ const MAX_BLOCKED_PAUSE_MS = 50
 const UNORDERED = { ordered: false }
 
 export interface QueryReply extends EtcdReply {
-  /** The reply reflects every change below this log index, so a native watch from here misses nothing. */
+  /**
+   * The reply reflects every change below this log index, so a native watch that starts at this index misses no change.
+   */
   readonly nextIndex: Index
 }
 
@@ -34,8 +39,9 @@ export class Store {
   }
 
   /**
-   * Makes one attempt to enable the group's etcd state. Returns undefined if requests can be served, and
-   * otherwise the reason why not yet. A caller that may only read is served without enabling it.
+   * Makes one attempt to enable the group's etcd state (the extra metadata that the etcd API needs). Returns undefined
+   * if requests can be served, and otherwise the reason why they cannot be served yet. A caller with read-only access
+   * is served without enabling the etcd state.
    */
   prepare(): Promise<string | undefined> {
     return (this.#preparing ??= this.#prepare().finally(() => (this.#preparing = undefined)))
@@ -49,7 +55,8 @@ export class Store {
       this.enabled = true
       return undefined
     } catch (error) {
-      // These requests are always valid, so only a group or a replica that lacks vkv/7 rejects them.
+      // The requests above are always valid, so INVALID_ARGUMENT means that the group or the replica does not run state
+      // machine version vkv/7 yet.
       if (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') return error.message
       throw error
     }

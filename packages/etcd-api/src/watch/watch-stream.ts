@@ -1,5 +1,6 @@
-// One Watch stream with all its watchers. A single loop writes every response, which gives two guarantees:
-// a progress notification follows all events that it covers, and no event before it has a later revision.
+// One Watch stream with all its watchers. A single loop writes every response, which gives two guarantees. A progress
+// notification for revision R is sent after all events up to R, and it is sent before any event with a revision above
+// R.
 import { clearInterval, setInterval, type Timer } from '@coppice/runtime'
 import { compareKeys, spanOf, type KeyEvent, type Revision } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError, toEtcdError } from '../errors.js'
@@ -16,7 +17,10 @@ type Response = Encodable<typeof WatchResponse>
 const NO_WATCH = -1n
 /** This many watchers read their next page concurrently, which bounds the memory of a stream. */
 const CONCURRENT_READS = 32
-/** The interval of the notifications that `progress_notify` asks for, and of the check that `hasleader` asks for. */
+/**
+ * The interval, in ms, between progress notifications (requested with `progress_notify`) and between checks that the
+ * group is reachable (requested with `hasleader`).
+ */
 const PROGRESS_INTERVAL_MS = 5_000
 /** A client that accepts fragments gets responses of about this size. */
 const FRAGMENT_BYTES = 1024 * 1024
@@ -42,7 +46,10 @@ export class WatchStream implements WatcherOwner {
     this.#send = send
   }
 
-  /** Serves the stream until the caller has gone or an error occurs. It outlasts the end of the requests. */
+  /**
+   * Serves the stream until the caller disconnects or an error occurs. The stream stays open after the client has
+   * finished sending requests.
+   */
   async run(requests: AsyncIterable<Request>): Promise<never> {
     const { signal } = this.#call
     signal.throwIfAborted()
@@ -100,7 +107,8 @@ export class WatchStream implements WatcherOwner {
   }
 
   async #create(request: WatchOptions): Promise<void> {
-    // The request is a view of a network buffer, which a long-lived watcher must not keep alive.
+    // Copy the key, because the request's bytes are a view of a network buffer, which a long-lived watcher must not
+    // keep in memory.
     const key = request.key.length === 0 ? Uint8Array.of(0) : Uint8Array.from(request.key)
     const options = { ...request, key, rangeEnd: Uint8Array.from(request.rangeEnd) }
     const { start, end, single } = spanOf(options)
@@ -164,7 +172,10 @@ export class WatchStream implements WatcherOwner {
     }
   }
 
-  /** A JSON stream has one line for each revision, which scripts rely on. gRPC sends a page as one response. */
+  /**
+   * Splits a page of events into responses. A JSON stream gets one response line per revision, because scripts rely on
+   * that format. A gRPC stream gets the whole page as one response.
+   */
   *#batchesOf(events: readonly KeyEvent[]): Generator<readonly KeyEvent[]> {
     const splits = this.#call.protocol === 'json'
     for (let first = 0, end = 1; end <= events.length; end++) {
@@ -237,8 +248,9 @@ export class WatchStream implements WatcherOwner {
 }
 
 /**
- * Whether progress at this revision may be reported to the watcher. A client resumes just after a reported revision, so
- * reporting an earlier one would move its watch back before its start revision.
+ * Whether progress at this revision may be reported to the watcher. A client that reconnects resumes just after the
+ * last reported revision. Reporting too early a revision would therefore make the client resume before the start
+ * revision that it asked for.
  */
 function hasBegun({ options }: Watcher, revision: Revision): boolean {
   return options.startRevision <= revision + 1

@@ -1,5 +1,6 @@
-// One watch of a stream. A change signal says that there may be events, and the watcher then reads them
-// from the history at its own position. A client that reads slowly therefore costs no memory for a backlog.
+// One watch of a stream. A native Coppice watch signals that there may be new events. The watcher then reads the events
+// from the store's history, starting at the revision that it has reached. No backlog is therefore buffered for a client
+// that reads slowly.
 import type { WatchHandle } from '@coppice/clerk/core'
 import { CompactedError, type Index } from '@coppice/protocol'
 import { QUERY_ETCD_EVENTS, readEventsPage, type KeyEvent, type Revision } from '@coppice/vkv/etcd'
@@ -25,7 +26,9 @@ export class Watcher {
   sentEvents = false
   readonly #store: Store
   readonly #owner: WatcherOwner
-  /** There may be events up to this revision. The change signal reports later ones. */
+  /**
+   * The highest revision at which there may be unread events. It is raised when the native watch reports later changes.
+   */
   #pendingThrough: Revision = 0
   /** The difference between a revision and its log index. */
   #offset = 0
@@ -45,7 +48,7 @@ export class Watcher {
   }
 
   /**
-   * Checks the caller's access and starts the change signal. Returns the current revision, and the first revision
+   * Checks the caller's access and starts listening for changes. Returns the current revision, and the first revision
    * from which a watch can start.
    */
   async start(): Promise<{ revision: Revision; floor: Revision }> {
@@ -57,7 +60,10 @@ export class Watcher {
     return { revision, floor: page.floor }
   }
 
-  /** Reads the next events, as whole revisions. `to` is the last revision to read, or 0 for no bound. */
+  /**
+   * Reads the next events. The events of one revision are always returned together. `to` is the last revision to read,
+   * or 0 for no bound.
+   */
   async read(to: Revision): Promise<KeyEvent[]> {
     this.#isReading = true
     try {
@@ -69,7 +75,8 @@ export class Watcher {
         ;({ next: from, skip } = page)
         if (skip > 0) continue
         this.next = from
-        // An import has moved the revisions, so the positions from the change signal must be translated anew.
+        // An import has changed the offset between log indexes and revisions. Stop listening for changes, so that the
+        // next read starts again with the new offset.
         if (page.offset !== this.#offset) this.#stopListening()
         return events
       }
@@ -109,7 +116,10 @@ export class Watcher {
     })
   }
 
-  /** No key of the range has changed below `index`, so an idle watcher need not scan that part of the history. */
+  /**
+   * Advances an idle watcher to log index `index`. No key of the range has changed below that index, so the watcher
+   * need not scan that part of the history.
+   */
   #skipTo(index: Index): void {
     if (!this.#isReading && this.next > this.#pendingThrough) this.next = Math.max(this.next, index + this.#offset)
   }

@@ -55,9 +55,9 @@ export class Db {
   }
 
   /**
-   * Takes a lock away from its holder; meant for operators. The store rejects the former holder's writes at once
-   * (FENCED), and its process finds out at its next renewal, within a quarter of the ttl. The next holder sees `taken:
-   * 'expired'`. Returns whether the lock was held.
+   * Takes a lock away from its holder. This method is meant for operators. The store rejects the former holder's writes
+   * at once (FENCED). The former holder's process finds out at its next renewal, within a quarter of the ttl. The next
+   * holder sees `taken: 'expired'`. Returns whether the lock was held.
    */
   releaseLock(name: string | Uint8Array, options?: ReleaseOptions): Promise<boolean> {
     return releaseLock(this.clerk, this.ports, name, options)
@@ -78,7 +78,10 @@ export class Db {
     return observeLeader(this.clerk, this.ports, name, options)
   }
 
-  /** All locks that are held, waited for, or were not released by their last holder, in the order of their names. */
+  /**
+   * Lists locks in the order of their names. A lock is listed if it is held, if a client is waiting for it, or if its
+   * last holder did not release it.
+   */
   locks(options?: Options & { readonly prefix?: string | undefined }): AsyncGenerator<LockInfo, void, undefined> {
     return listLocks(this.clerk, this.ports, options)
   }
@@ -139,10 +142,10 @@ export class Db {
   }
 
   /**
-   * Releases all resources and closes the connection. The signals of its locks, leaderships and sessions are aborted at
-   * once, and the store is then notified, so that other clients need not wait for a ttl. This takes at most a second.
-   * Afterwards all calls fail with CLOSED, including those that wait for a lock. `timeout` and `signal` shorten the
-   * graceful close, but do not make it fail.
+   * Releases all resources and closes the connection. The signals of the connection's locks, leaderships and sessions
+   * are aborted at once. The store is then notified, so that other clients need not wait for a ttl. Closing takes at
+   * most a second. Afterwards all calls fail with CLOSED, including those that wait for a lock. `timeout` and `signal`
+   * can end the wait for the store early, but `close` still resolves.
    */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.clerk, this.ports, options)

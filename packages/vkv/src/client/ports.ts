@@ -11,8 +11,9 @@ export interface AbortHandle {
 export interface KvPorts {
   readonly text: TextPort
   /**
-   * Creates the signal of a lock or a session; the default is a plain one (client/calls/abort.ts). The signal must call
-   * `look`, which aborts it if it has expired, before it reports its state. Node supplies a native signal that does so.
+   * Creates the abort signal of a lock or a session. The signal must call `look` before it reports whether it is
+   * aborted; `look` aborts the signal if the lock or session has expired. The default is the minimal signal in
+   * client/calls/abort.ts. On Node, a native signal with this behaviour is supplied.
    */
   readonly newAbort?: ((look: () => void) => AbortHandle) | undefined
   /** The default name of this process's sessions. */

@@ -1,5 +1,5 @@
-// Deletes as much of a key range as one log entry may (PROTOCOL 9). The selected keys are deleted atomically at one
-// index, and watchers receive an event for each.
+// Deletes the keys of a range, up to the limit for one log entry (PROTOCOL 9). The selected keys are deleted atomically
+// at one index, and watchers receive an event for each key.
 import { MAX_VALUE_BYTES, Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from './key-store.js'
@@ -10,9 +10,12 @@ import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from './wire/replies.js'
 
 /** Maximum number of keys that one entry deletes. This blocks the state machine for a few milliseconds. */
 export const DELETES_PER_ENTRY = 1_000
-/** Maximum number of keys that one entry visits, including those skipped because they were written too recently. */
+/**
+ * Maximum number of keys that one log entry visits. This includes keys that are skipped because they were written after
+ * the deletion began.
+ */
 const VISITS_PER_ENTRY = 4 * DELETES_PER_ENTRY
-/** An entry selects no more keys once the selected values exceed this many bytes. */
+/** One log entry stops selecting keys to delete once the values of the selected keys exceed this many bytes. */
 const BYTES_PER_ENTRY = MAX_VALUE_BYTES
 
 /** Applies a range deletion that was parsed from `b`. */
@@ -59,7 +62,9 @@ interface Found {
   readonly last: Uint8Array | undefined
 }
 
-/** Selects the keys to delete. They are copied, because records move when others are deleted. */
+/**
+ * Selects the keys to delete. The keys are copied out of the table, because deleting one record can move other records.
+ */
 function find(range: ParsedDeleteRange, index: Index, b: Uint8Array, { keys }: KeyStore): Found {
   const names = new Writer(1_024)
   const startEnd = range.startEnd(b)

@@ -30,7 +30,10 @@ import {
 } from './wire/txn-operations.js'
 import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from './wire/txn-reply.js'
 
-/** Applies a parsed transaction. Returns true if a branch with writes ran, in which case the reply is worth storing. */
+/**
+ * Applies a parsed transaction. Returns true if a branch with writes ran. Only then is the reply worth storing under an
+ * idempotency key.
+ */
 export function applyTxn(
   txn: ParsedTxn,
   index: Index,
@@ -99,7 +102,7 @@ function isUnchanged(b: Uint8Array, start: number, startEnd: number, keys: Table
   const endEnd = end + readU16(b, startEnd)
   const isBehind = b[endEnd] === 1
   const since = readU53(b, endEnd + 1)
-  // Compare the number of keys first. The scan below then visits no more keys than the operation states.
+  // Compare the number of keys first. This bounds the scan below by the key count that is given in the operation.
   if (keys.countKeys(b, start, startEnd, isBehind, end, endEnd) !== readU32(b, endEnd + 9)) return false
   let isOld = true
   keys.scan(b, start, startEnd, isBehind, (handle) => {
@@ -150,9 +153,9 @@ function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer
 }
 
 /**
- * Returns true if a put names a session that has ended, or a session that would exceed its limit of keys. In that case
- * the reply, from offset `start` on, is replaced with the rejection. Keys that the same transaction removes from the
- * session still count towards the limit.
+ * Returns true if a put would bind a key to a session that has ended, or to a session that would exceed its limit of
+ * keys. In that case the reply, which begins at offset `start`, is replaced with the rejection. Keys that the same
+ * transaction removes from the session still count towards the limit.
  */
 function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: Writer, start: number): boolean {
   const { lifetimes, sessions } = store
@@ -160,7 +163,7 @@ function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: 
   while (steps.next(b)) {
     const { session } = steps
     if (session === 0) continue
-    // A key bound to a session that has ended would never expire.
+    // Reject the put if the session has ended, because a key bound to that session would never expire.
     if (!sessions.serves(session)) {
       out.length = start
       refuseEnded(out, session)
@@ -198,7 +201,10 @@ function putsOverMerged(steps: StepCursor, b: Uint8Array, merges: MergeTable): b
   return false
 }
 
-/** Runs the puts and deletes, and returns whether there were any. A delete of a missing key counts. */
+/**
+ * Runs the puts and deletes of a branch, and returns whether the branch has any. A delete counts even if its key is
+ * missing.
+ */
 function writeKeys(steps: StepCursor, index: Index, b: Uint8Array, store: KeyStore, changes: ChangeSink): boolean {
   let wrote = false
   while (steps.next(b)) {

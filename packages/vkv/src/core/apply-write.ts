@@ -26,7 +26,8 @@ export function applyWrite(
   changes: ChangeSink,
 ): void {
   const { keys } = store
-  // Fencing tokens are checked in the entry that writes, so the lock cannot change hands in between.
+  // Fencing tokens are checked in the same log entry as the write, so a lock cannot pass to another client between the
+  // check and the write.
   if (op.guards > 0) {
     const locks = store.locks.table
     const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
@@ -41,7 +42,7 @@ export function applyWrite(
   if (op.hasNext && store.merges.has(b, keyStart, keyEnd)) return out.u8(WRITE_MERGEABLE)
   if (session !== 0) {
     const { sessions, lifetimes } = store
-    // A key bound to a session that has ended would never expire.
+    // Reject the write if the session has ended, because a key bound to that session would never expire.
     if (!sessions.serves(session)) return refuseEnded(out, session)
     const bound = lifetimes.sessionOf(b, keyStart, keyEnd)
     if (bound !== session && !sessions.hasRoom(session, 1)) return refuseFull(out, FULL_SESSION_KEYS)

@@ -52,12 +52,13 @@ export const MAX_LEASED_VALUE_BYTES = 32 * 1024
 /** A waiting writer prevents new leases for this long after its last attempt. */
 const MARK_MS = 5_000
 /**
- * Once writers have waited for a holder's lease for this multiple of the holder's TTL, the holder is no longer renewed.
+ * If writers have waited for a cache's lease for longer than this multiple of the cache's TTL, the store rejects that
+ * cache's keep-alives.
  */
 const TIMEOUT = 1
 /**
- * Once writers have waited for this fraction of a holder's TTL, the holder is asked to drop all its leases, because it
- * probably missed the watch event.
+ * If writers have waited for a cache's lease for longer than this fraction of the cache's TTL, the cache is asked to
+ * drop all its leases. The cache has probably missed the watch event that revoked the lease.
  */
 const REMINDER = 1 / 3
 /** The access to keys that cache leases need. */
@@ -129,8 +130,9 @@ export class CacheLeases {
   }
 
   /**
-   * Returns whether a write of b[keyStart, keyEnd) must wait. If so, the key's leases are revoked and the reply states
-   * the longest possible wait. A write that need not wait clears the mark left by earlier writers.
+   * Returns whether a write of the key b[keyStart, keyEnd) must wait for cache leases. If so, the key's leases are
+   * revoked and the reply states the longest possible wait. Otherwise, any record that an earlier writer is waiting for
+   * the key is removed.
    */
   blocks(
     index: Index,
@@ -153,8 +155,8 @@ export class CacheLeases {
   }
 
   /**
-   * Revokes the leases on all keys of a multi-key write. Returns the longest possible wait, or -1 if there is none.
-   * `each` must visit the same keys on every call.
+   * Revokes the cache leases on all keys of a multi-key write. Returns the longest time in ms that the write may have
+   * to wait, or -1 if it need not wait. `each` must visit the same keys on every call.
    */
   holdUp(
     index: Index,
@@ -163,7 +165,8 @@ export class CacheLeases {
     each: (visit: (keyStart: number, keyEnd: number) => void) => void,
     changes: ChangeSink,
   ): Millis {
-    // Revoke all leases first. If the write must wait for any key, mark all keys so that none is leased meanwhile.
+    // Revoke all leases first. If the write must wait for any key, mark all its keys as awaited by a writer, so that
+    // none of them is leased again meanwhile.
     let waitMs = -1
     each((start, end) => (waitMs = Math.max(waitMs, this.revoke(index, now, b, start, end, changes))))
     each((start, end) => (waitMs < 0 ? this.unmark(index, b, start, end) : this.mark(index, now, b, start, end)))
@@ -190,8 +193,8 @@ export class CacheLeases {
   }
 
   /**
-   * Removes up to `most` leases of an expired holder and returns how many. The next tick removes the rest, and the
-   * holder itself is removed last.
+   * Removes up to `most` leases of an expired cache, and returns the number removed. Later ticks remove the remaining
+   * leases. The cache's own record (the holder) is removed last.
    */
   endHolder(index: Index, now: Millis, holder: Index, most: number): number {
     const dropped = this.#dropAll(index, now, holder, Infinity, most)
@@ -208,7 +211,7 @@ export class CacheLeases {
     return dropped
   }
 
-  /** Removes the expired mark of a writer that did not retry. */
+  /** Removes the record that a writer is waiting for a key. The record has expired because the writer did not retry. */
   endMark(index: Index, key: Uint8Array, start: number, end: number): void {
     const handle = this.marks.find(key, start, end)
     if (handle !== 0) this.marks.remove(handle, index)

@@ -1,6 +1,6 @@
 // Expires everything that is due (PROTOCOL 6): keys with a TTL, sessions with everything bound to them, idempotency
-// keys and lock holds. Expiry is a log entry, so every replica expires a key at the same index, and watchers are
-// notified.
+// keys and held locks. Expiry happens in a log entry, so every replica expires a key at the same index, and watchers
+// are notified.
 import type { Index, Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import {
@@ -25,8 +25,8 @@ import type { LockTable } from './locks/lock-table.js'
 import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
 
 /**
- * Maximum number of expirations per tick. A tick can exceed the limit with its last session, because all keys of a
- * session expire together.
+ * Maximum number of expirations per tick. The last session that a tick expires can take the tick over this limit,
+ * because all keys of a session expire together.
  */
 export const ENDS_PER_TICK = 1_000
 
@@ -38,7 +38,7 @@ export interface Endable {
   /** The caller must have passed the current entry to `locks.at` first. */
   readonly locks: LockTable
   readonly etcd: EtcdState
-  /** Moves one batch of etcd side keys into `etcd`. */
+  /** Moves one batch of side keys (etcd metadata that earlier releases kept in ordinary keys) into `etcd`. */
   migrate(index: Index, changes: ChangeSink): void
   /** Deletes a key because its TTL has run out or its session has ended. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void
@@ -80,8 +80,8 @@ export function endDue(state: Endable, index: Index, now: Millis, changes: Chang
 }
 
 /**
- * Ends a session and deletes its keys. Returns their number, or -1 if the session does not exist. Later ticks remove
- * its places in lock queues.
+ * Ends a session and deletes its keys. Returns the number of keys, or -1 if the session does not exist. Later ticks
+ * remove the session's entries from lock queues.
  */
 export function endSession(state: Endable, index: Index, id: Index, why: number, changes: ChangeSink): number {
   if (!state.sessions.has(id)) return -1

@@ -101,7 +101,7 @@ export class KvMachine implements StateMachine {
   #store: KeyStore
   #merges: Merges
   readonly #historyBytes: number | undefined
-  /** Loads the history that accompanies a snapshot. Undefined until its first piece arrives. */
+  /** Loads the history that accompanies a snapshot. Undefined until the first piece of the history arrives. */
   #memories: MemoryLoader | undefined
   #lastIndex: Index = 0
 
@@ -271,7 +271,8 @@ export class KvMachine implements StateMachine {
       return
     }
     const op = this.#op
-    // Entries are validated before they get an index (R5). One that is still malformed is a no-op on every replica.
+    // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
+    // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     switch (op.kind) {
@@ -330,8 +331,8 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * Applies an operation that has an idempotency key. It runs once, and retries get the stored reply until that
-   * expires.
+   * Applies an operation that has an idempotency key. The operation runs once, and retries get the stored reply until
+   * the idempotency key expires.
    */
   #once(index: Index, b: Uint8Array, out: Writer, changes: ChangeSink): void {
     const store = this.#store
@@ -406,7 +407,10 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Checks only for expired keys. A list of locks or sessions shows them until a log entry has removed them. */
+  /**
+   * Returns whether the query would show a key that has expired but has not been removed yet. Locks and sessions are
+   * not checked: they are listed until a log entry removes them.
+   */
   readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return showsEnded(this.#store, buffer, start, end, elapsedMs)
   }
@@ -423,8 +427,8 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * The tables that snapshots and hashes include. They depend on the state machine version in force and not on this
-   * release, because members may run different releases.
+   * The tables that snapshots and hashes include. The set of tables depends on the state machine version that the group
+   * runs, not on this server's release, because members may run different releases.
    */
   get #tables(): readonly Table[] {
     if (this.#registry.has(SINCE_ETCD)) return this.#store.tables

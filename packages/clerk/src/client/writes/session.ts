@@ -51,12 +51,12 @@ export class Session implements CallOwner {
     this.#answers = new SessionAnswers(parts, this.#sender)
   }
 
-  /** 0 until the cluster has assigned one. */
+  /** The id of the client session, or 0 until the cluster has assigned an id. */
   get clerkId(): ClerkId {
     return this.#registration.clerkId
   }
 
-  /** Calls that have no id yet. */
+  /** The number of calls that are waiting to be sent and have no request id yet. */
   get queued(): number {
     return this.#queue.size
   }
@@ -75,7 +75,10 @@ export class Session implements CallOwner {
     return this.#sender.holds > 0
   }
 
-  /** Sends no request until the pause is resumed. Skips are still sent. */
+  /**
+   * Stops sending requests until `resume` is called on the result. Skips (cancellations of abandoned requests) are
+   * still sent.
+   */
   pause(): WritePause {
     this.#sender.holds++
     return {

@@ -1,7 +1,7 @@
-// The client sessions of one clerk, and which of them carries a write (PROTOCOL 6, rule O2). The primary
-// executes the requests of one session in the order of their numbers, so all ordered writes share one
-// session. Unordered writes use two others, for small and for large operations. A session registers with
-// the cluster when it is first used.
+// Holds the client sessions of one clerk and chooses the session for each write (PROTOCOL 6, rule O2). The primary
+// executes the requests of one session in the order of their ids, so all ordered writes share one session. Unordered
+// writes use two other sessions, one for small and one for large operations. A session registers with the cluster when
+// it is first used.
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import type { WritePause } from '../api.js'
 import type { SessionLimits, SessionPorts } from './parts.js'
@@ -25,12 +25,12 @@ export class Sessions {
     this.usual = orderedByDefault ? this.#ordered : this.#small
   }
 
-  /** The session for a write of this size and with this option. */
+  /** Returns the session that should carry a write, given the write's size in bytes and its `ordered` option. */
   choose(bytes: number, ordered = this.#orderedByDefault): Session {
     if (ordered) return this.#ordered
     if (bytes > BULK_OPERATION_BYTES) return this.#large
-    // Prefer the usual session if it is idle, because nothing can delay the write there. As a result, most clients
-    // never register a second session.
+    // Prefer the default session if it is idle, because no other request can delay the write there. As a result, most
+    // clients never register a second session.
     return this.usual.idle && !this.usual.paused ? this.usual : this.#small
   }
 

@@ -1,5 +1,6 @@
-// The window of one session (PROTOCOL 6): a ring buffer of the requests that have an id and no known outcome yet. An
-// abandoned request keeps its slot until the reply to its Skip reports the outcome.
+// The request window of one session (PROTOCOL 6): a ring buffer of the requests that have an id and no known outcome
+// yet. For an abandoned request the clerk sends a Skip (a cancellation). The request keeps its slot until the reply to
+// the Skip reports the outcome.
 import { BULK_OPERATION_BYTES, CLERK_WINDOW, RangeCounter, assert } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
 import type { Call } from '../calls/call.js'
@@ -10,13 +11,14 @@ export class RequestWindow {
   /** The id the next request will get. */
   nextId: RequestId = 1
   /**
-   * The number of requests that have an id and whose callers are still waiting, and the total size of their operations.
+   * The number of requests that have an id and whose callers are still waiting. `liveBytes` is the total size of these
+   * requests' operations.
    */
   live = 0
   liveBytes = 0
   /** The number of requests in `live` whose operation is large. */
   liveLarge = 0
-  /** Incomplete requests, abandoned ones included. */
+  /** The number of requests whose outcome is not known yet, including abandoned requests. */
   size = 0
   readonly #complete = new RangeCounter(1, CLERK_WINDOW)
   /** Allocated with the first request, because most sessions of most clerks are never used. */
@@ -50,7 +52,10 @@ export class RequestWindow {
     if (call.size > BULK_OPERATION_BYTES) this.liveLarge++
   }
 
-  /** Records that the caller has stopped waiting. Must be called before the bytes are released. */
+  /**
+   * Records that the caller has stopped waiting for the call. Must be called before the call releases its buffer,
+   * because this method reads the call's size.
+   */
   abandon(call: Call): void {
     this.live--
     this.liveBytes -= call.size

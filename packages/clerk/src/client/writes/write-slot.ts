@@ -1,12 +1,13 @@
-// Keeps a write's position in the order of its connection when the write takes more than one request (PROTOCOL 6, rule
-// O3). As soon as an answer shows that another request is needed, the connection's later ordered writes are paused
-// until this write ends. The further requests of this write are sent as unordered requests, so that they overtake the
-// paused writes.
+// Preserves the order of a connection's writes when one write needs more than one request (PROTOCOL 6, rule O3). As
+// soon as a reply shows that another request is needed, the connection's later ordered writes are paused until this
+// write ends. The remaining requests of this write are sent as unordered requests, so that they overtake the paused
+// writes.
 import { CoppiceError } from '@coppice/protocol'
 import type { ClerkLike, SubmitOptions, WritePause } from '../api.js'
 
 /**
- * The position of one write in the order of its connection. The owner must call `release` when the write has ended.
+ * Reserves one write's position among the ordered writes of its connection. The owner must call `release` when the
+ * write has ended.
  * @internal
  */
 export class WriteSlot {
@@ -23,8 +24,8 @@ export class WriteSlot {
   }
 
   /**
-   * Pauses later writes. To preserve the order, this method must be called in the same tick in which the answer
-   * arrives.
+   * Pauses the connection's later writes. To preserve their order, call this method synchronously when the reply to
+   * this write's request arrives.
    */
   hold(): void {
     this.#pause ??= this.#clerk.pauseWrites?.(this.#ordered)
@@ -53,8 +54,8 @@ export class WriteSlot {
   }
 
   /**
-   * Resumes later writes. If the outcome of a request of this write is still unknown, they resume only once it is
-   * resolved, so that the request cannot be executed after them.
+   * Resumes the connection's later writes. If a request of this write has an unknown outcome, the later writes resume
+   * only after that outcome is resolved. Otherwise the request could still be executed after the later writes.
    */
   release(): void {
     const pause = this.#pause

@@ -37,8 +37,8 @@ interface Locked {
 }
 
 /**
- * Accounts in the store. If a client crashes during a transfer, the next client that takes one of its locks finishes or
- * undoes the transfer.
+ * Bank accounts that are kept in the store. If a client crashes during a transfer, the next client that locks one of
+ * the two accounts finishes or undoes the transfer.
  */
 export class Bank {
   readonly #clerk: ClerkLike
@@ -81,8 +81,9 @@ export class Bank {
   }
 
   /**
-   * Moves money. Errors: INVALID_ARGUMENT, NOT_FOUND (unknown account), and those of any call. The outcome `unknown`
-   * means that the transfer was interrupted; the next client that takes one of its locks finishes or undoes it.
+   * Moves money from `source` to `target`. Errors: INVALID_ARGUMENT, NOT_FOUND (unknown account), and those of any
+   * call. The outcome `unknown` means that the transfer was interrupted. The next client that locks one of the two
+   * accounts then finishes or undoes the transfer.
    */
   async transfer(source: string, target: string, amount: number, options?: Options): Promise<TransferResult> {
     if (source === target) throw bankError('source and target are the same account', 'INVALID_ARGUMENT')
@@ -93,8 +94,8 @@ export class Bank {
     const { locks } = await this.#lockAll([source, target], budget, (n) =>
       this.#reach(n === 0 ? 'after first lock' : 'after second lock'),
     )
-    // After the first write, a failure abandons the locks instead of releasing them, so that the next holder looks for
-    // the intent.
+    // Set once the transfer starts writing. From then on a failure abandons the locks instead of releasing them. An
+    // abandoned lock tells its next holder to look for the record of an interrupted transfer.
     let begun = false
     try {
       const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
@@ -137,15 +138,16 @@ export class Bank {
       await this.#release([locks[0]!], budget).catch(() => undefined)
       return { ok: true, sourceBalance: fromBalance - amount, targetBalance: toBalance + amount }
     } catch (error) {
-      // This runs in the background, so that the caller gets the error at once. A lock that cannot be returned expires.
+      // Give up the locks in the background, so that the caller gets the error at once. If giving up a lock fails, the
+      // lock expires.
       for (const lock of locks) void (begun ? lock.abandon() : lock.release()).catch(() => undefined)
       throw begun ? interrupted(error) : error
     }
   }
 
   /**
-   * Finishes or undoes every transfer whose client has crashed, waits for the other transfers, and returns the number
-   * that it recovered.
+   * Finishes or undoes every transfer whose client has crashed, and waits for the other transfers to end. Returns the
+   * number of transfers that were finished or undone.
    */
   async recover(options?: Options): Promise<number> {
     const budget = new Budget(this.#clerk, this.#ports, options)
@@ -186,9 +188,9 @@ export class Bank {
   }
 
   /**
-   * Acquires the locks of the accounts in byte order. If one of the locks had expired, a transfer may have been
-   * interrupted. If there is such a transfer, this method releases all locks acquired so far (the locks of that
-   * transfer must also be acquired in byte order), recovers the transfer, and starts again.
+   * Acquires the locks of the accounts, in byte order of the account names. If a lock had expired, a transfer may have
+   * been interrupted. If so, this method releases all locks acquired so far, recovers that transfer, and starts again.
+   * The release is needed because the locks of the interrupted transfer must also be acquired in byte order.
    */
   async #lockAll(
     accounts: readonly string[],
@@ -199,8 +201,8 @@ export class Bank {
     for (let recovered = 0; ;) {
       const locks: HeldLock[] = []
       let stranded: Intent | undefined
-      // A lock that was found expired. Its account may be part of an interrupted transfer, until a check shows that no
-      // intent names the account.
+      // A lock whose previous holder did not release it. The lock's account may be part of an interrupted transfer. The
+      // variable is cleared once a check has found no intent record for that account.
       let suspect: HeldLock | undefined
       try {
         for (const account of ordered) {
@@ -237,8 +239,9 @@ export class Bank {
       const found = (await this.#intents(budget)).filter(({ intent }) => pair.some((name) => names(intent, name)))
       const ours = found.find(({ intent }) => pair.every((name) => names(intent, name)))
       if (ours !== undefined) await this.#finish(ours.intent, ours.version, locks, budget)
-      // An intent that names a third account means that another client has crashed meanwhile. In that case the locks
-      // are abandoned instead of released, so that their next holder recovers that transfer.
+      // An intent record (the record of a transfer in progress) that involves a third account means that another client
+      // has crashed meanwhile. In that case the locks are abandoned instead of released, so that their next holder
+      // recovers that transfer.
       clean = found.length === (ours === undefined ? 0 : 1)
       return ours !== undefined
     } finally {
@@ -247,8 +250,9 @@ export class Bank {
   }
 
   /**
-   * With both locks held, the versions show how far the transfer got. This is idempotent after a crash: the undo writes
-   * the balance that the intent records, and the intent is deleted last.
+   * Finishes or undoes an interrupted transfer while both locks are held. The versions of the two accounts show how far
+   * the transfer got. This method can safely be repeated after a crash, because the undo writes the balance stored in
+   * the intent record, and that record is deleted last.
    */
   async #finish(intent: Intent, version: Index, locks: readonly HeldLock[], budget: Budget): Promise<void> {
     const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
@@ -292,7 +296,10 @@ export class Bank {
     return acquireLock(this.#clerk, this.#ports, LOCK_PREFIX + account, { ...budget.rest('bank'), ttl })
   }
 
-  /** Releases all locks regardless of the call's deadline, which limits only the wait for the replies. */
+  /**
+   * Releases all locks, even if the call's deadline has passed. The deadline limits only how long this method waits for
+   * the replies.
+   */
   async #release(locks: readonly HeldLock[], budget: Budget): Promise<void> {
     await budget.within(Promise.all([...locks].reverse().map((lock) => lock.release())), 'bank')
   }

@@ -1,7 +1,7 @@
-// The holder of a client cache's leases (PROTOCOL 9). The holder is opened in the store on first use, and kept alive
-// while the cache is used. A watch tells it which leases a writer is waiting for. The client measures the holder's ttl
-// on its own clock, from the moment at which it sent each operation, so the holder expires on the client before it
-// expires in the store.
+// A holder is the store's record of one client cache, and owns that cache's leases on keys (PROTOCOL 9). The client
+// opens the holder on first use, and keeps it alive while the cache is used. A watch tells the client which leases a
+// writer is waiting for. The client counts the holder's ttl on its own clock from the moment at which it sent each
+// request. The holder therefore expires on the client before it expires in the store.
 import {
   isPermanent,
   latestOf,
@@ -32,21 +32,27 @@ import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 
 /** The number of keep-alives per ttl. */
 const KEEPS = 3
-/** A holder is closed after it has been unused for IDLE_TTLS times its ttl, or for MIN_IDLE_MS if that is longer. */
+/**
+ * A cache's lease holder is closed after it has been unused for IDLE_TTLS times its ttl, or for MIN_IDLE_MS if that is
+ * longer.
+ */
 const IDLE_TTLS = 10
 const MIN_IDLE_MS = 10_000
 /** The leases of evicted entries are returned in batches of this size, or with the next keep-alive. */
 const LAZY_FORGETS = 100
 
 /**
- * Operations on leases bypass the connection's write order. An earlier write of this connection may be waiting for the
- * same leases, so an operation that waited for that write would be stuck.
+ * Operations on leases are sent unordered. An earlier write of this connection may be waiting for a lease to be
+ * returned. If the return had to wait for that write, both would be stuck.
  */
 const UNORDERED = { ordered: false } as const
 
 /** The events that the holder reports to its cache. */
 export interface LeaseEvents {
-  /** Entry `index` has revoked the lease on this key. Any lease that was granted before it is void. */
+  /**
+   * Called when log entry `index` has revoked the lease on this key. Any lease on the key that was granted before that
+   * entry is void.
+   */
   revoked(key: Uint8Array, index: Index): void
   /** Entry `index` has revoked the leases on all keys. */
   allRevoked(index: Index): void
@@ -84,7 +90,10 @@ export class CacheHolder {
     return this.#deadline.holds(latest)
   }
 
-  /** Returns the holder's id, and opens a holder if needed. Returns 0 if the store has too many. */
+  /**
+   * Returns the id of the cache's lease holder, and opens a holder in the store if needed. Returns 0 if the store
+   * already has too many holders.
+   */
   async ensure(budget: Budget): Promise<Index> {
     this.#usedAt = latestOf(this.#clerk.clock)
     if (this.#id !== 0 || this.#unwanted) return this.#id
@@ -140,14 +149,17 @@ export class CacheHolder {
   }
 
   /**
-   * The earliest time at which a key can expire, given that it had `restMs` left in the reply to a request sent at
-   * `sentAt`.
+   * Returns the earliest local time at which a key can expire. `restMs` is the key's remaining ttl according to a
+   * reply, and `sentAt` is the time at which the request was sent.
    */
   endOf(sentAt: Millis, restMs: number): Millis {
     return trustedUntil(sentAt, this.#safeMs(restMs))
   }
 
-  /** Returns the lease on a key. `lazily` means that no writer is waiting for it. */
+  /**
+   * Gives the lease on a key back to the store. `lazily` means that no writer is waiting for the lease, so it can be
+   * given back later in a batch.
+   */
   forget(key: Uint8Array, upTo: Index, lazily: boolean): void {
     if (this.#id === 0) return
     this.#forgets.push({ key, upTo })
@@ -158,14 +170,16 @@ export class CacheHolder {
   }
 
   /**
-   * Returns the forgotten leases to the store. With `ordered`, they arrive before the next write of this connection.
+   * Sends the store the leases that `forget` has queued. If `ordered` is true, the store receives them before the next
+   * write of this connection.
    */
   flush(ordered = false): void {
     this.#flushing = false
     const id = this.#id
     while (id !== 0 && this.#forgets.length > 0) {
       const some = this.#forgets.splice(0, MAX_FORGET)
-      // A lease that cannot be returned would block a writer, so the whole holder is closed instead.
+      // If the leases cannot be given back, close the cache's lease holder, which releases all its leases. Otherwise
+      // the leases would block writers.
       this.#clerk.submit(encodeCacheForget(id, some), ordered ? undefined : UNORDERED).catch(() => this.lose(id))
     }
     this.#forgets = []
@@ -214,8 +228,8 @@ export class CacheHolder {
       if (id !== this.#id) return
       if (status === KEEP_UNKNOWN) return this.lose(id)
       if (status === KEEP_REVOKED) {
-        // The watch has lost a revocation or has not delivered it yet. Give up all leases, so that writers need not
-        // wait for the watch.
+        // The store has revoked a lease, but the watch has lost that revocation or has not delivered it yet. Give up
+        // all leases, so that writers need not wait for the watch.
         this.#events.allRevoked(index)
         this.#clerk.submit(encodeCacheDrop(id, index), UNORDERED).catch(() => this.lose(id))
       }
@@ -230,7 +244,7 @@ export class CacheHolder {
     }
   }
 
-  /** Discards the holder with this id. The next read opens another. */
+  /** Discards the cache's lease holder, if it has this id. The next read opens a new holder. */
   lose(id: Index): void {
     if (id !== this.#id) return
     this.#end()

@@ -23,9 +23,9 @@ import type { KvPorts } from '../ports.js'
 /** Options of `db.cached`. */
 export interface CacheOptions<V = string> {
   /**
-   * The longest time for which a crashed or partitioned client can delay a write to a key that it has cached. A live
-   * client returns its lease within a round trip. The lease is renewed while the cache is used. Default 1 s; from 100
-   * ms to 60 s.
+   * The duration of the cache's leases. It is the longest time for which a crashed or partitioned client can delay a
+   * write to a key that the client has cached. A live client returns its lease within a round trip. The lease is
+   * renewed while the cache is used. Default 1 s; from 100 ms to 60 s.
    */
   readonly lease?: Duration | undefined
   /** Entries kept in memory. Default 10,000. */
@@ -43,7 +43,10 @@ interface Cached {
   readonly index: Index
   /** The value's bytes, or undefined for a missing key, which is cached too. */
   readonly bytes: Uint8Array | undefined
-  /** The decoded value if it is a string, which is immutable. Other values are decoded for each read. */
+  /**
+   * The decoded value, if it is a string. Only strings are kept decoded, because they are immutable. Other values are
+   * decoded for each read.
+   */
   readonly text: string | undefined
   /** The earliest time at which the key's ttl can expire, on the clock of `latestOf`. */
   readonly until: Millis
@@ -154,8 +157,8 @@ export class Cache<V = string> {
         await this.#clerk.submit(encodeCacheLease(holder, keyBytes), { ...budget.next('cached read'), ordered: false }),
       )
       if (reply.status === LEASE_UNKNOWN) this.#holder.lose(holder)
-      // The reply omits a value that is too large to be leased, even if its status says only that the holder has
-      // expired. In both cases, read the value without a lease.
+      // Read the value without a lease if the reply may have omitted it. A reply omits a value that is too large to be
+      // leased. A reply that reports an expired lease holder can also have omitted the value for that reason.
       const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
       if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
       const bytes = reply.found?.value
@@ -175,8 +178,8 @@ export class Cache<V = string> {
   #lookUp(name: string): Cached | undefined {
     const cached = this.#entries.get(name)
     if (cached === undefined) return undefined
-    // Read the clock after the cache entry. If the process pauses between the two steps, the worst result is that the
-    // entry counts as expired.
+    // Read the clock after looking up the cache entry. If the process pauses between the two steps, the worst result is
+    // that the entry counts as expired.
     const latest = latestOf(this.#clerk.clock)
     if (!this.#holder.valid(latest)) return undefined
     this.#entries.delete(name)

@@ -33,7 +33,10 @@ class PlainSignal implements AbortSignalLike {
   }
 }
 
-/** `look` is called whenever `aborted` is read, and can abort the signal. */
+/**
+ * Creates a minimal abort controller. `look` is called whenever the signal's `aborted` is read, and may abort the
+ * signal at that moment.
+ */
 export function plainAbort(look?: () => void): AbortHandle {
   const signal = new PlainSignal(look)
   return { signal, abort: (reason) => signal.abort(reason) }

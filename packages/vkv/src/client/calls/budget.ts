@@ -1,4 +1,5 @@
-// One deadline for several calls to the clerk and the pauses between them, so that `timeout` covers the whole call.
+// A budget is one deadline shared by several requests to the clerk and the pauses between those requests. It makes the
+// user's `timeout` cover the whole call.
 import {
   CoppiceError,
   whenAborted,
@@ -37,7 +38,7 @@ export class Budget {
   readonly ordered: boolean | undefined
   readonly #clerk: ClerkLike
   readonly #hold: KvPorts['hold']
-  /** The number of clerk calls that this call has started. */
+  /** The number of requests to the clerk that the user's call has started. */
   #calls = 0
 
   constructor(clerk: ClerkLike, ports: KvPorts, options: Options & { readonly ordered?: unknown } = {}, extraMs = 0) {
@@ -80,8 +81,8 @@ export class Budget {
   }
 
   /**
-   * Waits for work that other calls share. Rejects with ABORTED or TIMEOUT when this call ends, while the work
-   * continues.
+   * Waits for work that is shared with other calls. If this call is aborted or times out first, rejects with ABORTED or
+   * TIMEOUT, and the work continues.
    */
   within<T>(work: Promise<T>, what: string): Promise<T> {
     // If this caller gives up, a later failure of the work must not be an unhandled rejection.

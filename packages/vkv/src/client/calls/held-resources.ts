@@ -37,7 +37,7 @@ export class HeldResources {
 
   /**
    * Tracks work that may acquire a resource in the store. A graceful close waits until the work has settled, and then
-   * releases that resource.
+   * releases any resource that the work has acquired.
    */
   async track<T>(work: Promise<T>): Promise<T> {
     const settled = (): Promise<unknown> => work
@@ -63,8 +63,8 @@ export class HeldResources {
    */
   giveAllBack(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed
-    // Set `#closed` before any resource is ended. A second call of close, for example from the listener of a signal
-    // that was just aborted, then waits for the same graceful close and does not cut it short.
+    // Set `#closed` before any resource is ended, because ending a resource aborts its signal, and a listener may call
+    // close again. That second call then waits for the same graceful close instead of cutting it short.
     let follow!: (released: Promise<void>) => void
     this.#closed = new Promise((resolve) => (follow = resolve))
     follow(this.#giveAllBack())

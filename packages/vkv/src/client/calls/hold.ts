@@ -1,5 +1,6 @@
-// A hold is a lock or a session that the store keeps for as long as this process renews it. Reading the hold's signal
-// checks the clock for expiry. A timer notifies the signal's listeners of the expiry, even after the host has slept.
+// A hold is a lock or a session that the store keeps for as long as this process renews it. Each read of `aborted` on
+// the hold's signal checks the clock, so an expiry is seen at once. A timer also notifies the signal's listeners of the
+// expiry, even after the host has slept.
 import {
   latestOf,
   LeaseDeadline,
@@ -33,7 +34,10 @@ export class Hold {
   readonly #cancelJumps: () => void
   readonly #cancelFailure: (() => void) | undefined
 
-  /** `sentAt` is an upper bound on the time at which the request was sent. The hold lasts `forMs` from then. */
+  /**
+   * `sentAt` is an upper bound on the time at which the request that acquired the resource was sent. The resource is
+   * held for `forMs` from that time.
+   */
   constructor(clerk: ClerkLike, ports: KvPorts, owner: HoldOwner, sentAt: Millis, forMs: Millis) {
     const { clock } = clerk
     this.#clock = clock
@@ -49,7 +53,7 @@ export class Hold {
     return this.#abort.signal
   }
 
-  /** Whether the resource is certainly held now. Reading this ends a hold that has expired. */
+  /** Whether the resource is certainly held now. If the hold has expired, reading this property also ends the hold. */
   get valid(): boolean {
     if (!this.#over && !this.#deadline.holds(latestOf(this.#clock))) this.#owner.late()
     return !this.#over
@@ -60,7 +64,7 @@ export class Hold {
     return this.valid ? Math.max(0, this.#deadline.until - latestOf(this.#clock)) : 0
   }
 
-  /** The known end of the hold, on the clock of `latestOf`. */
+  /** The local time (as returned by `latestOf`) until which the resource is certainly held. */
   get until(): Millis {
     return this.#deadline.until
   }
@@ -80,7 +84,10 @@ export class Hold {
     this.#abort.abort(reason)
   }
 
-  /** Sets one timer for the known end. If the hold was renewed meanwhile, the timer is set again when it fires. */
+  /**
+   * Sets a timer for the time at which the hold expires. If the hold has been renewed when the timer fires, the timer
+   * is set again.
+   */
   #arm(): void {
     const leftMs = Math.max(0, this.#deadline.until - latestOf(this.#clock))
     this.#cancelTimer = this.#clock.after(leftMs, () => {

@@ -1,13 +1,13 @@
-// Computes how long a client can rely on a resource that expires in the log's time (PROTOCOL 9), which runs on the
-// primary's clock.
+// Computes how long a client can rely on a resource, such as a lock or a session. Such a resource expires by the
+// timestamps in the log (PROTOCOL 9), which come from the primary's clock.
 import { DEFAULT_PARAMS, type Millis, type Params } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 
 /**
- * Returns how long a process can rely on its session, counted from just before it sent the request that opened or
- * renewed the session. The log's time runs on the primary's clock and the client's time on the client's clock, and each
- * clock is off by at most the drift (A1). The result relies on the primary never giving an operation that depends on
- * the log's time a timestamp earlier than its arrival.
+ * Returns how long a process can rely on its session, counted from just before the process sent the request that opened
+ * or renewed the session. The store measures the ttl on the primary's clock, and the client on its own clock. The rate
+ * of each clock is off by at most `drift` (A1). The result assumes that the primary never gives a time-dependent
+ * operation a timestamp earlier than the operation's arrival.
  */
 export function safeSessionMs(ttlMs: Millis, params: Pick<Params, 'drift'>): Millis {
   return (ttlMs * (1 - params.drift)) / (1 + params.drift)
@@ -15,8 +15,8 @@ export function safeSessionMs(ttlMs: Millis, params: Pick<Params, 'drift'>): Mil
 
 /**
  * Like `safeSessionMs`, but for a lock or for cached values, and reduced by a margin for older servers. An older server
- * gives an operation the time at which its log record was begun, which can be up to T_fail before the operation
- * arrived. The margin is therefore T_fail, or a quarter of the ttl if that is less.
+ * stamps an operation with the start time of the log record (batch) that contains it. That time can be up to T_fail
+ * (`failMs`) before the operation arrived. The margin is therefore T_fail, or a quarter of the ttl if that is less.
  */
 export function safeTtlMs(ttlMs: Millis, params: Pick<Params, 'drift' | 'failMs'>): Millis {
   return safeSessionMs(ttlMs, params) - Math.min(params.failMs, ttlMs / 4)

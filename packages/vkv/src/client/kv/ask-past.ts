@@ -1,4 +1,5 @@
-// Sends a point-in-time read, and repeats it while the replica searches its history in steps.
+// Sends a point-in-time read. A replica searches its history in bounded steps, so the read is repeated until the
+// replica has found the result.
 import { CompactedError, CoppiceError, type Index, type Reader } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { decodePastStatus } from '../../core/wire/past-replies.js'

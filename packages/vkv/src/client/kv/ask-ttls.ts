@@ -1,11 +1,14 @@
-// Reads that also return the ttls of keys. Replicas of an older release do not support them, and are sent the older
-// query, which returns no ttls.
+// Reads that also return the ttls of keys. A replica of an older release does not support these reads, so the client
+// falls back to an older query that returns no ttls.
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import type { ClerkLike, ReadAnswer, ReadOptions } from '@coppice/clerk/core'
 import { encodeEntry, encodeGet } from '../../core/wire/queries.js'
 import { decodeEntryReply, decodeGetReply, type Found } from '../../core/wire/replies.js'
 
-/** After a replica has rejected the newer query, the client uses the older query for this long. */
+/**
+ * After a replica has rejected the query that returns ttls, the client uses the older query without ttls for this many
+ * ms.
+ */
 const OLDER_MS = 60_000
 
 const olderUntil = new WeakMap<ClerkLike, Millis>()
@@ -33,7 +36,7 @@ export async function askTtls(
   return { answer: await clerk.readAnswer(query(false), next()), ttls: false }
 }
 
-/** Reads one key. With `keyOnly`, only its existence is read. */
+/** Reads one key. With `keyOnly`, the caller wants to know only whether the key exists, and does not need the value. */
 export async function askEntry(
   clerk: ClerkLike,
   key: Uint8Array,

@@ -42,11 +42,11 @@ export async function exchange<K, V>(
   const lifetime = lifetimeOf(options)
   const first = encodeCondPut(key, wanted.from, wanted.to, writing.guards, lifetime)
   const to = wanted.to && writtenOf(first, wanted.to)
-  // A codec can reuse its output buffer at its next call.
+  // Copy the expected bytes if they will be needed later, because a codec can reuse its output buffer at its next call.
   const from = view.isWeighed && wanted.from !== undefined ? copyOf(wanted.from) : wanted.from
   const submit = (operation: Uint8Array): Promise<Written> => submitWrite(writing, operation, budget, 'condPut')
-  // A retry may carry a different `ifVersion`. Mark the write as an update, so that the server deduplicates it by key
-  // instead of reporting IDEMPOTENCY_CONFLICT.
+  // Writes on the condition that the key has this version. A retry may carry a different `ifVersion`, so the write is
+  // marked as an update. The server then deduplicates it by idempotency key instead of reporting IDEMPOTENCY_CONFLICT.
   const swap = (ifVersion: Index): Promise<Written> => {
     const conditions = { ifVersion, guards: writing.guards }
     const operation = to === undefined ? encodeDelete(key, conditions) : encodePut(key, to, conditions, lifetime)

@@ -1,5 +1,5 @@
-// Deletes all keys of a range in consecutive log entries, each with a bounded number of keys, until every key that
-// existed at the first entry is gone.
+// Deletes all keys of a range, using several log entries if necessary. Each entry deletes a bounded number of keys. The
+// deletion ends when all keys that existed at the time of the first entry are gone.
 import type { Index } from '@coppice/protocol'
 import { decodeDeleteRangeReply, encodeDeleteRange, isRangeUnfinished } from '../../core/wire/delete-range.js'
 import type { KeySpan } from '../../core/wire/queries.js'
@@ -14,7 +14,7 @@ const WHAT = 'deleteRange'
 export interface DeletedRange {
   /** The number of deleted keys. */
   readonly deleted: number
-  /** The index of the first entry of the deletion. The range was intact just before it. */
+  /** The index of the first log entry of the deletion. Just before that entry, the range still had all its keys. */
   readonly first: Index
   /** The index of the last entry of the deletion. */
   readonly version: Index

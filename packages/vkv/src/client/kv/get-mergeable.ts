@@ -42,8 +42,8 @@ export async function getChangesSince(
   )
   const cluster = clusterOf(writing)
   const stored = found && { ...storedValueOf(writing, found), stamp, cluster }
-  // If the store cannot tell whether it has the revision, a different cluster id is taken to mean that the store was
-  // restored.
+  // The store may be unable to tell whether its history includes the caller's revision. In that case, a different
+  // cluster id is taken to mean that the store was restored from a backup.
   const isOtherCluster = since.cluster !== undefined && cluster !== undefined && since.cluster !== cluster
   if (lineage === 'lost' || (lineage === 'unknown' && isOtherCluster)) return { restored: stored }
   if (stored === undefined || changes === undefined) return stored

@@ -29,8 +29,8 @@ import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
 
 /**
- * The largest byte value that a put on the hot path accepts. Larger values take the general path, which copies the
- * value for the result when the reply arrives, instead of holding a copy during the call.
+ * The size of the largest byte value that a put on the hot path accepts. The hot path holds a copy of the value for the
+ * whole call. Larger values take the general path, which makes the copy for the result only when the reply arrives.
  */
 const HOT_VALUE_BYTES = 8 * 1024
 /** Up to this length, encoding characters in JavaScript is faster than a call into native code. */
@@ -65,7 +65,9 @@ export class HotPath<K, V> {
   readonly #prefix: string
   readonly #keys: PlaceCodec<K>
   readonly #values: PlaceCodec<V>
-  /** Whether keys are strings. An ASCII key then equals the decoding of its bytes. */
+  /**
+   * Whether keys are strings. If so, an ASCII key can be returned to the caller as it is, without decoding its bytes.
+   */
   readonly #textKeys: boolean
   readonly #plainKeys: boolean
   readonly #byteValues: boolean
@@ -74,8 +76,8 @@ export class HotPath<K, V> {
   readonly #decodePut: DecodePut<K, V>
 
   /**
-   * `again` retries a put that cache leases have blocked. It must take over the put's place in the connection's write
-   * order synchronously.
+   * `again` retries a put that was blocked by cache leases. To keep the connection's writes in order, `again` must
+   * pause the later writes synchronously.
    */
   constructor(clerk: ClerkLike, view: View<K, V>, again: WriteAgain<K, V>) {
     const { text, keys, values, prefix } = view
@@ -89,8 +91,9 @@ export class HotPath<K, V> {
     this.#keys = placeCodec(keys)
     this.#values = placeCodec(values)
     this.#textKeys = this.#keys.toText !== undefined
-    // Two kinds of key are not plain: a key with a user's codec, which must decode it when the reply arrives, and a
-    // byte key under a prefix, from which the prefix must be removed.
+    // A key is plain if a put can build its result without further work on the key. Two kinds of key are not plain. A
+    // key with a user's codec must be decoded when the reply arrives. A byte key under a prefix must have the prefix
+    // removed.
     this.#plainKeys = this.#textKeys || (keys === (bytesCodec as unknown) && prefix === '')
     this.#byteValues = values === (bytesCodec as unknown)
     const codec = this.#values
@@ -131,8 +134,8 @@ export class HotPath<K, V> {
     if (value instanceof Uint8Array && (!this.#byteValues || value.length > HOT_VALUE_BYTES)) return undefined
     const space = this.#direct.operations
     const isText = typeof key === 'string' && this.#textKeys
-    // Under a prefix, only string keys use the hot path. A key that is given as bytes would appear in the result with
-    // the prefix, which must stay hidden.
+    // In a view with a prefix, only string keys use the hot path. For a key given as bytes, the hot path would return
+    // the key with the prefix, which the view must hide.
     if (!isText && this.#prefix !== '') return undefined
     const whole = typeof key === 'string' && this.#prefix !== '' ? this.#prefix + key : key
     let keyPart = typeof whole === 'string' && key !== '' && whole.length <= MAX_KEY_BYTES ? whole : this.#view.key(key)
@@ -154,8 +157,8 @@ export class HotPath<K, V> {
       version: 0,
       next: 0,
     }
-    // Call the codec only once. By the time of a retry the object may have changed, and the caller's async context is
-    // gone.
+    // Keep the encoded value for a retry, so that the codec is called only once. By the time of a retry the caller's
+    // object may have changed, and the caller's async context is gone.
     const made = (typeof value === 'string' && !this.#view.isForeign) || this.#byteValues ? undefined : valuePart
     if (budget === undefined && made === undefined) return this.#direct.submit(end, this.#decodePut, written)
     return this.#direct.submit(end, this.#decoderOfPut(budget, made), written, budget?.next('put'))
@@ -204,7 +207,10 @@ function unexpected(reply: Uint8Array): Error {
   return new CoppiceError(message, { code: 'INTERNAL', outcome: 'unknown' })
 }
 
-/** Writes the operation into the space and returns its start, or -1 if a part is not ASCII. */
+/**
+ * Encodes a put into the send buffer and returns its start offset. Returns -1 if the key or the value is a string that
+ * is not ASCII.
+ */
 function writePut(space: Space, key: string | Uint8Array, value: string | Uint8Array): number {
   const at = space.begin(PUT_HEAD_BYTES + key.length + value.length)
   const { buffer } = space

@@ -11,11 +11,11 @@ export type KeyLike = string | Uint8Array
 export interface KvEntry<K, V> {
   readonly key: K
   readonly value: V
-  /** Index of the operation that wrote it. */
+  /** The log index of the operation that wrote the value. */
   readonly version: Index
   /**
-   * The remaining ttl of the key in ms, omitted if it has none. `getEntry`, `getEntries` and `range` return it. In a
-   * point-in-time read it is 0 if the ttl has expired since.
+   * The remaining ttl of the key in ms, omitted if the key has no ttl. `getEntry`, `getEntries` and `range` return this
+   * field. In a point-in-time read, the field is 0 if the key has expired since that point.
    */
   readonly ttlMs?: number
   /** For a stale read, the time since the replica last knew that it was current, in ms. */
@@ -34,36 +34,39 @@ export interface ReadOptions extends Options {
 /** Options of a read that can be a point-in-time read. */
 export interface GetOptions extends ReadOptions {
   /**
-   * Reads the store as it was just after this log entry, such as a version. Fails with COMPACTED if that history is no
-   * longer kept.
+   * Reads the store as it was just after the log entry with this index. A key's version is such an index. Fails with
+   * COMPACTED if that history is no longer kept.
    */
   readonly at?: Index | undefined
 }
-/** Options that make a written key expire. Without either, the key is permanent. */
+/** Options that make a written key expire. If neither `ttl` nor `session` is given, the key is permanent. */
 export interface LifetimeOptions {
   /**
-   * The key expires no earlier than this long after the call, and at most one tick (10 ms) later while its group has a
-   * primary. null means no ttl, as does omitting it. With 'keep', an existing key keeps its expiry and its session,
-   * unless another session is given.
+   * The key's time to live. The key expires no earlier than this long after the call. While the group has a primary,
+   * the expiry is at most one tick (10 ms) late. null or an omitted option means no ttl. With 'keep', an existing key
+   * keeps its expiry, and also keeps its session unless another session is given.
    */
   readonly ttl?: Duration | 'keep' | null | undefined
-  /** The key is deleted when this session ends. The write fails with SESSION_ENDED if it has already ended. */
+  /**
+   * The key is deleted when this session ends. If the session has already ended, the write fails with SESSION_ENDED.
+   */
   readonly session?: { readonly id: Index } | Index | undefined
 }
 /** Whether a write takes part in the order of its connection's writes. */
 export interface OrderOptions {
   /**
-   * False: the write may overtake earlier writes and be overtaken by later ones. It then waits for no large
-   * value and delays no other write. Default: the connection's setting, which is true by default.
+   * If false, the write may overtake earlier writes and be overtaken by later ones. Such a write does not wait for
+   * large values and does not delay other writes. Default: the connection's setting, which is true by default.
    */
   readonly ordered?: boolean | undefined
 }
 /** Options that make a write happen once, however often it is repeated and by whichever process. */
 export interface OnceOptions extends OrderOptions {
   /**
-   * The caller's name for this write, up to 128 bytes. A repetition with the same key gets the first result and writes
-   * nothing. The call fails with IDEMPOTENCY_CONFLICT if the key was used for a different write; a write under another
-   * lock or session counts as different. A call that wrote nothing (a failed comparison, an error) is not remembered.
+   * A name that the caller chooses for this write, up to 128 bytes. A repeated call with the same idempotency key gets
+   * the first result and writes nothing. The call fails with IDEMPOTENCY_CONFLICT if the idempotency key was used for a
+   * different write; a write under another lock or session counts as different. A call that wrote nothing (a failed
+   * comparison, an error) is not remembered.
    */
   readonly idempotencyKey?: string | Uint8Array | undefined
   /** How long the idempotency key is remembered. Default 24 h. */
@@ -83,14 +86,14 @@ export interface PutEntry<K, V> extends LifetimeOptions {
 }
 /** Options of a delete. */
 export interface DeleteOptions extends Options, OnceOptions {
-  /** Deletes only if the key has this version. The result then reports whether it did. */
+  /** Deletes the key only if it has this version. The result then reports whether the condition held. */
   readonly ifVersion?: Index | undefined
 }
 /** Options of a put. */
 export interface WriteOptions extends PutOptions {
   /**
-   * Writes only if the key has this version, or with 0 only if it is missing. The result then reports whether the
-   * condition held.
+   * Writes only if the key has this version. The value 0 means that the key must be missing. The result reports whether
+   * the condition held.
    */
   readonly ifVersion?: Index | undefined
   /** Writes only if the key is missing. This is the same as `ifVersion: 0`. */
@@ -121,13 +124,13 @@ export interface RangeOptions<K> extends SpanOptions<K>, ReadOptions {
   /** Scans in descending order. */
   readonly reverse?: boolean | undefined
   /**
-   * The number of entries per request, at most 16,384. Default 1,000. Each page is read at one index, but the whole
-   * range only with `at`.
+   * The number of entries per request, at most 16,384. Default 1,000. Each page is a consistent snapshot at one log
+   * index. Different pages share the same index only if `at` is given.
    */
   readonly pageSize?: number | undefined
   /**
-   * All pages show the store as it was just after this log entry, or with 'now' as the first page finds it. Fails with
-   * COMPACTED if that history is no longer kept.
+   * Makes all pages show the store as it was just after the log entry with this index. With 'now', all pages use the
+   * index at which the first page was read. Fails with COMPACTED if that history is no longer kept.
    */
   readonly at?: Index | 'now' | undefined
 }

@@ -1,5 +1,6 @@
 // The public interface of the key-value store, over any clerk. Writes are applied exactly once through every retry and
-// failover. Expected outcomes are values, and failures are CoppiceErrors.
+// failover. Expected outcomes, such as a failed condition, are returned as values. Failures are thrown as
+// CoppiceErrors.
 import { CoppiceError, type Duration, type Index } from '@coppice/protocol'
 import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions, StoredValue } from '@coppice/mergeable/core'
 import type { ClerkLike, ReadOptions as ClerkReadOptions } from '@coppice/clerk/core'
@@ -58,8 +59,8 @@ import { isPlain } from './write-options.js'
 export type * from './kv-types.js'
 
 /**
- * The store with keys of type K and values of type V. Expected outcomes are values, and failures
- * are CoppiceErrors.
+ * The store with keys of type K and values of type V. Expected outcomes, such as a failed condition, are returned as
+ * values. Failures are thrown as CoppiceErrors.
  */
 export class Kv<K = string, V = string> {
   readonly #clerk: ClerkLike
@@ -126,7 +127,7 @@ export class Kv<K = string, V = string> {
     return new Kv(this.#clerk, this.#ports, view, this.#guards)
   }
 
-  // `get` and `put` are not async functions, which would double the cost of a call.
+  // `get` and `put` are deliberately not async functions, because that would double the cost of a call.
   /**
    * The value of the key, or undefined if it is missing. Linearizable at any replica, unless
    * `consistency` is `stale`. Errors: those of any read.
@@ -171,8 +172,8 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * The values in the order of the keys, undefined for missing ones. They are read at one index as
-   * long as the answer is below 1 MiB.
+   * Returns the values in the order of `keys`, with undefined for each missing key. If the reply is below 1 MiB, all
+   * values are read at the same log index.
    */
   async getMany(keys: readonly (K | KeyLike)[], options?: ReadOptions): Promise<(V | undefined)[]> {
     const values: (V | undefined)[] = []
@@ -231,17 +232,17 @@ export class Kv<K = string, V = string> {
     return changedIn(this.#clerk, this.#ports, this.#view, options)
   }
 
-  /** Returns the index of the log's newest entry as of `ago` before now, for use as `at` or `since`. */
+  /** Returns the index of the log entry that was the newest one a given time ago. Use the result as `at` or `since`. */
   async indexAgo(ago: Duration, options: ReadOptions = {}): Promise<Index> {
     checkOptions(options, KNOWN.read, 'indexAgo')
     return indexAgo(this.#clerk, Math.ceil(durationMs(ago, 'ago')), this.#budget(options), options)
   }
 
   /**
-   * Reports every committed change of the keys that begin with `prefix`, once and in order. Without a prefix it watches
-   * all keys, and with `exact` only this key. The watch has started when this returns, and its events after the first
-   * `sync` event are complete. To continue from a range without a gap, watch from the `index` of its page. Up to 1 MiB
-   * of events are buffered.
+   * Reports every committed change of the keys that begin with `prefix`, once and in order. Without a prefix, all keys
+   * are watched. With `exact`, only the key that equals `prefix` is watched. The watch starts immediately, and no
+   * change after its first `sync` event is missed. To continue from a range read without a gap, pass the `index` of the
+   * range's page as `from`. Up to 1 MiB of events are buffered.
    */
   watch(prefix?: K | KeyLike, options: WatchOptions = {}): Watch<K, V> {
     checkOptions(options, KNOWN.watch, 'watch')
@@ -316,10 +317,10 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Deletes all keys within the bounds that existed when the call began; keys that are written meanwhile stay. Up to
-   * 1,000 keys are deleted at one index, and more in consecutive batches. Watches report each key. At least one bound
-   * is required, and `{ prefix: '' }` selects every key. Errors: those of any write. Keys that were deleted before an
-   * error stay deleted, and the call can be repeated.
+   * Deletes all keys within the bounds that existed when the call began. Keys that are written during the call are not
+   * deleted. Up to 1,000 keys are deleted atomically; a larger range is deleted in consecutive batches. Watches report
+   * each key. At least one bound is required, and `{ prefix: '' }` selects every key. Errors: those of any write. Keys
+   * that were deleted before an error stay deleted, and the call can be repeated.
    */
   async deleteRange(span: SpanOptions<K> & Options & OrderOptions): Promise<DeletedRange> {
     checkOptions(span, KNOWN.deleteRange, 'deleteRange')
@@ -331,9 +332,9 @@ export class Kv<K = string, V = string> {
   }
 
   /**
-   * Compare-and-swap: if the key's value is `expected` (undefined for a missing key), sets it to `next` (undefined
-   * deletes it). Values are compared as this view decodes them, so white space and the order of fields in JSON do not
-   * matter. Bytes equal only identical bytes.
+   * Compare-and-swap: if the key's value is `expected`, sets the value to `next`. An undefined `expected` requires a
+   * missing key, and an undefined `next` deletes the key. Values are compared after decoding, so white space and the
+   * order of fields in JSON do not matter. If `expected` is a Uint8Array, the stored bytes must be identical to it.
    */
   async condPut(
     key: K | KeyLike,
@@ -401,8 +402,9 @@ export class Kv<K = string, V = string> {
    */
   getMergeable(key: K | KeyLike, options?: ReadOptions & { readonly since?: never }): Promise<StoredValue | undefined>
   /**
-   * Returns only the changes after the revision `since`, if the store still has them. The result also reports if the
-   * store was restored to a state without that revision. Working copies use this overload to pull changes.
+   * Returns only the changes after the revision `since`, if the store still has those changes. If the store was
+   * restored from a backup that lacks that revision, the result says so. Working copies (local copies that are edited
+   * offline) use this overload to pull changes.
    */
   getMergeable(key: K | KeyLike, options: ReadOptions & SinceOptions): Promise<ChangesSince>
   async getMergeable(key: K | KeyLike, options?: ReadOptions & Partial<SinceOptions>): Promise<ChangesSince> {

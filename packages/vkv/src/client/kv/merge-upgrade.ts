@@ -1,6 +1,7 @@
-// Upgrades a group to vkv/7 before a working copy's first merge. A group changes its version only when an operation
-// needs the newer version. The first merge does not need it, because that merge must also work with servers of an older
-// release. Without this explicit step, a group that has merged under vkv/6 would keep the old merge rules forever.
+// Upgrades a group to state machine version vkv/7 before a working copy's first merge. A group upgrades only when an
+// operation needs the newer version. A first merge never needs vkv/7, because it must also work with servers of an
+// older release. Without this explicit upgrade, a group that has merged under vkv/6 would therefore keep the old merge
+// rules forever.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, EMPTY_BYTES } from '@coppice/protocol'
 import { encodeMerge, type MergeStep } from '../../core/wire/merge-operations.js'
@@ -11,8 +12,8 @@ const ATTEMPTS = 15
 const RETRY_MS = 200
 
 /**
- * The state of each clerk's group. `waited` means that the group did not upgrade in time. Later merges then request the
- * upgrade once more, but do not wait for it.
+ * The upgrade state of each clerk's group. `waited` means that the group did not upgrade in time. Each later merge then
+ * requests the upgrade once, but does not wait for it.
  */
 const groups = new WeakMap<ClerkLike, 'upgraded' | 'waited'>()
 
@@ -20,8 +21,8 @@ const groups = new WeakMap<ClerkLike, 'upgraded' | 'waited'>()
 export async function requestUpgrade(clerk: ClerkLike, { key, type }: MergeStep, budget: Budget): Promise<void> {
   const known = groups.get(clerk)
   if (known === 'upgraded') return
-  // This probe triggers the upgrade, because the `stamp` field needs vkv/7. It changes no data, because no key has the
-  // version that it requires.
+  // Build a dummy merge that triggers the upgrade, because its `stamp` field needs vkv/7. The merge changes no data,
+  // because no key can match its `ifVersion`.
   const edit = { key, type, typeVersion: 0, rule: EMPTY_BYTES, ifVersion: Number.MAX_SAFE_INTEGER, stamp: 0 }
   const probe = encodeMerge([{ ...edit, lca: { version: 0 }, incoming: { value: EMPTY_BYTES } }])
   for (let attempt = known === 'waited' ? ATTEMPTS : 1; ; attempt++) {

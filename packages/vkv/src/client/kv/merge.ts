@@ -39,9 +39,10 @@ export async function merge(
 }
 
 /**
- * Fills in the value of an answer that has only a delta, or no value at all. In the second case the value is read from
- * the store. That value may be newer than the result of the merge, but it is derived from that result and can be used
- * instead. If the key has been deleted since, the next merge reports the deletion.
+ * Fills in the merged value when the store's answer contains only a delta, or no value at all. If the answer has no
+ * value, the value is read from the store. The value that is read may be newer than the result of the merge, but it
+ * includes that result and can be used instead. If the key has been deleted in the meantime, the next merge reports the
+ * deletion.
  */
 async function completed(
   writing: Writing,
@@ -55,7 +56,8 @@ async function completed(
   if (long !== true) return answer
   if (delta !== undefined && incoming.value !== undefined)
     return { ...answer, value: applyDelta(incoming.value, delta) }
-  // An edit with `lineage` comes from a working copy, which fetches the changes itself.
+  // Only a working copy (a local copy that is edited offline) sets `lineage`. A working copy fetches the missing
+  // changes itself, so return a partial answer.
   if (lineage !== undefined) return { ...answer, partial: true }
   const { signal, timeoutMs } = budget.next('merge')
   const stored = await getMergeable(writing, key, { signal, timeoutMs })
@@ -63,8 +65,8 @@ async function completed(
 }
 
 /**
- * Returns the answers for a request that is too large for any store to accept, or undefined if the request is within
- * the limits.
+ * If a merge request exceeds the size limits of every store, returns the answers that reject its edits. Otherwise
+ * returns undefined.
  */
 function tooLarge(steps: readonly MergeStep[], operation: Uint8Array): readonly MergeAnswer[] | undefined {
   const isAbove = ({ lca, incoming }: MergeStep): boolean =>

@@ -1,5 +1,5 @@
-// Keys in the order of their bytes, page by page. Each page shows the store at one index; the pages
-// of one range may show different ones.
+// Scans keys in byte order, page by page. Each page shows the store at one log index, but different pages of a range
+// may be read at different indexes.
 import { copyOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeCount, encodeRange, TABLE_KEYS, type KeySpan } from '../../core/wire/queries.js'
@@ -20,7 +20,7 @@ const CHANGED_PAGE = 4_096
 /** Entries that were read at one index. */
 export interface Page<T> {
   readonly entries: readonly T[]
-  /** The page shows the range after all log entries below this index. */
+  /** The page reflects all log entries below this index. */
   readonly index: Index
   /** Whether the range continues after this page, regardless of `limit`. */
   readonly more: boolean

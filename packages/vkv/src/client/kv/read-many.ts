@@ -7,7 +7,7 @@ import type { View } from '../values/view.js'
 import { askTtls } from './ask-ttls.js'
 import type { KvEntry, ReadOptions as KvReadOptions } from './kv-types.js'
 
-/** Receives one key's entry and the maximum age of the reply. */
+/** A callback that receives one key, the key's entry, and the maximum age of the reply in ms. */
 export type Take = (key: Uint8Array, found: Found | undefined, ageMs: Millis) => void
 
 /** Builds the user's entry for an existing key. A stale read adds its age. */

@@ -1,6 +1,6 @@
-// Evaluates conditions that the store cannot evaluate. The store compares bytes, whereas a codec considers {"a":1} and
-// {"a": 1} equal. The client therefore reads the keys and evaluates the conditions itself. The transaction then
-// requires that all keys still have the versions that were read.
+// Evaluates transaction conditions on the client when the store cannot evaluate them. The store compares bytes, whereas
+// a codec considers {"a":1} and {"a": 1} equal. The client therefore reads the keys and evaluates the conditions
+// itself. The transaction that is then sent requires that all keys still have the versions that were read.
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
@@ -27,13 +27,16 @@ export interface Judgement {
   /** The position of the first comparison that fails, or -1 if all hold. */
   readonly failed: number
   /**
-   * Comparisons which require that each key still has the version that was read. The result is valid as long as they
-   * hold.
+   * Comparisons which require that each key still has the version that was read. The client's evaluation is valid as
+   * long as these comparisons hold.
    */
   readonly asJudged: readonly Comparison[]
 }
 
-/** `means` has the semantic comparison for each comparison, or undefined where bytes are compared. */
+/**
+ * Reads the keys and evaluates the comparisons on the client. For each comparison, `means` has a function that compares
+ * decoded values, or undefined if the bytes are to be compared.
+ */
 export async function judge(
   clerk: ClerkLike,
   comparisons: readonly Comparison[],
@@ -72,7 +75,7 @@ function holds(comparison: Comparison, found: Found | undefined, means: Equivale
     case VALUE_NOT_EQUAL:
       return !isValue(found, comparison.value, means)
     case RANGE_UNCHANGED:
-      // This comparison has no single key, and the store evaluates it.
+      // Treat a range comparison as true here, because the store evaluates it.
       return true
   }
 }

@@ -1,5 +1,5 @@
-// Submits one encoded write and decodes its result (PROTOCOL 6, 9). The write waits until cache leases on its key have
-// ended.
+// Submits one encoded write and decodes its result (PROTOCOL 6, 9). If client caches hold leases on the key, the write
+// waits until those leases have ended.
 import { CoppiceError, type TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { Guard } from '../../core/wire/operation-parts.js'
@@ -20,9 +20,9 @@ export interface Writing {
 }
 
 /**
- * Submits a write synchronously, before the promise is returned. Rejects with FENCED if a guarding lock has been lost.
- * `wasBlocked` means that the caller has made a first attempt, and has learned in the current event loop tick that
- * cache leases blocked it.
+ * Submits a write. The request is queued synchronously, before this function returns. Rejects with FENCED if a lock
+ * that guards the write has been lost. `wasBlocked` means that the caller has already made one attempt, and learned in
+ * the current event loop tick that cache leases blocked that attempt.
  */
 export async function submitWrite(
   { clerk, text, guards }: Writing,
@@ -47,9 +47,9 @@ export async function submitWrite(
 }
 
 /**
- * Ignores the error for a reply that was too large for the server to store. That can only be the reply to a failed
- * comparison, which includes the current value. Nothing was written in that case, so the caller repeats the comparison
- * as a new request (PROTOCOL 6).
+ * Ignores the error that reports a reply too large for the server to store, and rethrows other errors. Only the reply
+ * to a failed comparison can be that large, because it includes the current value. Nothing was written in that case, so
+ * the caller repeats the write as a new request (PROTOCOL 6).
  */
 function unlessForgotten(error: unknown): undefined {
   if (error instanceof CoppiceError && error.code === 'TOO_LARGE' && error.outcome === 'applied') return undefined

@@ -29,8 +29,8 @@ export type Appended<Results extends readonly unknown[], Result> = number extend
 type Maker = (result: StepResult, version: Index) => unknown
 
 /**
- * A transaction writes each key once. A later write of a key replaces an earlier one, and both get the result of the
- * write that is sent.
+ * The steps of one branch of a transaction. Only one write per key is sent: a later write of a key replaces an earlier
+ * one, and both steps get the result of the later write.
  */
 export class StepList {
   readonly steps: Step[] = []
@@ -92,7 +92,7 @@ function writtenOf<K, V>(view: View<K, V>, key: Uint8Array): (result: StepResult
   return (result, version) => ({ key: view.userKey(key), existed: result.kind !== 'get' && result.existed, version })
 }
 
-/** The steps of `else`. */
+/** A builder for the `else` branch of a transaction: the steps that run if a condition fails. */
 export class Branch<K, V, Results extends readonly unknown[] = []> {
   readonly #view: View<K, V>
   readonly #list: StepList

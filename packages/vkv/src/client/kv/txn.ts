@@ -41,7 +41,10 @@ export interface Condition<V> {
   readonly versionNot?: Index | undefined
   readonly versionBelow?: Index | undefined
   readonly versionAbove?: Index | undefined
-  /** White space and the order of fields in JSON do not matter. Bytes equal only identical bytes. */
+  /**
+   * Requires that the key has this value. Values are compared after decoding, so white space and the order of fields in
+   * JSON do not matter. A Uint8Array matches only identical bytes.
+   */
   readonly value?: V | Uint8Array | undefined
   readonly valueNot?: V | Uint8Array | undefined
 }
@@ -80,9 +83,10 @@ const VERSION_RELATIONS = {
 const VALUE_RELATIONS = { value: VALUE_EQUAL, valueNot: VALUE_NOT_EQUAL } as const
 
 /**
- * A transaction that is being built. Conditions and gets see the store before the transaction, and puts and deletes
- * apply after them, all at one index. If a key is written twice, the last step counts. The steps themselves are the
- * success branch: there is no `then` method, so `await` never commits a transaction.
+ * A builder for a transaction. Conditions and gets see the store as it was before the transaction. Puts and deletes are
+ * applied afterwards, all at one log index. If a key is written twice, the last write wins. The steps that are added
+ * directly to the builder form the success branch. The builder has no `then` method, so awaiting it never commits the
+ * transaction.
  */
 export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = []> {
   readonly #clerk: ClerkLike
@@ -90,9 +94,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   #view: View<K, V>
   readonly #guards: Guard[]
   readonly #comparisons: Comparison[] = []
-  /** The ranges that must be unchanged. Their keys are counted at the commit. */
+  /** The ranges that must be unchanged. The keys in each range are counted when `commit` is called. */
   readonly #ranges: UnchangedRange[] = []
-  /** For each comparison, the codec's semantic comparison of values, if it has one. */
+  /** For each comparison, the function that compares decoded values, or undefined if the bytes are compared. */
   readonly #means: (Equivalence | undefined)[] = []
   readonly #success: StepList
   readonly #failure: StepList
@@ -107,8 +111,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * The next steps use another view of the same store: `.in(users).put('7', user)`. The locks of
-   * that view must be held too.
+   * Makes the following steps use another view of the same store: `.in(users).put('7', user)`. If locks guard that
+   * view, the transaction also requires that those locks are still held.
    */
   in<K2, V2>(kv: { readonly part: TxnPart<K2, V2> }): Txn<K2, V2, Then, Else> {
     const { clerk, view, guards } = kv.part
@@ -120,8 +124,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Returns the same transaction with its results typed as an array, for steps that are added in a loop. A chain of
-   * steps does not need it, because each result has its own type there.
+   * Returns the same transaction with its results typed as an array instead of a tuple. Use this method when steps are
+   * added in a loop. It is not needed for chained calls, where each result has its own type.
    */
   dynamic(): Txn<K, V, (Then[number] | TxnStep<K, V>)[], (Else[number] | TxnStep<K, V>)[]> {
     return this as never
@@ -150,8 +154,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Requires that no key within the bounds was written or deleted since log entry `since`. Pass a version, or the
-   * `index` of a page minus one. All ranges of a transaction together can have up to 16,384 keys.
+   * Requires that no key within the bounds was written or deleted after the log entry with index `since`. For `since`,
+   * pass a version, or the `index` of a page minus one. All ranges of a transaction together can have up to 16,384
+   * keys.
    *
    * The replicas must still have the history back to that entry (`--history`), or the commit fails with COMPACTED. With
    * an idempotency key, the outcome of that error is 'unknown', because an earlier commit may have applied the
@@ -196,11 +201,12 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /**
-   * Applies the transaction exactly once. With an `idempotencyKey`, it is applied once even if several clients commit
-   * the same steps. If the branch that was taken writes, the result is kept, including the values that its gets found;
-   * like any result of a transaction it can be up to 64 KiB. A branch that only reads is executed again. Errors: those
-   * of any write, FENCED, SESSION_ENDED, IDEMPOTENCY_CONFLICT, LIMIT_REACHED, and TOO_LARGE, which includes gets that
-   * find more than a result can hold.
+   * Applies the transaction exactly once. With an `idempotencyKey`, the transaction is applied once even if several
+   * clients commit the same steps. If the branch that ran contains writes, the store keeps the result for such
+   * repetitions, including the values that the gets found. Like any result of a transaction, the kept result can be up
+   * to 64 KiB. A branch without writes is executed again. Errors: those of any write, FENCED, SESSION_ENDED,
+   * IDEMPOTENCY_CONFLICT, LIMIT_REACHED and TOO_LARGE. TOO_LARGE is also thrown if the gets find more data than a
+   * result can hold.
    */
   async commit(options: Options & OnceOptions = {}): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
@@ -227,8 +233,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       const reply = await submit([...asJudged, ...ranges], this.#success.steps, [])
       if (reply.kind !== 'failure') return this.#answer(reply, all, budget)
       if (reply.failed < asJudged.length) continue
-      // The transaction failed because a range had changed. Apply the failure branch, on the condition that a range is
-      // still found changed.
+      // The transaction failed because a range had changed. Submit the failure branch, so that it runs only if the
+      // store again finds a changed range.
       const last = await submit(ranges, [], other)
       if (last.kind === 'success') continue
       const isFailure = last.kind === 'failure'
@@ -238,8 +244,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
 
   /**
    * Whether the client must evaluate the conditions itself. That is necessary if the store could take the wrong branch,
-   * because its byte comparison treats equivalent encodings as different values. A transaction with an idempotency key
-   * is always sent unchanged, because the store identifies it by its steps.
+   * because the store compares bytes and so treats two encodings of one value as different. A transaction with an
+   * idempotency key is always sent unchanged, because the store recognizes a repetition by the transaction's steps.
    */
   #mustJudge({ idempotencyKey }: OnceOptions): boolean {
     if (idempotencyKey !== undefined) return false
@@ -248,7 +254,10 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     )
   }
 
-  /** `all` has the comparisons that the reply refers to by position. */
+  /**
+   * Converts the store's reply into the transaction's result. The reply identifies a failed comparison by its position
+   * in `all`.
+   */
   #answer(
     reply: Exclude<TxnReply, { kind: 'blocked' }>,
     all: readonly Comparison[],

@@ -1,6 +1,6 @@
-// The condition that nothing in a range has changed since an index. The store knows the versions of existing keys but
-// not of deleted ones, so versions alone would miss a deletion. The client therefore finds out how many keys the range
-// had at that index, and the store compares that number too (PROTOCOL 9).
+// Builds the condition that nothing in a range has changed since a log index. The store knows the versions of existing
+// keys but not of deleted ones, so versions alone would miss a deletion. The client therefore finds out how many keys
+// the range had at that index, and the store compares that number with the current number of keys (PROTOCOL 9).
 import { CompactedError, CoppiceError, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { boundsOf, type KeySpan } from '../../core/wire/queries.js'
@@ -15,7 +15,10 @@ const PAGE = 4_096
 export interface UnchangedRange {
   readonly span: KeySpan
   readonly since: Index
-  /** The number of keys at that entry. If it is undefined, it is read from the history. */
+  /**
+   * The number of keys that the range had just after log entry `since`. If undefined, the number is read from the
+   * store's history.
+   */
   readonly keys?: number | undefined
 }
 
@@ -84,8 +87,8 @@ function tooMany(budget: Budget): CoppiceError {
 
 /**
  * Reports COMPACTED with the outcome 'unknown', because an earlier commit with the same idempotency key may have been
- * applied. The client cannot ask the store about that commit: the store identifies the operation by its bytes, and
- * these include the number of keys, which can no longer be read.
+ * applied. The client cannot ask the store about that commit. To ask, it would have to send the same operation again,
+ * but the operation includes a count of keys that is no longer in the history.
  */
 function maybeDone(error: CompactedError, budget: Budget): CoppiceError {
   const message = `txn: the transaction may already have run under its idempotency key; read the keys that it writes to find out. ${error.message}`

@@ -1,7 +1,7 @@
-// Queues one client's updates of one key, so that they do not make each other fail. Each update computes its result
-// from the value that the previous update has produced. All results are sent together, each as a compare-and-swap on
-// the value from which it was computed. The queue then waits for the replies, which gives other clients a chance to
-// write the key. Updates that were rejected are computed again, ahead of updates that arrived later.
+// Queues one client's updates of one key, so that the updates do not conflict with each other. Each update computes its
+// new value from the value that the previous update has produced. The new values are sent together, each as a
+// compare-and-swap on the value from which it was computed. The queue then waits for the replies, which gives other
+// clients a chance to write the key. Rejected updates are computed again, ahead of updates that arrived later.
 import type { Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../values/byte-name.js'
@@ -16,7 +16,10 @@ const ROUND_BYTES = 256 * 1024
 export interface Base {
   /** Undefined if the key is missing. */
   readonly value: Uint8Array | undefined
-  /** 0 if the key is missing, and undefined if the value belongs to an update in flight. */
+  /**
+   * The key's version. It is 0 if the key is missing, and undefined if the value comes from an update that is still in
+   * flight.
+   */
   readonly version: Index | undefined
   /**
    * The queue's logical time at which this state was requested. The key had this state at some moment after that time.
@@ -50,7 +53,7 @@ export class UpdateLine {
   readonly #onEmpty: () => void
   /** The waiting updates, in order of arrival. */
   readonly #waiting: Place[] = []
-  /** For each idempotency key, a promise for the end of the first update that has it. */
+  /** For each idempotency key, a promise that resolves when the first update with that idempotency key has ended. */
   #firsts: Map<string, Promise<void>> | undefined
   /** The update whose turn it is to compute. */
   #turn: Place | undefined
@@ -84,9 +87,9 @@ export class UpdateLine {
 
   /**
    * Returns a promise that resolves when an earlier update with this idempotency key has ended, or undefined if there
-   * is no such update. A duplicate must wait for its original instead of being sent with it. The duplicate writes
-   * nothing, so all updates that were computed from its result would be rejected, and each duplicate would cost a full
-   * round of retries.
+   * is no such update. A duplicate must wait for its original instead of being sent in the same batch. The store would
+   * write nothing for the duplicate, and would then reject every update that was computed from the duplicate's value.
+   * Each duplicate would thus cost a full round of retries.
    */
   firstUnder(idempotencyKey: string | Uint8Array | undefined, place: Place): Promise<void> | undefined {
     if (idempotencyKey === undefined) return undefined
@@ -113,7 +116,7 @@ export class UpdateLine {
   /** Returns a promise that resolves when the update may compute, or undefined if it may compute now. */
   turn(place: Place): Promise<void> | undefined {
     let at = this.#waiting.length
-    // An update that computes again goes before all that arrived later.
+    // An update that is being retried goes ahead of all updates that arrived after it.
     while (at > 0 && this.#waiting[at - 1]!.enteredAt > place.enteredAt) at--
     this.#waiting.splice(at, 0, place)
     place.begin = () => undefined
@@ -137,7 +140,10 @@ export class UpdateLine {
     this.leave(place)
   }
 
-  /** Records the reply to a write. `base` is the key's state at that time, if the reply reveals it. */
+  /**
+   * Records the reply to a write. `base` is the key's state according to the reply, or undefined if the reply does not
+   * reveal that state.
+   */
   answered(base: Base | undefined): void {
     if (--this.#underWay > 0) return
     this.#base = base
@@ -158,7 +164,8 @@ export class UpdateLine {
     if (this.#turn !== undefined) return
     const next = this.#waiting[0]
     if (next === undefined) {
-      // An update that arrives now waits for the replies, so that other clients can write too.
+      // Close the current batch of writes. An update that arrives later must wait for the batch's replies, which gives
+      // other clients a chance to write.
       this.#open = false
       return
     }

@@ -41,7 +41,8 @@ export async function update<K, V>(
 }
 
 /**
- * The caller's code always runs after an `await` in the caller's own call, so that it has the caller's async context.
+ * One call of `update`. The user's function always runs within this call's own chain of awaits, so that the function
+ * sees the caller's async context.
  */
 class Update<K, V> {
   readonly #writing: Writing
@@ -76,8 +77,8 @@ class Update<K, V> {
       const base = line.base ?? (await this.#read(line))
       let made = this.#make(base)
       if (made.kind !== 'write') {
-        // Without a write the store compares nothing, so the result must be based on a value that the key had during
-        // this call.
+        // This update sends no write, so the store will not verify the value that `f` was given. Make sure here that
+        // the key really had that value at some time during this call.
         line.leave(place)
         const isOfThisCall = base.version !== undefined && base.since > place.enteredAt
         if (!isOfThisCall) made = this.#make(await this.#read(line))
@@ -106,7 +107,7 @@ class Update<K, V> {
 
   /**
    * Returns the reply to an earlier update that wrote under the same idempotency key, if there was one. This check is
-   * needed when f throws or writes nothing, because f may have been given the value that it produced in that earlier
+   * needed when `f` throws or produces no write, because the input of `f` may already be the result of that earlier
    * update.
    */
   async #earlier(): Promise<Done | undefined> {
@@ -117,7 +118,8 @@ class Update<K, V> {
       const reply = await submitWrite(this.#writing, asking, this.#budget, 'update')
       return reply.kind === 'ok' ? reply : undefined
     } catch (error) {
-      // Both errors mean that this update was not applied before, and it has no result to store.
+      // Both errors mean that this update was not applied before. They can be ignored, because this update has no
+      // result to store under the idempotency key.
       if (error instanceof CoppiceError && ['IDEMPOTENCY_CONFLICT', 'LIMIT_REACHED'].includes(error.code))
         return undefined
       throw error
@@ -140,8 +142,8 @@ class Update<K, V> {
   #make({ value }: Base): Made<V> {
     try {
       const next = this.#f(value === undefined ? undefined : this.#view.decode(this.#key, value))
-      // If f returned a promise, the code below rejects it as an invalid value. No other code holds that promise, so if
-      // it failed, the unhandled rejection would end the process.
+      // If `f` returned a promise, the code below rejects that promise as an invalid value. Attach a handler, because
+      // no other code holds the promise, and an unhandled rejection would end the process.
       if (next instanceof Promise) next.catch(() => undefined)
       if (next === undefined)
         return value === undefined ? { kind: 'nothing' } : { kind: 'write', next, bytes: undefined }

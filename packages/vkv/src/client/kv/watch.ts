@@ -28,8 +28,8 @@ export type WatchEvent<K, V> =
       /** Index of the operation that wrote it. */
       readonly version: Index
       /**
-       * The index from which to resume. If an operation changed several keys and only some were delivered, all are
-       * delivered again.
+       * The index from which another watch can resume. If one operation changed several keys and only some of those
+       * changes were delivered, the resumed watch delivers all changes of that operation again.
        */
       readonly next: Index
     }
@@ -50,8 +50,8 @@ export type WatchEvent<K, V> =
     }
 
 /**
- * A watch. Leaving the loop, calling `return` or aborting its signal ends it. It can fail with COMPACTED (a
- * CompactedError, if the changes that it needs are no longer kept), ABORTED, TIMEOUT (if it never started), CLOSED,
+ * A watch. It ends when the consumer leaves the loop, calls `return` or aborts the signal. It can fail with COMPACTED
+ * (a CompactedError, if the needed changes are no longer kept), ABORTED, TIMEOUT (if the watch never started), CLOSED,
  * OVERLOADED, or a codec's error for a stored value.
  */
 export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, undefined> {
@@ -72,8 +72,9 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
   }
 
   /**
-   * Resolves when the watch has started, so that it reports every write that any client starts from then on. (This
-   * client's own writes are reported from the call on.) Rejects with the error that ended the watch earlier.
+   * Resolves when the watch has started. The watch reports every write that any client starts after that. This client's
+   * own writes are reported from the moment of the `watch` call. Rejects if an error ends the watch before it has
+   * started.
    */
   get ready(): Promise<void> {
     return this.#told.ready

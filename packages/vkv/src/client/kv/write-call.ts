@@ -1,6 +1,6 @@
-// Submits the operation of one write until the store accepts it. The write is repeated while cache leases
-// block it (PROTOCOL 9), and while the group runs a version that does not support it (docs/design/versions.md).
-// The write keeps its place in the order of the connection's writes meanwhile.
+// Submits the operation of one write until the store accepts it. The write is retried while cache leases block it
+// (PROTOCOL 9), and while the group runs a version that does not support the operation (docs/design/versions.md).
+// During the retries, later ordered writes of the connection wait for this write.
 import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import { ParsedOperation } from '../../core/wire/operations.js'
@@ -12,14 +12,17 @@ import type { Budget } from '../calls/budget.js'
 /** The backoff after a blocked attempt. Live caches return their leases within a round trip. */
 const FIRST_BLOCKED_MS = 2
 const MAX_BLOCKED_MS = 50
-/** The pause after an unsupported attempt. A new group learns within a second what its members support. */
+/**
+ * The delay, in ms, before retrying an operation that the group rejected as unsupported. A new group learns within a
+ * second which operations its members support.
+ */
 const UNSUPPORTED_MS = 200
 /** When this many writes are queued after a blocked write, the cache leases on their keys are revoked in advance. */
 const MIN_BACKLOG = 16
 
 interface Blocked {
   readonly kind: 'blocked'
-  /** The longest time for which the leases can still last. */
+  /** The longest time, in ms, for which the cache leases that block the write can still last. */
   readonly waitMs: Millis
 }
 type Decode<Reply> = (bytes: Uint8Array) => Reply | Blocked
@@ -58,7 +61,10 @@ export class WriteCall {
     this.#slot = new WriteSlot(clerk, budget.ordered)
   }
 
-  /** Takes over a write whose first attempt was found to be blocked in the current event loop tick. */
+  /**
+   * Continues a write whose first attempt was sent by other code and was blocked by cache leases. Must be called in the
+   * event loop tick in which that reply arrived.
+   */
   wasBlocked(): void {
     this.#slot.hold()
     this.#revokeForBacklog()
@@ -91,7 +97,10 @@ export class WriteCall {
     this.#slot.release()
   }
 
-  /** Pauses if the operation was rejected as unsupported, and otherwise throws. A timeout names the missing version. */
+  /**
+   * Waits before a retry if the operation was rejected as unsupported, and otherwise rethrows the error. If the call
+   * then times out, the error message states which version is missing.
+   */
   async #awaitSupport(error: unknown): Promise<void> {
     if (!(error instanceof CoppiceError)) throw error
     if (error.unsupported === true) {
@@ -118,7 +127,7 @@ export class WriteCall {
   }
 }
 
-/** Clerks that have an advance revocation in flight. */
+/** The clerks that are currently revoking cache leases in advance for their queued writes. */
 const revoking = new WeakSet<ClerkLike>()
 
 function keysOf(operations: readonly Uint8Array[]): Uint8Array[] {

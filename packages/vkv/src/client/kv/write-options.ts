@@ -21,8 +21,8 @@ import type { LifetimeOptions, OnceOptions, WriteOptions } from './kv-types.js'
 const DEFAULT_KEEP_MS = 24 * 3_600_000
 
 /**
- * A version that no key ever has. A write that requires this version changes nothing, and is used to retrieve the
- * earlier reply under an idempotency key.
+ * A version that no key ever has. A write that requires this version changes nothing. Such a write is used to fetch the
+ * reply that the store has kept for an idempotency key.
  */
 export const NO_VERSION: Index = Number.MAX_SAFE_INTEGER
 
@@ -56,8 +56,8 @@ function isSessionId(id: unknown): id is Index {
 }
 
 /**
- * Wraps the operation in the idempotency key of the options, if there is one. `anyValue` marks an update. Throws
- * INVALID_ARGUMENT.
+ * Attaches the idempotency key of the options to the operation, if there is such a key. `anyValue` is set for an
+ * update, whose retries may write a different value. Throws INVALID_ARGUMENT.
  */
 export function underKey(operation: Uint8Array, options: OnceOptions, text: TextPort, anyValue = false): Uint8Array {
   const { idempotencyKey } = options

@@ -97,7 +97,7 @@ export async function leaderOf(
 
 interface LeaderRead {
   readonly leader: Leader | undefined
-  /** The result does not include changes from this index on. */
+  /** The result reflects only the changes below this log index. */
   readonly minIndex: Index
 }
 
@@ -105,18 +105,18 @@ async function readLeader(clerk: ClerkLike, ports: KvPorts, lock: Uint8Array, op
   const read = await readLock(clerk, lock, new Budget(clerk, ports, options).next('leader'))
   const { minIndex } = read
   const { fence, granted, value } = read.lock
-  // A waiter that was granted the lock becomes the leader when it has confirmed the grant.
+  // A waiter that was granted the lock becomes the leader only after it has confirmed the grant with a renewal.
   const leads = fence !== 0 && !granted
   return { leader: leads ? { token: fence, value: ports.text.decode(value) } : undefined, minIndex }
 }
 
-/** The pause after a watch has ended, which keeps a failure from repeating in a tight loop. */
+/** The delay, in ms, before restarting a watch that has ended. It keeps a failure from repeating in a tight loop. */
 const AGAIN_MS = 100
 
 /**
- * Yields the present leader and then each change, with undefined for no leader. Intermediate changes are skipped if the
- * consumer is slow, but the latest never is. It ends when the signal is aborted (with an AbortError) or when the
- * consumer stops. `timeout` applies only to the first result.
+ * Yields the current leader and then each change of leader, with undefined for no leader. A slow consumer may miss
+ * intermediate changes, but always gets the latest one. The iteration ends when the signal is aborted (with an
+ * AbortError) or when the consumer stops. `timeout` applies only to the first result.
  */
 export async function* observeLeader(
   clerk: ClerkLike,
@@ -151,12 +151,12 @@ class News {
   #news: Leader | undefined | null = null
   /** The index of the change in `#news`. */
   #newsIndex: Index = 0
-  /** The read includes all changes before this index. */
+  /** The latest read of the leader reflects all changes below this index, so the watch ignores those changes. */
   #from: Index = 0
   #state: 'begin' | 'synced' | 'on' = 'begin'
   #wake: () => void = () => undefined
   #failure: CoppiceError | undefined
-  /** The deadline of the first result, until that has been returned. */
+  /** The deadline for the first result. It is cleared once the first result has been returned. */
   #beginning: Budget | undefined
   readonly #cancelLate: () => void
   /**
@@ -277,7 +277,7 @@ class News {
   }
 }
 
-/** Excludes the changes in which a waiter joins or leaves the queue. */
+/** Whether a change of this kind affects the lock's holder. A waiter that joins or leaves the queue does not. */
 function changesHolder(kind: number): boolean {
   return kind !== CHANGE_LOCK_QUEUED && kind !== CHANGE_LOCK_LEFT
 }

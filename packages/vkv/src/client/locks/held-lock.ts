@@ -53,22 +53,28 @@ export class HeldLock {
   readonly #ports: KvPorts
   readonly #holding: Holding
   /**
-   * A lock that is still held when the connection closes is abandoned, so that the next holder knows it was not
-   * released.
+   * Called when the connection closes while the lock is held. The lock is abandoned instead of released, which tells
+   * the next holder that the work may be incomplete.
    */
   readonly #giveBack = (): Promise<void> => this.#abandon('its connection was closed', { timeout: FAREWELL_MS })
   readonly #hold: Hold
   #cancelRenewal: () => void = () => undefined
   #renewing = false
-  /** Whether the lock was left to another process, which uses the same owner and token. */
+  /** Whether the lock was handed over to another process, which keeps using the same owner id and fencing token. */
   #detached = false
   /** Whether `release` was called while the lock was held. A failed release can then be retried. */
   #releasedInTime = false
-  /** Whether a permanent error has ended the holding, so that the store can no longer be notified. */
+  /**
+   * Whether the lock was lost through a permanent connection error. In that case no further request can be sent to the
+   * store.
+   */
   #failed = false
   #ttlMs: Millis
 
-  /** `sentAt` is an upper bound on the time at which the acquire, or the renewal that confirmed it, was sent. */
+  /**
+   * `sentAt` is an upper bound on the time at which the client sent the request that obtained the lock: either the
+   * acquire, or the renewal that confirmed a grant.
+   */
   constructor(clerk: ClerkLike, ports: KvPorts, holding: Holding, token: Index, taken: Taken, sentAt: Millis) {
     this.#clerk = clerk
     this.#ports = ports
@@ -83,15 +89,15 @@ export class HeldLock {
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
     heldResourcesOf(clerk).add(this.#giveBack)
-    // The ttl runs from the request, however late the reply arrived.
+    // Count the ttl from the time at which the request was sent, however late the reply arrived.
     const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
     this.#renewIn(firstMs)
   }
 
   /**
-   * Aborted when the lock is released or lost. On a loss, this happens before any other client can hold the lock. After
-   * a permanent error, such as WRONG_CLUSTER, that error is the signal's reason. Reading the signal checks the clock
-   * for expiry.
+   * Aborted when the lock is released or lost. If the lock is lost, the signal is aborted before any other client can
+   * hold the lock. After a permanent error, such as WRONG_CLUSTER, that error is the signal's reason. Reading `aborted`
+   * checks the clock, so an expiry is seen at once.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -125,8 +131,7 @@ export class HeldLock {
   }
 
   /**
-   * Changes what observers of the lock read about its holder. Rejects with LOCK_LOST once the lock
-   * has been lost.
+   * Sets the value that describes the lock's holder to observers. Rejects with LOCK_LOST once the lock has been lost.
    */
   async say(value: Uint8Array, options?: Options): Promise<void> {
     await this.#renewNow(this.#ttlMs, value, options)
@@ -144,21 +149,22 @@ export class HeldLock {
     this.#hold.prolong(sentAt, this.#safe(ttlMs))
     this.#renewIn(ttlMs / RENEWALS)
     if (this.valid || this.#detached || this.#releasedInTime) return
-    // The lock was lost locally while the store renewed it. Abandon it, or the store would keep the unused lock for the
-    // whole new ttl. If this request fails, the lock stays until that ttl has expired.
+    // The store has renewed the lock, but this process has meanwhile given the lock up as lost. Abandon the lock, or
+    // the store would keep it unused for the whole new ttl. If the abandon request fails, the lock expires with that
+    // ttl.
     const why = 'it expired or was released before the renewal was acknowledged'
     await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
     throw lost(this.#holding.what, why)
   }
 
   /**
-   * Leaves the lock to another process, which takes it over with `db.lock(name, { token })` within the ttl. In this
-   * process the signal is aborted and renewals stop, but the store continues to accept writes with the token. Returns
-   * the token.
+   * Hands the lock over to another process, and returns the fencing token. The other process must take the lock over
+   * with `db.lock(name, { token })` within the ttl. In this process the signal is aborted and renewals stop, but the
+   * store continues to accept writes with the token.
    */
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
-    // The lock can have been released after the renewal.
+    // Check again, because the lock may have been released since the renewal above.
     if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'the lock expired before it could be detached')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was detached for another process'))
@@ -182,12 +188,12 @@ export class HeldLock {
 
   /** Releases the lock. This has no effect after the lock was lost, detached or released by `db.close()`. */
   async release(options?: Options): Promise<void> {
-    // A detached lock must not be released here, because the store would take the request for a release by the process
-    // that has taken the lock over.
+    // Do not release a detached lock. Another process now holds it with the same token, so the request would release
+    // that process's lock.
     if (this.#detached) return
     this.#releasedInTime ||= this.valid
-    // A lock that was lost locally may still be held in the store. Abandon it instead of releasing it, because its
-    // aborted signal may have interrupted the work.
+    // A lock that this process considers lost may still be held in the store. Abandon the lock instead of releasing it.
+    // That tells the next holder that the work may be incomplete, because the aborted signal may have interrupted it.
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
@@ -198,8 +204,8 @@ export class HeldLock {
   }
 
   /**
-   * Ends the holding as if it had expired, so that the next holder learns that it was not released. This has no effect
-   * after `detach`.
+   * Gives the lock up as if it had expired, so that the next holder learns that the lock was not released normally.
+   * This has no effect after `detach`.
    */
   abandon(options?: Options): Promise<void> {
     return this.#abandon('it was abandoned', options)
@@ -233,7 +239,8 @@ export class HeldLock {
       const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs), ordered: false }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
       if (!held) return this.#lose('another client has acquired the lock')
-      // Use the ttl that this renewal requested, because the lock can have been extended meanwhile.
+      // Use the ttl that this renewal requested, because `extend` may have changed the lock's ttl while the renewal was
+      // in flight.
       this.#hold.prolong(sentAt, this.#safe(ttlMs))
     } catch (error) {
       if (isPermanent(error)) return this.#fail(error)

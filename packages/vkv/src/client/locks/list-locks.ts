@@ -12,13 +12,13 @@ import type { KvPorts } from '../ports.js'
 export interface LockInfo {
   readonly name: string
   /**
-   * The holder's fencing token. It is 0 if the lock is free, and is listed only because it has waiters or because its
-   * last holder did not release it.
+   * The holder's fencing token, or 0 if the lock is free. A free lock is listed only if it has waiters or if its last
+   * holder did not release it.
    */
   readonly token: Index
   /**
-   * The expiry of the holding in the log's elapsed time, in ms. If it has passed, the next client that asks gets the
-   * lock.
+   * The time at which the current holder's lock expires, in ms of the log's elapsed time. After that time, the next
+   * client that requests the lock gets it.
    */
   readonly expiry: number
   readonly waiters: number
@@ -28,7 +28,10 @@ export interface LockInfo {
 
 const PAGE = 1_000
 
-/** Locks that are held, waited for, or were not released by their last holder, in the order of their names. */
+/**
+ * Lists locks in the order of their names. A lock is listed if it is held, if a client is waiting for it, or if its
+ * last holder did not release it.
+ */
 export async function* listLocks(
   clerk: ClerkLike,
   ports: KvPorts,

@@ -1,5 +1,5 @@
-// Waits for a lock without polling. The change that grants a lock to a waiter has its own topic, which the waiter
-// watches.
+// Waits for a lock without polling. When the store grants the lock to a waiter, it publishes a change under a topic
+// that belongs to that waiter. The waiter watches this topic.
 import { isPermanent, Writer, whenAborted, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_GRANTED, decodeLockChange, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
@@ -18,16 +18,17 @@ export interface Patience {
   readonly until: Millis
   /** The caller's signal. Aborting it rejects with an AbortError. */
   readonly signal: AbortSignalLike | undefined
-  /** Aborted when the place in the queue has lapsed with its session. */
+  /** Aborted when the waiter's session has ended, which removes the waiter from the lock's queue. */
   readonly lapsed: AbortSignalLike
   /** Calls made so far, for the error. */
   readonly attempts: number
 }
 
 /**
- * Waits until the lock is granted to this waiter, which was in the queue at the log entry just before `from`. Returns
- * undefined if the deadline has passed, the place in the queue has expired or the watch has failed; the caller must
- * then request the lock again. Rejects if the connection has a permanent error.
+ * Waits until the lock is granted to this waiter. `from` is the first log index to watch; the waiter must have been in
+ * the queue just before that index. Returns undefined if the deadline has passed, the waiter's place in the queue has
+ * expired or the watch has failed. The caller must then request the lock again. Rejects if the connection has a
+ * permanent error.
  */
 export function grantOf(
   clerk: ClerkLike,

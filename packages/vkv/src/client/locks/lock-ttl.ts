@@ -5,8 +5,8 @@ import { invalid } from '../values/codecs.js'
 
 const DEFAULT_TTL_MS = 10_000
 /**
- * The lock's signal is aborted some time before the ttl expires. With a shorter ttl, no time would be left for a
- * renewal before that.
+ * The minimum ttl of a lock. A lock's signal is aborted some time before the ttl expires, and a shorter ttl would leave
+ * no time to renew the lock before the abort.
  */
 const MIN_TTL_MS = 200
 const MAX_TTL_MS = 24 * 3_600_000

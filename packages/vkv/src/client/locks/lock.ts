@@ -32,14 +32,17 @@ export interface LockOptions extends Options {
    */
   readonly owner?: string | undefined
   /**
-   * Takes over a lock that another process holds with this token and has detached. The call does not wait, and fails
-   * with LOCK_LOST if the lock is no longer held with this token.
+   * The fencing token of a lock that another process has detached. If given, the call takes that lock over. The call
+   * does not wait, and fails with LOCK_LOST if the lock is no longer held with this token.
    */
   readonly token?: Index | undefined
 }
 
 const OWNER_BYTES = 16
-/** The pause after a wait without a grant, which keeps a failure from repeating in a tight loop. */
+/**
+ * The delay, in ms, before requesting the lock again after a wait that ended without the lock. It keeps a failure from
+ * repeating in a tight loop.
+ */
 const AGAIN_MS = 100
 
 /**
@@ -137,9 +140,9 @@ class Attempt {
   }
 
   /**
-   * Makes one request, and returns undefined on SESSION_EXPIRED so that the caller asks again. A clerk whose client
-   * session has expired cannot find out whether its request was applied. Repeating the request is safe, because the
-   * store recognizes the owner id in it.
+   * Makes one request for the lock. On SESSION_EXPIRED it returns undefined, so that the caller requests the lock
+   * again. After that error the clerk cannot find out whether the request was applied. Repeating the request is
+   * nevertheless safe, because the store recognizes the request's owner id.
    */
   async #try(session: () => Promise<Index>): Promise<HeldLock | undefined> {
     try {
@@ -153,9 +156,9 @@ class Attempt {
   /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
     const { lock, owner, ttlMs, what } = this.#holding
-    // The waiting session has changed. The client gives up a session before the store ends it, so the place under the
-    // old session may still exist. Leave that place first, or the lock would later be granted to a waiter that no
-    // longer listens.
+    // The session under which this client waits has changed. The client gives up a session before the store ends it, so
+    // this attempt may still be queued under the old session. Remove that queue entry first, or the lock would later be
+    // granted to a waiter that no longer listens.
     if (this.#unsure && this.#session !== 0 && session !== this.#session)
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
     const sentAt = latestOf(this.#clerk.clock)
@@ -205,8 +208,8 @@ class Attempt {
     // after that.
     if (this.#held.closing) throw closedError(this.#holding.what)
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
-    // If the reply took longer than the ttl, the lock can no longer be relied on, and the caller asks again. The
-    // fencing token stays the same unless another client takes the lock meanwhile.
+    // If the reply took longer than the ttl, the lock can no longer be relied on. Return undefined, so that the caller
+    // requests the lock again. The fencing token stays the same unless another client takes the lock meanwhile.
     return held.valid ? held : undefined
   }
 

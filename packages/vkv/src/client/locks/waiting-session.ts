@@ -1,5 +1,5 @@
-// One session that all lock waiters of a client share. Their places in the queues expire with this session, so a
-// thousand waiters need only one keep-alive.
+// One session that all lock waiters of a client share. The waiters' entries in the lock queues expire with this
+// session, so a thousand waiters need only one keep-alive.
 import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
@@ -11,7 +11,10 @@ import type { KvPorts } from '../ports.js'
 import type { Session } from '../sessions/session.js'
 import { sessionsOf } from '../sessions/sessions.js'
 
-/** A crashed client's places in the queues expire after this long, in the log's time. */
+/**
+ * The ttl of the session that lock waiters share, in ms. A crashed client is removed from the lock queues after this
+ * time.
+ */
 const TTL_MS = 10_000
 /** An idle session is kept for this long, in case the client waits again. */
 const LINGER_MS = 5_000
@@ -86,8 +89,8 @@ export class WaitingSession {
   }
 
   /**
-   * Aborted when this session's places in the queues have expired. It is a plain signal instead of a native one,
-   * because it can have thousands of listeners.
+   * Aborted when the session has ended, and with it the client's entries in the lock queues. This is not a native
+   * AbortSignal, because it can have thousands of listeners.
    */
   get lapsed(): AbortSignalLike {
     return this.#lapsed.signal
@@ -98,7 +101,10 @@ export class WaitingSession {
     if (this.#session?.id === id) this.#session = undefined
   }
 
-  /** Releases the lock or leaves its queue in the background, in case the store has recorded a failed attempt. */
+  /**
+   * Cleans up in the background after a failed attempt to acquire a lock. If the store has recorded the attempt, the
+   * request releases the lock or removes the waiter from the queue.
+   */
   leave(holding: Holding, session: Index): void {
     const release = encodeRelease(holding.lock, holding.owner, 0, session)
     // If this request fails, the place in the queue expires with the session, and a held lock expires with its ttl.

@@ -1,5 +1,6 @@
-// A session. Its keys are deleted when it ends: when its process closes it, an operator revokes it, or it is not kept
-// alive for its ttl. Its signal is aborted before any other client can see that the keys are gone.
+// A session. It ends when its process closes it, when an operator revokes it, or when its ttl passes without a
+// keep-alive. The keys that are bound to the session are then deleted. The session's signal is aborted before any other
+// client can see that the keys are gone.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { END_CLOSED } from '../../core/wire/changes.js'
@@ -19,7 +20,7 @@ export interface Keeping {
 
 /** A session of this process. It is kept alive in the background, and its keys are deleted when it ends. */
 export class Session {
-  /** Index of the entry that opened it. */
+  /** The session's id, which is the index of the log entry that opened the session. */
   readonly id: Index
   readonly ttlMs: Millis
   readonly #clerk: ClerkLike
@@ -43,8 +44,8 @@ export class Session {
   }
 
   /**
-   * Aborted when the session is closed or lost. On a loss, this happens before any other client can see that the
-   * session's keys are gone. Reading the signal checks the clock for expiry.
+   * Aborted when the session is closed or lost. If the session is lost, the signal is aborted before any other client
+   * can see that the session's keys are gone. Reading `aborted` checks the clock, so an expiry is seen at once.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -81,7 +82,10 @@ export class Session {
     this.#keeping.forget(this)
   }
 
-  /** Ends the session and deletes its keys. After it was lost, or ended by `db.close()`, this changes nothing. */
+  /**
+   * Ends the session and deletes its keys. The call has no effect if the session was already lost or was ended by
+   * `db.close()`.
+   */
   async close(options?: Options): Promise<void> {
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (this.#failed) return

@@ -1,5 +1,5 @@
-// Opens, lists and revokes the sessions of one connection. All of them are kept alive by one shared operation, which is
-// sent every third of their ttl.
+// Opens, lists and revokes sessions. The sessions of one connection share their keep-alive operations. Each session
+// gets a keep-alive every third of its ttl.
 import {
   copyOf,
   EMPTY_BYTES,
@@ -29,8 +29,8 @@ import { full } from '../kv/write-options.js'
 /** Options of opening a session. */
 export interface SessionOptions extends Options {
   /**
-   * The session expires this long after its last keep-alive, and one is sent every third of this time. Default 10 s;
-   * from 200 ms to 24 h.
+   * The session expires this long after its last keep-alive. A keep-alive is sent every third of this time. Default 10
+   * s; from 200 ms to 24 h.
    */
   readonly ttl?: Duration | undefined
   /** The name in the list of sessions, up to 128 bytes. Default: host and process id. */
@@ -42,7 +42,7 @@ export interface SessionInfo {
   readonly id: Index
   readonly name: string
   readonly ttlMs: Millis
-  /** Keys bound to it. */
+  /** The number of keys that are bound to the session. */
   readonly keys: number
   /** The time at which the session expires unless it is kept alive, in ms of the log's time. */
   readonly expiry: Millis
@@ -117,7 +117,8 @@ export class Sessions {
       const nextAt = openedAt + ttlMs / 3
       this.#kept.set(session, { session, nextAt, busy: false })
       this.#cancelJumps ??= this.#clerk.clock.onJump?.(() => this.#onJump())
-      // Compare only with the running timer, because scanning all sessions for each new one would be too expensive.
+      // Move the timer only if this session's first keep-alive is due earlier. Recomputing the timer from all sessions
+      // for each new session would be too expensive.
       if (nextAt < this.#timerAt) this.#armAt(nextAt)
       return session
     }
@@ -159,7 +160,10 @@ export class Sessions {
     await Promise.allSettled(open.map((session) => session.close({ timeout: FAREWELL_MS })))
   }
 
-  /** Timers are late by the time that the host has slept, so each session has less time left than expected. */
+  /**
+   * Called when the clock jumps, for example after the host has slept. Sends all keep-alives at once, because each
+   * session has less time left than its timer assumes.
+   */
   #onJump(): void {
     for (const kept of this.#kept.values()) kept.nextAt = -Infinity
     this.#onTimer()
@@ -189,8 +193,8 @@ export class Sessions {
       // Reading `valid` ends a session that has expired.
       if (!session.valid || busy) continue
       anyDue ||= nextAt <= now
-      // Include sessions that are due soon. After the first round, all sessions with the same ttl then share one
-      // operation.
+      // Also include sessions whose keep-alive is due soon. As a result, sessions with the same ttl share one
+      // keep-alive operation from the second round on.
       if (nextAt <= now + session.ttlMs / 6) due.push(kept)
     }
     if (anyDue) {

@@ -21,8 +21,8 @@ export interface Codec<T> {
 /** A codec that knows when different bytes are the same value. */
 export interface Comparing {
   /**
-   * Returns whether two encodings are the same value. Without it, values are equal if `encode` produces the same bytes
-   * for them.
+   * Returns whether two encodings represent the same value. If this function is absent, two values are equal if
+   * `encode` produces the same bytes for both.
    */
   readonly means?: (stored: Uint8Array, given: Uint8Array) => boolean
   /** Set if values with different bytes are never equal, so that comparing the bytes is sufficient. */
@@ -51,7 +51,9 @@ export function textCodec(text: TextPort): PlaceCodec<string> {
   }
 }
 
-/** Encodes a string value. If the string has no UTF-8 form, the caller adds the key to the error. */
+/**
+ * Encodes a string value as UTF-8. Throws if the string has no UTF-8 form; the caller then adds the key to the error.
+ */
 export function valueBytes(value: string, text: TextPort): Uint8Array {
   const problem = problemOfText(value)
   if (problem !== undefined) throw new ValueProblem(problem, [], undefined)
@@ -69,7 +71,7 @@ export const bytesCodec: PlaceCodec<Uint8Array> = {
 
 /** Throws INVALID_ARGUMENT for a value that has no JSON form. */
 export function jsonText(value: unknown): string {
-  // A promise would be stored as {}.
+  // Reject a promise, which `JSON.stringify` would silently turn into {}.
   if (value instanceof Promise) throw invalid('value is a promise: await it; the function of an update cannot be async')
   const json: string | undefined = JSON.stringify(value)
   if (json === undefined) throw invalid('value cannot be serialized as JSON')
@@ -87,8 +89,8 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
 }
 
 /**
- * Returns a built-in codec unchanged. A user's codec is wrapped so that it receives a copy of the bytes, because it may
- * keep a reference to them.
+ * Returns a built-in codec unchanged, and wraps a user's codec. The wrapper passes the codec a copy of the bytes to
+ * decode, because the codec may keep a reference to those bytes.
  */
 export function placeCodec<T>(codec: Codec<T>): PlaceCodec<T> {
   if ('decodeAt' in codec) return codec as PlaceCodec<T>

@@ -15,8 +15,8 @@ export class ValueProblem extends Error {
 }
 
 /**
- * The error for a value that its codec or schema rejects, with the code INVALID_VALUE. If the value was to be written,
- * nothing was sent. If the value was read, the error describes the stored value, and its outcome is `applied` if the
+ * The error for a value that its codec or schema rejects, with the code INVALID_VALUE. If the rejected value was to be
+ * written, nothing was sent. If the rejected value was read from the store, the error's outcome is `applied` when the
  * same call also made a write.
  */
 export class InvalidValueError extends CoppiceError {

@@ -1,5 +1,5 @@
-// Compares two JSON values. Their texts are not sufficient, because fields have no order, 1.0 equals 1, and -0 is
-// written as 0.
+// Compares two JSON values. Comparing their JSON texts would not work, because the order of fields does not matter, 1.0
+// equals 1, and -0 is written as 0.
 
 export function sameJson(a: unknown, b: unknown): boolean {
   if (a === b) return true

@@ -6,8 +6,8 @@ import { ValueProblem, type ValuePath } from './invalid-value.js'
 import { sameJson } from './same-value.js'
 
 /**
- * Validates a parsed JSON value. `parse` returns the value to use or throws, and `safeParse`, which is preferred,
- * returns the error instead. A zod schema has this interface.
+ * Validates a parsed JSON value. `parse` returns the value to use, or throws. `safeParse` returns the error instead of
+ * throwing, and is used if it exists. A zod schema has this interface.
  */
 export interface Schema<T> {
   parse(value: unknown): T
@@ -32,8 +32,8 @@ export function schemaCodec<T>(schema: Schema<T>, text: TextPort): Codec<T> & Co
       return text.encode(json)
     },
     decode: (bytes) => check(schema, JSON.parse(text.decode(bytes))),
-    // The expected value either was read from the store, and so includes the schema's defaults, or was built without
-    // the defaults. Both forms must match.
+    // Compares a stored value with the caller's expected value. The caller may have read the expected value from the
+    // store, with the schema's defaults filled in, or may have built it without the defaults. Accept both forms.
     means: (stored, given) => {
       const read = jsonOf(check(schema, JSON.parse(text.decode(stored))))
       const wanted: unknown = JSON.parse(text.decode(given))
@@ -66,7 +66,10 @@ interface Issue {
   readonly message?: unknown
 }
 
-/** Returns the first issue of a schema's error, in the form of zod and similar libraries, or else its message. */
+/**
+ * Converts a schema's error into a ValueProblem. If the error has a list of `issues`, as in zod, the first issue is
+ * used. Otherwise the error's message is used.
+ */
 function problemOf(error: unknown): ValueProblem {
   const issues = (error as { readonly issues?: unknown } | undefined)?.issues
   const first = (Array.isArray(issues) ? issues[0] : undefined) as Issue | undefined

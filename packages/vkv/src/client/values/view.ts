@@ -33,7 +33,10 @@ export class View<K, V> {
     this.#prefixBytes = prefix === '' ? EMPTY_BYTES : utf8Of(prefix, 'prefix', text)
   }
 
-  /** Returns the stored key. It is a copy, because the caller can change its bytes while the call is in flight. */
+  /**
+   * Returns the key's bytes as they are stored, including the prefix. The result is a copy, because the caller can
+   * change its own bytes while the call is in flight.
+   */
   key(key: K | KeyLike): Uint8Array {
     const bytes = this.bound(key)
     checkKey(bytes.length === this.#prefixBytes.length ? EMPTY_BYTES : bytes, 'key', this.text)
@@ -100,7 +103,10 @@ export class View<K, V> {
     return this.keys.decode(this.#prefixBytes.length === 0 ? key : key.subarray(this.#prefixBytes.length))
   }
 
-  /** `outcome` is the outcome of the call that has read the value. */
+  /**
+   * Decodes a stored value. If decoding fails, the error reports `outcome` as the outcome of the call that has read the
+   * value.
+   */
   decode(key: Uint8Array, value: Uint8Array, outcome: Outcome = 'not-applied'): V {
     try {
       return this.values.decode(value)

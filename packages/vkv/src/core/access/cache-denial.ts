@@ -1,6 +1,6 @@
-// Authorizes the operations of client caches (PROTOCOL 10). A cache lease counts as a long-lived read. Holders have
-// numeric IDs, which prefixes cannot restrict, so each holder belongs to the token that opened it
-// (lifetimes/owners.ts). Keys are restricted by prefix as usual.
+// Authorizes the operations of client caches (PROTOCOL 10). A cache lease counts as a long-lived read, and its key is
+// restricted by the token's prefixes as usual. A lease holder (the store's record of one cache) has a numeric ID, which
+// prefixes cannot restrict. Each holder therefore belongs to the token that opened it (lifetimes/owners.ts).
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import {
   OP_CACHE_CLOSE,

@@ -1,5 +1,5 @@
-// Building blocks for authorization (PROTOCOL 10). A denial names either the missing scope or the name that lies
-// outside the token's prefixes.
+// Building blocks for authorization (PROTOCOL 10). The message of a denial states either the missing scope, or the key
+// or lock name that lies outside the token's prefixes.
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
@@ -42,18 +42,21 @@ export function namesDenial(what: string, b: Uint8Array, at: number, allowed: Al
   const { prefixes } = allowed
   let from = meantFrom(b, at + 2, fromEnd)
   let to = meantFrom(b, fromEnd + 2, toEnd)
-  // The side-key prefix is skipped only if both bounds have it, so that the range holds nothing but side keys.
+  // Side keys (an older form of etcd metadata) are authorized like the keys that they describe, by skipping their
+  // prefix. Skip that prefix only if both bounds have it, because only then does the range contain nothing but side
+  // keys.
   if (from === at + 2 || to === fromEnd + 2) [from, to] = [at + 2, fromEnd + 2]
   const inside = prefixes.some((prefix) => {
     if (compareBytes(b, from, fromEnd, prefix, 0, prefix.length) < 0) return false
     const behind = keyBehindPrefix(prefix)
-    // A prefix without an upper bound covers everything up to the last possible name.
+    // An empty `behind` means that no name sorts after all names with this prefix, so any upper bound of the range is
+    // covered.
     return behind.length === 0 || (to < toEnd && compareBytes(b, to, toEnd, behind, 0, behind.length) <= 0)
   })
   return inside ? undefined : unbound(allowed, `${what} outside the token's prefixes`)
 }
 
-/** Returns a denial for an action that prefixes cannot restrict, unless the token has no prefixes. */
+/** Denies an action that cannot be restricted to key prefixes, if the token is restricted to prefixes. */
 export function unbound({ prefixes }: Allowed, what: string): NotAllowed | undefined {
   return prefixes.length === 0 ? undefined : outside(prefixes, what)
 }

@@ -7,7 +7,7 @@ import * as etcd from '../etcd/requests.js'
 import { writeKey } from '../wire/operation-parts.js'
 import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
 
-/** The longest bound that `namesDenial` can take. */
+/** The maximum length, in bytes, of a range bound that `namesDenial` accepts. */
 const MAX_BOUND_BYTES = 0xffff
 
 /** Returns why the token may not make the request, or undefined if it may. */

@@ -81,7 +81,10 @@ function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotA
   )
 }
 
-/** Authorizes the guards encoded at `at`. Each guard reveals the state of a lock. */
+/**
+ * Authorizes the guards (the locks that a write requires to be held) that are encoded at offset `at`. Guards need
+ * authorization because each one reveals the state of a lock.
+ */
 export function guardsDenial(allowed: Allowed, b: Uint8Array, at: number, guards: number): NotAllowed | undefined {
   for (let i = 0; i < guards; i++) {
     const end = at + 2 + readU16(b, at)

@@ -1,5 +1,6 @@
-// Authorizes queries and watches (PROTOCOL 10): every key and lock that they name, and the whole of a range. The `read`
-// scope is enough to inspect locks and sessions, because observing a leader should not require the right to become one.
+// Authorizes queries and watches (PROTOCOL 10). The token must cover every key and lock in the request, and the whole
+// of any range. The `read` scope is enough to inspect locks and sessions, because observing a leader should not require
+// the right to become the leader.
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { ID_BYTES } from '../table/expiry-index.js'
 import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'

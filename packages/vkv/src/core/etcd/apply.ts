@@ -1,5 +1,5 @@
-// Applies the etcd operations (vkv/7). A lease is a session with an ID of its own, so it expires by the
-// log's time like any other session, and its keys are deleted in the same entry.
+// Applies the etcd operations (vkv/7). An etcd lease is implemented as a session that also has a lease ID. It expires
+// by the log's time like any other session, and its keys are deleted in the same log entry.
 import { MAX_SESSIONS, writeU53, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { endSession } from '../endings.js'
@@ -17,7 +17,9 @@ import { currentView } from './views.js'
 
 const ALL_KEYS = spanOf(plainRange(Uint8Array.of(0), Uint8Array.of(0)))
 
-/** Writes a reply: `writeBody` returns the status, and the body is dropped unless the status is OK. */
+/**
+ * Writes a reply. `writeBody` writes the body and returns the status. The body is discarded unless the status is OK.
+ */
 export function writeReply(store: KeyStore, out: Writer, writeBody: () => number): number {
   const head = out.grow(9)
   const status = writeBody()

@@ -1,5 +1,5 @@
-// The writes of a transaction that is being evaluated. Later steps read through the draft, and the
-// store changes only in `commit`, so a transaction that is rejected halfway leaves no trace.
+// A draft collects the pending writes of a transaction that is being evaluated. Later steps see the store with these
+// writes applied. The store itself changes only in `commit`, so a transaction that is rejected halfway changes nothing.
 import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
@@ -7,7 +7,7 @@ import { KEPT_TTL } from '../wire/step-cursor.js'
 import { compareKeys, spanContains, type KeyValue, type PutRequest, type Revision, type Span } from './model.js'
 import { currentKey, currentView, scanOverlaid, scanTable, type SpanView, type VisitKey } from './views.js'
 
-/** A write, as offsets into the draft's buffer. A put has its value right after its key. */
+/** A pending write, as offsets into the shared buffer. The value of a put directly follows its key. */
 interface Write {
   readonly start: number
   readonly keyEnd: number
@@ -16,7 +16,10 @@ interface Write {
   readonly put: PutRequest | undefined
 }
 
-/** Applying is synchronous, so all drafts can share one buffer. */
+/**
+ * The buffer for the keys and values of pending writes. Transactions are applied synchronously, so they can all share
+ * it.
+ */
 const shared = new Writer(4_096)
 const MAX_KEPT_BUFFER_BYTES = 1024 * 1024
 
@@ -28,7 +31,7 @@ export class Draft {
   #puts: KeyValue[] = []
   readonly #deleted: Span[] = []
 
-  /** `index`: the entry that will write. */
+  /** `index` is the index of the log entry that contains the transaction. */
   constructor(store: KeyStore, index: Index) {
     this.#store = store
     this.#index = index
@@ -60,7 +63,7 @@ export class Draft {
     return { scan: (visit) => scanOverlaid(remaining, overrides, visit), count }
   }
 
-  /** Returns the key as it was before this put. */
+  /** Adds a put to the pending writes. Returns the key's state before this put, or undefined if the key was missing. */
   put(put: PutRequest): KeyValue | undefined {
     const { key } = put
     const at = this.#placeOf(key)
@@ -90,7 +93,10 @@ export class Draft {
     return keys.length
   }
 
-  /** Revokes the leases of client caches on the written keys. Returns true if the writes must wait for them. */
+  /**
+   * Revokes the leases that client caches hold on the written keys. Returns true if the writes must wait until those
+   * leases have ended.
+   */
   isBlocked(changes: ChangeSink): boolean {
     const { caches, elapsedMs } = this.#store
     if (caches.idle) return false

@@ -1,5 +1,5 @@
-// Reads watch events from the history. A record holds a key as it was before a change, so the key
-// after the change is in the key's next record, or in the store if there is no later one.
+// Reads watch events from the history. A history record holds a key's state before a change. The state after the change
+// is therefore found in the key's next record, or in the store if the key has no later record.
 import { EMPTY_BYTES, MAX_ETCD_EVENT_PAGE_BYTES, writeU32, type Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import { NO_RECORD } from '../past/history-index.js'
@@ -12,7 +12,10 @@ import { currentKey, keyBefore } from './views.js'
 /** One page examines at most this many records, which takes a few milliseconds. */
 const MAX_RECORDS_PER_PAGE = 32_768
 
-/** Writes the events and the position after them. The history index must have caught up. */
+/**
+ * Writes one page of events, followed by the position at which the next page starts. The caller must first bring the
+ * history index up to date.
+ */
 export function writeEvents(store: KeyStore, query: EventsQuery, out: Writer): void {
   const { history, etcd } = store
   const span = spanOf(query)
@@ -39,8 +42,8 @@ function writeEvent(store: KeyStore, query: EventsQuery, record: number, key: Ui
   const next = history.nextOf(record)
   const after = next === NO_RECORD ? currentKey(store, key) : keyBefore(store, next, key)
   if (after === undefined ? query.noDelete : query.noPut) return false
-  // One transaction can change a key twice. Both events carry the key as it was before that revision, except for a
-  // put that creates the key anew.
+  // One transaction can change a key twice. In both events, the previous value is the one from before the transaction.
+  // The exception is a put that recreates a deleted key, which has no previous value.
   const first = query.prevKv ? history.firstInEntry(record) : record
   const isRecreated = first !== record && after !== undefined && after.createRevision === after.modRevision
   const previous = query.prevKv && !isRecreated ? keyBefore(store, first, key) : undefined

@@ -22,7 +22,7 @@ export const RESERVED_END = ascii('\0etcd0')
 export const SIDE_KEY_PREFIX = ascii('\0etcd/key/')
 const COMPACTED_KEY = ascii('\0etcd/compacted')
 
-/** The maximum size of a valid side record or session name, in bytes. */
+/** The maximum size, in bytes, of a session name or of the metadata that an earlier release stored for a key. */
 const MAX_TEXT_BYTES = 256
 
 export function isReserved(b: Uint8Array, start: number, end: number): boolean {
@@ -38,7 +38,10 @@ export function sideKeyOf(key: Uint8Array): Uint8Array {
   return name
 }
 
-/** Overwrites the fields of `meta` that the side record has. */
+/**
+ * Parses the JSON metadata that an earlier release stored for a key, and copies the fields that are present into
+ * `meta`.
+ */
 export function applySideRecord(record: Uint8Array, meta: KeyMeta): void {
   const text = textOf(record)
   meta.createRevision = Number(/"create":(\d{1,15})\b/.exec(text)?.[1] ?? meta.createRevision)
@@ -68,7 +71,10 @@ export function legacyLeases(sessions: Table, lifetimes: Lifetimes): Map<bigint,
   return leases
 }
 
-/** Bit 62, 46 bits of the session, and 16 bits of the TTL: seconds, or minutes if the highest bit is set. */
+/**
+ * Returns the lease ID that earlier releases generated for a session. Bit 62 is set, and is followed by 46 bits of the
+ * session ID and 16 bits of TTL. The TTL is in seconds, or in minutes if the highest of its 16 bits is set.
+ */
 function generatedId(session: Index, ttlSeconds: number): bigint {
   const code = ttlSeconds < 0x8000 ? ttlSeconds : 0x8000 | (Math.floor(ttlSeconds / 60) & 0x7fff)
   return (1n << 62n) | (BigInt(session) << 16n) | BigInt(code)

@@ -1,5 +1,6 @@
-// Enables the etcd state of a group, and moves the side keys of earlier releases into it. Leases move
-// at once. Side keys move in batches, one per tick, and reads fall back to them until the last is gone.
+// Enables the etcd state of a group, and moves the etcd data of earlier releases into that state. Leases are moved at
+// once. Side keys (ordinary keys that hold another key's etcd metadata) are moved in batches, one batch per tick. Reads
+// fall back to the side keys until all have been moved.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'

@@ -3,7 +3,7 @@
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { compareBytes } from '../table/compare-bytes.js'
 
-/** A position in the history of the keys: a log index plus the offset that an import has set. */
+/** An etcd revision. It equals a log index plus an offset, which is 0 unless the keys were imported. */
 export type Revision = number
 
 /** The fields that etcd stores with a key, apart from its value. */
@@ -28,12 +28,15 @@ export interface KeyRange {
 }
 
 export const SORT_DESCEND = 2
-/** Sort targets and compare targets. `KEY` only sorts, and `LEASE` only compares. */
+/**
+ * The fields by which a range can be sorted or a key can be compared. `KEY` is valid only for sorting, and `LEASE` only
+ * for comparing.
+ */
 export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const
 export const CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, VALUE: 3, LEASE: 4 } as const
 export const CompareResult = { EQUAL: 0, GREATER: 1, LESS: 2, NOT_EQUAL: 3 } as const
 
-/** A number that is 0 is not set. */
+/** A request for a range of keys. In each numeric field, 0 means that the option is not set. */
 export interface RangeRequest extends KeyRange {
   readonly limit: number
   readonly revision: Revision
@@ -62,7 +65,10 @@ export interface DeleteRangeRequest extends KeyRange {
   readonly prevKv: boolean
 }
 
-/** `target` selects which of the five operands is used. */
+/**
+ * One comparison of a transaction. `target` selects the field that is compared: version, create revision, mod revision,
+ * value or lease.
+ */
 export interface Compare extends KeyRange, Readonly<KeyMeta> {
   readonly result: number
   readonly target: number
@@ -87,7 +93,7 @@ export interface TxnRequest {
 export interface Span {
   readonly start: Uint8Array
   readonly end: Uint8Array
-  /** The span holds `start` alone, so a hash lookup can replace the scan. */
+  /** True if the span contains only the key `start`, so that a hash lookup can replace the scan. */
   readonly single: boolean
 }
 

@@ -1,5 +1,5 @@
-// Answers the etcd queries. They work in every version of the state machine: until a group enables its
-// etcd state, they read the side keys and sessions that earlier releases wrote.
+// Answers the etcd queries. The queries work in every version of the state machine. Until a group enables its etcd
+// state, they read the etcd metadata from the ordinary keys and sessions in which earlier releases stored it.
 import { MAX_ETCD_READ_BYTES, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import { BOUND_KEY } from '../lifetimes/session-table.js'
@@ -57,8 +57,8 @@ function watchFloor(store: KeyStore): Revision {
 }
 
 /**
- * A page continues a read that was accepted earlier, so the page is served even if its revision has been compacted
- * since.
+ * Writes one page of a range. A page continues a read that was accepted earlier, so it is served even if a client has
+ * compacted its revision in the meantime.
  */
 function writePage(range: RangeRequest, store: KeyStore, out: Writer): number {
   const { etcd } = store
@@ -76,7 +76,10 @@ function writePage(range: RangeRequest, store: KeyStore, out: Writer): number {
   return EtcdStatus.OK
 }
 
-/** A running watch is not cancelled by a compaction, only by the loss of its history. */
+/**
+ * Writes one page of watch events. An etcd compaction does not cancel a running watch. The watch fails only if this
+ * replica no longer has the history that the watch needs.
+ */
 function writeEventsPage(query: EventsQuery, store: KeyStore, out: Writer): number {
   const { revision, offset } = store.etcd
   out.u53(watchFloor(store))

@@ -17,7 +17,10 @@ export const EtcdStatus = {
   LEASE_NOT_FOUND: 2,
   LEASE_EXISTS: 3,
   TOO_MANY_LEASES: 4,
-  /** Followed by the u53 first revision that can be watched. */
+  /**
+   * The requested revision is no longer available. In the reply, this status is followed by a u53: the first revision
+   * that can be watched.
+   */
   COMPACTED: 5,
   FUTURE_REVISION: 6,
   /** Client caches hold leases on a written key. Nothing was written, and the sender should retry. */

@@ -32,7 +32,10 @@ export function isEtcdQuery(kind: number): boolean {
 
 /** Selects the events of a key range. */
 export interface EventsQuery extends KeyRange {
-  /** The first revision. 0 asks for no events, only for the current revision and the floor. */
+  /**
+   * The first revision whose events are returned. With 0, the reply has no events, and reports only the current
+   * revision and the oldest revision that can be watched.
+   */
   readonly from: Revision
   /** The number of changes of revision `from` that an earlier reply has covered. */
   readonly skip: number
@@ -45,7 +48,7 @@ export interface EventsQuery extends KeyRange {
 
 export type EtcdRequest =
   /**
-   * `floor`: reads below this revision fail as compacted. The sender supplies the floor, because each replica keeps a
+   * Reads at a revision below `floor` fail as compacted. The sender supplies `floor`, because each replica keeps a
    * different amount of history and all replicas must reach the same result.
    */
   | { readonly kind: typeof OP_ETCD_TXN; readonly txn: TxnRequest; readonly floor: Revision }
@@ -158,7 +161,7 @@ function readRequest(r: Reader): EtcdRequest {
       return { kind, revision: r.u53() }
     case OP_ETCD_BEGIN_IMPORT: {
       const revision = r.u53()
-      // The sum of the offset and a log index must remain a safe integer.
+      // The revision becomes an offset that is added to log indexes, and the sum must remain a safe integer.
       if (revision > 2 ** 52) throw new DecodeError(`revision ${revision} is above 2^52`)
       return { kind, revision }
     }

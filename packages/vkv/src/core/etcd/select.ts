@@ -8,8 +8,8 @@ export interface Selection {
   /** The limit left out at least one key. */
   readonly more: boolean
   /**
-   * Whether the selected keys exceed `maxBytes`. If they do and the range is in key order, `kvs` holds the keys that
-   * fit, and at least one key.
+   * Whether the selected keys exceed `maxBytes`. If so, and the range is sorted by key, `kvs` holds as many keys as
+   * fit, but always at least one.
    */
   readonly overflows: boolean
 }
@@ -22,7 +22,7 @@ export function select(view: SpanView, range: RangeRequest, maxBytes: number): S
   const kvs: KeyValue[] = []
   let bytes = 0
   let more = false
-  // Any key may sort first, so a sorted range with a limit cannot stop early.
+  // A range with a custom sort order must scan all keys even if it has a limit, because any key may sort first.
   if (comparator !== undefined && limit !== Infinity) {
     view.scan((kv) => !passesFilters(kv, range) || kvs.push(kv) > 0)
     more = kvs.sort(comparator).splice(limit).length > 0

@@ -35,9 +35,15 @@ export class EtcdState {
   readonly #leases = new Table()
   readonly tables: readonly Table[] = [this.#settings, this.#revisions, this.#leases]
   enabled = false
-  /** The index of the newest entry that changed a key. It is derived from the keys after a load. */
+  /**
+   * The index of the newest log entry that changed a key. After a snapshot is loaded, the index is recomputed from the
+   * keys.
+   */
   lastChange: Index = 0
-  /** Whether keys may still have their fields in the side keys of an earlier release. */
+  /**
+   * Whether some keys may still have their etcd metadata in side keys, the ordinary keys in which earlier releases
+   * stored that metadata.
+   */
   #migrating = true
   #compacted: Revision = 0
   #offset = 0
@@ -72,7 +78,7 @@ export class EtcdState {
     return Math.max(this.lastChange, this.#settingsIndex)
   }
 
-  /** Stores the given settings, and enables the state if this is the first call. */
+  /** Stores the given settings. The first call also enables the etcd state. */
   update(index: Index, changed: { migrating?: boolean; compacted?: Revision; offset?: number }): void {
     const row = this.#row
     row.reset()
@@ -95,7 +101,10 @@ export class EtcdState {
     this.#settingsIndex = this.#settings.versionOf(handle)
   }
 
-  /** Fills in the fields of the existing key b[start, end), whose record is `handle`. */
+  /**
+   * Writes the etcd metadata of the existing key b[start, end) to `into`. `handle` is the key's record in the table of
+   * keys.
+   */
   describe(handle: number, b: Uint8Array, start: number, end: number, into: KeyMeta): void {
     const revisions = this.#revisions
     const index = this.#keys.versionOf(handle)
@@ -124,7 +133,10 @@ export class EtcdState {
     setInt64(to, at + 24, meta.lease)
   }
 
-  /** Entry `index` is about to write a key. `handle` is its record, or 0 if it is new. */
+  /**
+   * Updates the etcd metadata before log entry `index` writes a key. `handle` is the key's record, or 0 if the key is
+   * new.
+   */
   beforePut(handle: number, index: Index, b: Uint8Array, start: number, end: number): void {
     this.lastChange = index
     if (!this.enabled || handle === 0) return
@@ -133,7 +145,7 @@ export class EtcdState {
     this.setRevisions(index, b, start, end, meta.createRevision, meta.version + 1)
   }
 
-  /** Entry `index` has removed a key. */
+  /** Updates the etcd metadata after log entry `index` has removed a key. */
   afterRemove(index: Index, b: Uint8Array, start: number, end: number): void {
     this.lastChange = index
     const row = this.#revisions.count === 0 ? 0 : this.#revisions.find(b, start, end)
@@ -185,7 +197,7 @@ export class EtcdState {
     this.#leases.put(this.#findSession(session), index, this.#leaseKey, 0, LEASE_KEY_BYTES, value, 0, 8)
   }
 
-  /** A session has ended, and its keys are gone. */
+  /** Removes the etcd lease of a session, after the session has ended and its keys have been deleted. */
   afterSessionEnd(index: Index, session: Index): void {
     const id = this.#leases.count === 0 ? 0n : this.leaseOf(session)
     if (id === 0n) return

@@ -34,7 +34,10 @@ export class TxnEvaluation {
   /** The length of `out` up to which key-values are written into the reply. */
   readonly #maxLength: number
 
-  /** `draft` is undefined for a query. `floor` is the oldest revision that can be read. */
+  /**
+   * `draft` collects the transaction's writes, and is undefined for a query. `floor` is the oldest revision that can be
+   * read.
+   */
   constructor(store: KeyStore, draft: Draft | undefined, floor: Revision, out: Writer) {
     this.#store = store
     this.#draft = draft
@@ -43,7 +46,10 @@ export class TxnEvaluation {
     this.#maxLength = out.length + (draft === undefined ? MAX_ETCD_READ_BYTES : MAX_ETCD_WRITE_REPLY_BYTES)
   }
 
-  /** Writes the result. If the returned status is not OK, the caller must discard the result and the draft. */
+  /**
+   * Evaluates the transaction, writes its result to the reply, and returns the status. If the status is not OK, the
+   * caller must discard the result and the pending writes.
+   */
   run(txn: TxnRequest): number {
     const out = this.#out
     const succeeded = txn.compare.every((compare) => this.#holds(compare))
@@ -67,7 +73,7 @@ export class TxnEvaluation {
   #holds(compare: Compare): boolean {
     let holds: boolean | undefined
     currentView(this.#store, spanOf(compare)).scan((kv) => (holds = satisfies(kv, compare)))
-    // A missing key has no value to compare, and 0 for each of its numbers.
+    // If the key is missing, a comparison of its value fails, and its version, revisions and lease count as 0.
     return holds ?? (compare.target !== CompareTarget.VALUE && satisfies(MISSING_KEY, compare))
   }
 
@@ -82,8 +88,8 @@ export class TxnEvaluation {
     out.u53(draft?.revision ?? etcd.revision)
     const span = spanOf(range)
     const isPast = range.revision !== 0 && range.revision < etcd.revision
-    // Leave a read of the past to the gateway if this transaction is a log operation. Its result must not depend on the
-    // history, which differs between replicas.
+    // In a transaction that writes, leave a read of an earlier revision to the gateway. The result of a log entry must
+    // not depend on the history, which differs between replicas.
     if (isPast && draft !== undefined) return this.#deferRange(range.revision)
     if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
     const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true

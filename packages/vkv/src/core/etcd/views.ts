@@ -1,5 +1,5 @@
-// The keys as the etcd API shows them: now, at an earlier revision, or in the middle of a transaction.
-// The last two are the current keys with a sorted list of differences laid over them.
+// Views of the keys as the etcd API shows them: now, at an earlier revision, or in the middle of a transaction. The
+// last two views are built by overlaying the current keys with a sorted list of differences.
 import type { Index } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import { NO_RECORD } from '../past/history-index.js'
@@ -9,7 +9,10 @@ import { applySideRecord, isReserved, RESERVED_END, RESERVED_START, sideKeyOf } 
 import { compareKeys, type KeyValue, type Span } from './model.js'
 import { readMeta } from './state.js'
 
-/** Returns false to end the scan. The bytes of `kv` are valid until the store changes. */
+/**
+ * A callback that receives each key of a scan, and returns false to end the scan. The bytes of `kv` are valid until the
+ * store changes.
+ */
 export type VisitKey = (kv: KeyValue) => boolean
 
 /** The keys of one span. */
@@ -45,7 +48,10 @@ export function currentView(store: KeyStore, span: Span): SpanView {
   }
 }
 
-/** The keys right after entry `index`. The history index must have caught up and reach back that far. */
+/**
+ * Returns a view of the keys as they were right after log entry `index`. The history index must be up to date, and the
+ * history must reach back to that entry.
+ */
 export function pastView(store: KeyStore, span: Span, index: Index): SpanView {
   const { history, keys } = store
   const overrides: Override[] = []
@@ -62,7 +68,10 @@ export function pastView(store: KeyStore, span: Span, index: Index): SpanView {
   return { scan: (visit) => scanOverlaid(current, overrides, visit), count: () => current.count() + surplus }
 }
 
-/** Visits the keys of `base`, with `overrides` (in key order) in place of the keys that they name. */
+/**
+ * Visits the keys of `base` in order, with `overrides` applied. An override replaces, adds or hides one key.
+ * `overrides` must be sorted by key.
+ */
 export function scanOverlaid(base: Pick<SpanView, 'scan'>, overrides: readonly Override[], visit: VisitKey): void {
   let next = 0
   let going = true
@@ -96,8 +105,9 @@ export function keyBefore(store: KeyStore, record: number, key: Uint8Array): Key
 }
 
 /**
- * Fills in the etcd fields of a history record that was written before the group enabled the etcd state. Such a record
- * lacks the fields, so they are read from the history of its side key.
+ * Fills in the etcd metadata for a history record that was written before the group enabled the etcd state. Such a
+ * record lacks the metadata. The metadata is read from the history of the side key, the ordinary key in which earlier
+ * releases stored it.
  */
 function applyPastSideRecord(store: KeyStore, index: Index, kv: KeyValue): void {
   const { history, keys } = store
