@@ -70,7 +70,10 @@ export type DbOptions = ConnectOptions
 
 /** A held lock with the platform's signal; `await using` releases it. */
 export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
-  /** Aborted when the lock is released or lost. On a loss, this happens before any other client can hold the lock. */
+  /**
+   * Aborted when the lock is released or lost. If the lock is lost, the signal is aborted before any other client can
+   * hold the lock.
+   */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
   readonly kv: Kv
@@ -80,7 +83,8 @@ export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
 /** A leadership, with Node's AbortSignal. `await using` resigns at the end of the block. */
 export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
   /**
-   * Aborted when the leadership ends or is lost. On a loss, this happens before any other client can become the leader.
+   * Aborted when the leadership ends or is lost. If the leadership is lost, the signal is aborted before any other
+   * client can become the leader.
    */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
@@ -91,8 +95,8 @@ export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
 /** A session, with Node's AbortSignal. `await using` closes it at the end of the block. */
 export interface Session extends Omit<PortableSession, 'signal'> {
   /**
-   * Aborted when the session is closed or lost. On a loss, this happens before any other client can see that the
-   * session's keys are gone.
+   * Aborted when the session is closed or lost. If the session is lost, the signal is aborted before any other client
+   * can see that the session's keys are gone.
    */
   readonly signal: AbortSignal
   [Symbol.asyncDispose](): Promise<void>
@@ -103,7 +107,8 @@ export interface Session extends Omit<PortableSession, 'signal'> {
  */
 export class Db extends PortableDb {
   /**
-   * Opens another client with the same address and options. A workspace uses it after a restore.
+   * Opens another client with the same address and options. A workspace of mergeable values uses this to reconnect
+   * after the cluster was restored from a backup.
    * @internal
    */
   reconnect: (() => Promise<Db>) | undefined = undefined
@@ -171,12 +176,15 @@ export function open(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Db
 }
 
 /**
- * The argument of a library that keeps its data in the store: a `Db` that the caller continues to own, or the URL of a
- * cluster (by default from the environment).
+ * Tells a library which store to keep its data in. It is either an open `Db`, which the caller continues to own, or the
+ * URL of a cluster (by default from the environment).
  */
 export type DbSource = Db | ClusterUrl
 
-/** Returns the `Db` of a source. `close` closes it only if this function has opened it. */
+/**
+ * Returns `source` if it is a `Db`, and otherwise opens a `Db` for the URL. The returned `close` closes the `Db` only
+ * if this function has opened it.
+ */
 export function openOrUse(
   source?: DbSource,
   options?: DbOptions,
@@ -184,7 +192,8 @@ export function openOrUse(
   // Check for a property instead of using `instanceof`, because an application may have two copies of this package,
   // each with its own `Db` class.
   if (typeof source === 'object' && 'kv' in source) {
-    // Adapters pass on every option that they do not know, so a misspelt `prefix` arrives here.
+    // Validate the options even though no connection is opened. Adapters pass on every option that they do not know, so
+    // this check catches a misspelt adapter option such as `prefix`.
     checkConnectOptions(options ?? {})
     return { db: source, close: () => Promise.resolve() }
   }

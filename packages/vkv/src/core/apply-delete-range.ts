@@ -8,7 +8,10 @@ import type { ParsedDeleteRange } from './wire/delete-range.js'
 import { readU16, writeU16 } from './wire/operation-parts.js'
 import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from './wire/replies.js'
 
-/** Maximum number of keys that one entry deletes. This blocks the state machine for a few milliseconds. */
+/**
+ * Maximum number of keys that one log entry deletes. Deleting this many keys blocks the state machine for a few
+ * milliseconds.
+ */
 export const DELETES_PER_ENTRY = 1_000
 /**
  * Maximum number of keys that one log entry visits. This includes keys that are skipped because they were written after

@@ -1,5 +1,5 @@
-// Answers range and count queries (PROTOCOL 4). A range returns one page of keys, in ascending or descending order, and
-// the version on which the result depends, which accounts for deletes too.
+// Answers range and count queries (PROTOCOL 4). A range query returns one page of keys, in ascending or descending
+// order. It also returns the newest log index on which the page depends, which may be the index of a delete.
 import { MAX_PAGE_BYTES, readU32, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import { readU16 } from './wire/operation-parts.js'
 import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_TTL } from './wire/queries.js'
@@ -63,7 +63,7 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
 
 /**
  * Answers the count query at `start` with a u53. Counting visits the leaves of the tree and not the individual keys, so
- * it learns no versions. The caller must supply the version on which the result depends.
+ * it does not see the keys' versions. The caller must therefore determine the log index on which the result depends.
  */
 export function readCount(table: Table, b: Uint8Array, start: number, out: Writer): void {
   const behindStart = (b[start + 2]! & RANGE_BEHIND_START) !== 0

@@ -1,5 +1,5 @@
-// Answers a query for several keys (PROTOCOL 4) with all values as of one index, and returns the version on which the
-// result depends.
+// Answers a query for several keys (PROTOCOL 4). All values are read at one log index. Returns the newest log index on
+// which the result depends.
 import { MAX_PAGE_BYTES, writeU32, type Index, type Writer } from '@coppice/protocol'
 import { brokenGuard, fenceOf } from './locks/lock-record.js'
 import type { TtlMsOf } from './range.js'
@@ -21,7 +21,8 @@ export function readMany(
   for (let i = 0; i < guards; i++) {
     const end = at + 2 + readU16(b, at)
     const handle = locks.find(b, at + 2, end)
-    // The result also depends on the guards, whether they hold or not.
+    // The result also depends on the last change of each lock that guards the read, whether or not the lock is still
+    // held.
     version = Math.max(version, handle === 0 ? locks.missingVersion() : locks.versionOf(handle))
     if (brokenGuard(locks, b, at, 1) === 0) {
       out.u8(1)
@@ -40,7 +41,8 @@ export function readMany(
   for (; done < count; done++) {
     const end = at + 2 + readU16(b, at)
     const handle = keys.find(b, at + 2, end)
-    // A full reply ends early and reports how many keys it covers. The first value always fits.
+    // If the reply has reached its size limit, stop early; the reply states how many keys it covers. The first value is
+    // always included.
     if (done > 0 && out.length - first + (handle === 0 ? 0 : keys.valueLengthOf(handle)) > MAX_PAGE_BYTES) break
     version = Math.max(version, handle === 0 ? keys.missingVersion() : keys.versionOf(handle))
     out.u8(handle === 0 ? 0 : 1)

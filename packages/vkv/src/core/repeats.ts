@@ -1,5 +1,6 @@
-// The operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block, and a range
-// deletion that takes several entries. The primary checks for them before it admits the client's next write.
+// Detects the operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block, and a
+// range deletion that takes several log entries. The primary checks for such an operation before it admits the same
+// client's next write.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { RepeatRules } from '@coppice/replica'
 import type { CacheLeases } from './cache-leases.js'
@@ -21,7 +22,7 @@ export class Repeats implements RepeatRules {
   readonly #op = new ParsedOperation()
   /** Keys for which a lease request is in the log, but may not be applied yet. */
   readonly #requested = new Set<string>()
-  /** The index of the newest of these requests. */
+  /** The log index of the newest cache lease request in `#requested`. */
   #requestedAt: Index = 0
 
   constructor(bytes: BytesPort, applied: Applied) {

@@ -8,7 +8,10 @@ function look(signal: AbortSignal): void {
   looks.get(signal)?.()
 }
 
-/** A prototype that intercepts the platform's methods. AbortController creates the objects, never this class. */
+/**
+ * A prototype whose methods check the deadline before they call those of AbortSignal. This class is never instantiated:
+ * its prototype is attached to signals that an AbortController has created.
+ */
 class Looking extends AbortSignal {
   override get aborted(): boolean {
     look(this)
@@ -32,7 +35,8 @@ class Looking extends AbortSignal {
     queueMicrotask(() => look(this))
   }
 }
-// Some libraries recognize a signal by the name of its constructor.
+// Remove the `constructor` property, so that the signal's constructor is still AbortSignal. Some libraries recognize a
+// signal by the name of its constructor.
 Reflect.deleteProperty(Looking.prototype, 'constructor')
 
 /**

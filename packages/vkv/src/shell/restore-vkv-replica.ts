@@ -4,7 +4,10 @@ import { KvMachine, type Mergeable } from '../core.js'
 
 /** Options for restoring a KV replica from a backup file. */
 export interface RestoreVkvReplicaOptions extends Omit<RestoreReplicaOptions, 'machine'> {
-  /** The custom types and rules of the replicas that were backed up. The list may have been extended. */
+  /**
+   * The custom mergeable types and rules of the replicas that were backed up. The list may have additional items at its
+   * end.
+   */
   readonly mergeables?: readonly Mergeable[] | undefined
 }
 

@@ -49,7 +49,8 @@ export class Leadership {
     return this.lock.token
   }
   /**
-   * Aborted when the leadership ends or is lost. On a loss, this happens before any other client can become the leader.
+   * Aborted when the leadership ends or is lost. If the leadership is lost, the signal is aborted before any other
+   * client can become the leader.
    */
   get signal(): AbortSignalLike {
     return this.lock.signal

@@ -1,12 +1,12 @@
-// Idempotency keys. A write or transaction that carries one runs only once, however many processes send it, for as long
-// as its reply is stored. The exactly-once table deduplicates the requests of one clerk. This table uses the caller's
-// own name for the operation, and so works across a crash of the calling process.
+// Idempotency keys. A write or transaction that has an idempotency key runs only once while its reply is stored,
+// however many processes send it. This differs from the exactly-once table, which deduplicates only the requests of one
+// clerk. An idempotency key is chosen by the caller, so it also works across a crash of the calling process.
 //
 //   key → u53 expiry · u32 length, u32 crc and u32 hash of the operation · reply [· u8 has value · value]
 //
-// Only operations that wrote are stored. A failed comparison, a broken guard, a rejection or a read-only transaction
-// changed nothing and runs again on retry. The stored reply of a transaction includes the results of its gets, and is
-// limited to MAX_STORED_REPLY_BYTES like any transaction reply.
+// Only operations that wrote are stored. A failed comparison, a lost lock, a rejection or a read-only transaction
+// changed nothing, so the operation runs again on retry. The stored reply of a transaction includes the results of its
+// gets, and is limited to MAX_STORED_REPLY_BYTES like any transaction reply.
 import { MAX_IDEMPOTENCY_BYTES, MAX_IDEMPOTENCY_KEYS, readU53, Writer } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { AGENDA_ONCE, type ExpiryIndex } from '../table/expiry-index.js'
@@ -16,7 +16,10 @@ import { endOf } from './session-table.js'
 import type { Table } from '../table/table.js'
 
 const HEAD_BYTES = 20
-/** This many leading bytes of an operation get a second hash, in addition to the CRC of all its bytes. */
+/**
+ * The number of leading bytes of an operation that are hashed for its fingerprint, in addition to the CRC of all its
+ * bytes.
+ */
 const HASHED_BYTES = 4_096
 
 export type Known = 'new' | 'same' | 'other'
@@ -98,7 +101,8 @@ export class IdempotencyTable {
 
   /** Writes the operation's fingerprint into the record header. */
   #describe(op: ParsedOperation, b: Uint8Array): void {
-    // Updates of one key count as the same operation whatever value the caller computed. The first one wins.
+    // For an update, the fingerprint covers only the key and not the value, because a retry may compute a different
+    // value. The first attempt that succeeds wins.
     const start = op.anyValue ? op.keyStart : op.innerStart
     const end = op.anyValue ? op.keyEnd : op.innerEnd
     const w = this.#record

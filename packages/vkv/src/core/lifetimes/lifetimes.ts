@@ -27,7 +27,8 @@ export class Lifetimes {
   }
 
   /**
-   * Returns for how long the key is certain not to expire. That is 0 with a session, which can be revoked at any time.
+   * Returns the time in ms for which the key is certain not to expire. The result is 0 for a key that is bound to a
+   * session, because a session can be revoked at any time.
    */
   restMs(key: Uint8Array, start: number, end: number, now: Millis): Millis {
     const handle = this.table.count === 0 ? 0 : this.table.find(key, start, end)
@@ -44,7 +45,7 @@ export class Lifetimes {
     return expiry === 0 ? 0 : Math.max(1, Math.ceil(expiry - now))
   }
 
-  /** Returns whether the key's TTL or its session is due at or before `now`. */
+  /** Returns whether the key's TTL or the key's session expires at or before `now`. */
   isOver(key: Uint8Array, start: number, end: number, now: Millis): boolean {
     const handle = this.table.count === 0 ? 0 : this.table.find(key, start, end)
     if (handle === 0) return false
@@ -56,8 +57,9 @@ export class Lifetimes {
   }
 
   /**
-   * Replaces the lifetime of a key that was written at `now`. `ttlMs` is 0 for no TTL, or KEPT_TTL to keep the current
-   * one. `session` is an existing session, or 0 for none. KEPT_TTL with session 0 keeps the current session too.
+   * Sets the TTL and the session of a key that was written at `now`. `ttlMs` is 0 for no TTL, or KEPT_TTL to keep the
+   * current TTL. `session` is an existing session, or 0 for none. As an exception, KEPT_TTL with session 0 keeps the
+   * current session too.
    */
   set(index: Index, now: Millis, ttlMs: Millis, session: Index, key: Uint8Array, start: number, end: number): void {
     if (ttlMs === KEPT_TTL && session === 0) return
@@ -88,7 +90,8 @@ export class Lifetimes {
   }
 
   /**
-   * Removes the key from the expiry index, and from its session unless that is `kept`. Returns the previous session.
+   * Removes the key from the expiry index, and unbinds the key from its session unless that session equals `kept`.
+   * Returns the key's previous session.
    */
   #release(handle: number, index: Index, kept: Index, key: Uint8Array, start: number, end: number): Index {
     if (handle === 0) return 0

@@ -1,6 +1,6 @@
-// Ownership of sessions and caches (PROTOCOL 10). Their IDs are easy to guess and prefixes cannot restrict them, so
-// each belongs to the token that opened it and appears not to exist to any other token. One that was opened without a
-// token is available to everyone.
+// Ownership of sessions and caches (PROTOCOL 10). The IDs of sessions and caches are easy to guess, and a token's
+// prefixes cannot restrict them. Each session or cache therefore belongs to the token that opened it, and appears not
+// to exist to any other token. A session or cache that was opened without a token is available to everyone.
 //
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
 import { readU53, Writer, type Index } from '@coppice/protocol'
@@ -8,7 +8,9 @@ import type { Asker } from '@coppice/replica'
 import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
 import type { Table } from '../table/table.js'
 
-/** The kind byte that follows the ID. Kind 0 is a bound key. */
+/**
+ * The byte after the ID that marks a table row as an owner row. Rows for keys that are bound to a session have 0 there.
+ */
 const OWNER = 1
 const NAME_BYTES = ID_BYTES + 1
 
@@ -24,7 +26,10 @@ export class Owners {
     this.#name[ID_BYTES] = OWNER
   }
 
-  /** Records the current caller as the owner of the session or cache that the entry `id` opened. */
+  /**
+   * Records the current caller as the owner of a new session or cache. `id` is the index of the log entry that opened
+   * it.
+   */
   opened(id: Index): void {
     if (this.asker === undefined) return
     const w = this.#serial

@@ -28,7 +28,7 @@ export interface SessionRecord {
   readonly name: Uint8Array
 }
 
-/** Decodes a session record. `name` is a view into `value` and is valid only as long as that is. */
+/** Decodes a session record. The result's `name` is a view into `value`, so it is valid only as long as `value` is. */
 export function decodeSession(key: Uint8Array, value: Uint8Array): SessionRecord {
   return {
     id: readOrdered(key, 0),
@@ -97,7 +97,10 @@ export class SessionTable {
     }
   }
 
-  /** Restarts the TTL of a session and returns it. Returns 0 if the caller has no such session. */
+  /**
+   * Restarts the TTL of a session and returns the TTL in ms. Returns 0 if the session does not exist or belongs to
+   * another token.
+   */
   renew(index: Index, now: Millis, id: Index): Millis {
     const handle = this.#find(this.owners.own(id))
     if (handle === 0) return 0

@@ -1,5 +1,5 @@
-// Checks whether a query would return a key that is due to expire but that no log entry has deleted yet (PROTOCOL 6).
-// The check runs only while a tick is overdue, and such a read is deferred.
+// Checks whether a query would return a key that is due to expire but has not been deleted yet (PROTOCOL 6). Such a
+// read is deferred. The check runs only while a tick (the log entry that deletes expired keys) is overdue.
 import type { Millis } from '@coppice/protocol'
 import { AGENDA_KEY, AGENDA_SESSION, readOrdered, type ExpiryIndex } from '../table/expiry-index.js'
 import { compareBytes } from '../table/compare-bytes.js'
@@ -20,8 +20,8 @@ import type { Lifetimes } from './lifetimes.js'
 import { BOUND_KEY, type SessionTable } from './session-table.js'
 
 /**
- * If more than this many items are overdue, a range read is deferred without checking them, because the check would
- * delay a failover.
+ * The maximum number of overdue expirations that are checked for a range read. If there are more, the read is deferred
+ * without checking the rest, because a long check would delay a failover.
  */
 const MAX_LOOKS = 1_000
 
@@ -61,7 +61,10 @@ function amongKeys({ lifetimes }: Ending, b: Uint8Array, guardsAt: number, end: 
   return false
 }
 
-/** Scans the overdue items, which are few, rather than the range, which may be the whole store. */
+/**
+ * Returns whether a key within the range's bounds is due to expire. It scans the overdue items, which are few, instead
+ * of the range, which may be the whole store.
+ */
 function withinBounds({ agenda, sessions }: Ending, b: Uint8Array, boundsAt: number, now: Millis): boolean {
   const fromEnd = boundsAt + 2 + readU16(b, boundsAt)
   const toAt = fromEnd + 2

@@ -69,7 +69,10 @@ export class LockQueue {
     return { place, session: readU53(value, 0), owner: value.slice(8) }
   }
 
-  /** Returns the owner's place in the lock's queue, or 0 if it has none. */
+  /**
+   * Returns the owner's place in the lock's queue (the log index at which the owner was queued), or 0 if the owner is
+   * not queued.
+   */
   placeOf(session: Index, name: Uint8Array, owner: Uint8Array): Index {
     this.#memberKey(session, name, owner)
     const handle = this.table.find(this.#key.buffer, 0, this.#key.length)
@@ -87,7 +90,10 @@ export class LockQueue {
     return { name: key.slice(MEMBER_NAME_AT, nameEnd), owner: key.slice(nameEnd) }
   }
 
-  /** Returns the first row at or after the scratch key that shares its first `prefixBytes` bytes, or 0. */
+  /**
+   * Returns the first row whose key is at or after `#key` and shares the first `prefixBytes` bytes of `#key`. Returns 0
+   * if there is no such row.
+   */
   #next(prefixBytes: number): number {
     const { buffer, length } = this.#key
     let found = 0

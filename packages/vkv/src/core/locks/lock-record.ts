@@ -11,11 +11,17 @@ const FLAG_GRANTED = 2
 export interface LockRecord {
   /** The fencing token: the index of the entry that gave the lock to its owner, or 0 if the lock is free. */
   readonly fence: Index
-  /** The log time at which the hold expires. For a free lock with waiters, the time of the next attempt to grant it. */
+  /**
+   * The log time at which the current holder loses the lock. For a free lock with waiters, it is the time of the next
+   * attempt to grant the lock.
+   */
   readonly expiry: Millis
   /** True if the last holder did not release the lock, and nobody has held and released it since. */
   readonly inherited: boolean
-  /** True if the lock was granted to a waiter, which does not hold it until it confirms. */
+  /**
+   * True if the lock was granted to a waiter that has not confirmed the grant yet. The waiter holds the lock only after
+   * confirming.
+   */
   readonly granted: boolean
   /** The length of the queue, including waiters whose session has ended but that have not been swept yet. */
   readonly waiters: number
@@ -67,8 +73,8 @@ export function fenceOf(locks: Table, name: Uint8Array, start: number, end: numb
 }
 
 /**
- * Encodes the details of a broken guard: u8 its position · u53 the current fencing token of its lock. `at` is the
- * offset of the first guard.
+ * Encodes the details of a broken guard (a required lock that is no longer held with the given token). The details are
+ * the guard's position (u8) and the lock's current fencing token (u53). `at` is the offset of the first guard.
  */
 export function writeBroken(locks: Table, b: Uint8Array, at: number, broken: number, out: Writer): void {
   for (let i = 0; i < broken; i++) at += 10 + readU16(b, at)
@@ -76,7 +82,10 @@ export function writeBroken(locks: Table, b: Uint8Array, at: number, broken: num
   out.u53(fenceOf(locks, b, at + 2, at + 2 + readU16(b, at)))
 }
 
-/** Returns the position of the first broken guard among the `count` guards at `at`, or -1 if all hold. */
+/**
+ * Checks the `count` guards that are encoded at offset `at`. A guard is broken if its lock is not held with the guard's
+ * fencing token. Returns the position of the first broken guard, or -1 if all hold.
+ */
 export function brokenGuard(locks: Table, b: Uint8Array, at: number, count: number): number {
   for (let i = 0; i < count; i++) {
     const end = at + 2 + readU16(b, at)

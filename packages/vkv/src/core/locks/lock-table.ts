@@ -1,8 +1,8 @@
 // Locks as log operations (PROTOCOL 9). A lock has an owner, a fencing token and an expiry in log time. A free lock is
-// acquired at once. Otherwise the caller joins a queue, and the entry that ends the hold (a release, an abandonment or
-// a tick) grants the lock to the first waiter. The fencing token is the index of the entry that gave the lock to its
-// owner, and renewals do not change it. A waiter must confirm the grant with a renewal before it holds the lock, so a
-// lock that was granted to a crashed waiter soon passes to the next one.
+// acquired at once. If the lock is busy, the caller joins a queue. The log entry that frees the lock (by a release, an
+// abandonment or expiry) also grants it to the first waiter. The fencing token is the index of the entry that gave the
+// lock to its owner, and renewals do not change the token. A waiter holds the lock only after it has confirmed the
+// grant with a renewal. A lock that was granted to a crashed waiter therefore soon passes to the next waiter.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { AGENDA_LOCK, AGENDA_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../table/expiry-index.js'
@@ -34,9 +34,12 @@ import type { Table } from '../table/table.js'
 export const MAX_WAITERS = 100_000
 /** A waiter must confirm a grant within this much log time, or the lock passes to the next waiter. */
 export const GRANT_MS = 3_000
-/** Maximum number of waiters with an ended session that one entry skips for one lock. A tick continues from there. */
+/**
+ * When one log entry grants a lock, it skips at most this many waiters whose sessions have ended. A later tick
+ * continues with the rest of the queue.
+ */
 const MAX_PASSED_OVER = 256
-/** Maximum number of an ended session's queue places that one tick removes. */
+/** Maximum number of an ended session's waiters that one tick removes from the lock queues. */
 const MAX_SWEPT = 256
 
 export class LockTable {
@@ -103,7 +106,7 @@ export class LockTable {
     this.#wait(name, lock, me, op.session, out)
   }
 
-  /** Queues the owner `me`, provided that the request names a session. */
+  /** Adds the owner `me` to the lock's queue. If the request has no session, the reply reports a busy lock instead. */
   #wait(name: Uint8Array, lock: LockRecord, me: Uint8Array, session: Index, out: Writer): void {
     if (session === 0) return refused(out, ACQUIRE_BUSY, lock.fence)
     if (!this.#lives(session)) return refused(out, ACQUIRE_NO_SESSION, lock.fence)
@@ -133,26 +136,32 @@ export class LockTable {
     const name = b.slice(op.keyStart, op.keyEnd)
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && (op.fence === 0 || lock.fence === op.fence) && isOwner(lock.owner, op, b)
-    // A caller that never learned that it held the lock has not seen the `inherited` flag either, so the flag must be
-    // passed on to the next holder.
+    // `inherited` means that an earlier holder did not release the lock. A caller that never learned that it held the
+    // lock has not seen that flag, so the flag must be passed on to the next holder.
     if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
     else if (op.session !== 0) this.#leave(name, lock, op.session, b.slice(op.ownerStart, op.ownerEnd))
     out.u8(mine ? 1 : 0)
   }
 
-  /** Schedules the removal of an ended session's queue places. Until ticks have swept them, they are never granted. */
+  /**
+   * Schedules the removal of an ended session's waiters from the lock queues. Later ticks remove the waiters, and no
+   * lock is granted to them in the meantime.
+   */
   endSession(index: Index, session: Index): void {
     if (this.#queue.someOf(session) === undefined) return
     writeOrdered(this.#id, 0, session)
     this.#agenda.add(index, 0, AGENDA_PLACES, this.#id, 0, ID_BYTES)
   }
 
-  /** Ends a hold that the expiry index reports as due. */
+  /**
+   * Takes an expired lock from its holder and grants it to the next waiter. Called when the expiry index reports the
+   * lock as due.
+   */
   endDue(name: Uint8Array): void {
     this.#settled(name)
   }
 
-  /** Removes one batch of an ended session's queue places, and returns how many. */
+  /** Removes one batch of an ended session's waiters from the lock queues, and returns the number removed. */
   sweep(session: Index): number {
     for (let swept = 0; swept < MAX_SWEPT; swept++) {
       const waiter = this.#queue.someOf(session)
@@ -163,11 +172,15 @@ export class LockTable {
     return MAX_SWEPT
   }
 
-  /** Returns the lock as of this entry, after ending its hold if that has expired. */
+  /**
+   * Returns the lock's record as of the current log entry. If the lock has expired, it is first taken from its holder
+   * and granted to the next waiter.
+   */
   #settled(name: Uint8Array): LockRecord {
     const lock = this.#load(name)
     if ((lock.fence === 0 && lock.waiters === 0) || this.#now < lock.expiry) return lock
-    // A waiter that did not confirm never held the lock, so `inherited` passes on unchanged.
+    // A waiter that did not confirm its grant never held the lock. In that case `inherited` (an earlier holder did not
+    // release the lock) keeps its value.
     this.#pass(name, lock, lock.fence === 0 || lock.granted ? lock.inherited : true)
     return this.#load(name)
   }

@@ -16,13 +16,13 @@ import type { MergeRegistry } from './registry.js'
 import { encoded, Utf8Text } from './utf8-text.js'
 
 /**
- * The maximum work of one operation, in the steps that `spend` counts. The limit is needed because other requests wait
- * while a merge runs.
+ * The maximum work of one merge operation, in the units of work that `spend` counts. The limit is needed because other
+ * requests wait while a merge runs.
  */
 const MAX_STEPS = 100_000_000
 /**
- * The additional budget from vkv/7 on, where each character that is read also costs a step. It is enough to read the
- * largest value several times.
+ * The additional work that a merge may do in vkv/7 and later, where reading a character also costs one unit of work.
+ * The amount is enough to read the largest value several times.
  */
 const READING_STEPS = 100_000_000
 /** The value of MIN_PAST_BYTES in vkv/4. */
@@ -31,7 +31,10 @@ const FIRST_MIN_PAST_BYTES = 4_096
 export class Merges {
   readonly #store: KeyStore
   readonly #context: Context
-  /** The texts of large values by their buffers, which never change. A text lives as long as its buffer. */
+  /**
+   * A cache of the text views of large values, keyed by each value's buffer, which never changes. An entry lives as
+   * long as its buffer.
+   */
   readonly #texts = new WeakMap<Uint8Array, Utf8Text>()
 
   constructor(store: KeyStore, registry: MergeRegistry, bytes: BytesPort) {
@@ -40,8 +43,9 @@ export class Merges {
   }
 
   /**
-   * Applies a merge, and returns whether the reply must be stored under the idempotency key. A rejection is stored too.
-   * Otherwise a delayed copy of the rejected request could be applied after another request has merged the same edits.
+   * Applies a merge, and returns whether the reply must be stored under the idempotency key. A rejection of the edits
+   * is stored too. If it were not, a delayed copy of the rejected request could be applied after another request has
+   * merged the same edits.
    */
   apply(
     { guards, guardsAt, edits }: ParsedMerge,
@@ -102,8 +106,8 @@ export class Merges {
     const info = merges.find(key, 0, key.length)
     let text = info === undefined ? '' : undefined
     let value: Utf8Text | undefined
-    // Reading is charged when it happens, so that a request for many long values ends within its budget. The charge is the
-    // same whether or not the text is cached.
+    // Count the work of reading a value at the moment when the value is read, so that a request with many long values
+    // stops at the work limit. The same work is counted whether or not the text is cached.
     const read = (): number => {
       const found = keys.find(key, 0, key.length)
       if (!registry.isLegacy && (text ?? value) === undefined) spend(keys.valueLengthOf(found))
@@ -141,7 +145,10 @@ export class Merges {
     return this.#store.merges.trailOf(key, version).at(-1)!.stamp
   }
 
-  /** Returns the stamp of the new version. There is none before vkv/7. */
+  /**
+   * Writes the merged value, and returns the new version's stamp (a checksum of the key's history). Returns undefined
+   * before vkv/7, which has no stamps.
+   */
   #write(at: Case, { text, step, ...rest }: NonNullable<Accepted['write']>, changes: ChangeSink): number | undefined {
     const { registry, table, bytes } = this.#context
     const { key, index, version } = at

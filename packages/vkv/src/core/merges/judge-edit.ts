@@ -1,5 +1,6 @@
-// Evaluates one edit from vkv/7 on (PROTOCOL 9). Every form of edit is reduced to a patch against its
-// ancestor, in the union of the key's type and the client's, and only the patched members are merged.
+// Evaluates one edit of a merge by the rules of vkv/7 and later (PROTOCOL 9). Every form of edit is converted to a
+// patch against its ancestor, the version that the client started from. The patch uses the union of the key's type and
+// the client's type. Only the members that the patch changes are merged.
 import {
   applyDelta,
   convert,
@@ -62,8 +63,8 @@ export function judgeEdit(context: Context, at: Case): Verdict {
   }
   const union = hasSameFields(stored, client) ? stored : unionOf(stored, client)
   if (union === undefined || (info !== undefined && info.typeVersion !== edit.typeVersion)) return mismatch
-  // A patch applies to texts of the union type. A client whose type lacks some of the union's fields must learn them
-  // before it can send a patch.
+  // A patch applies to values of the union of the key's type and the client's type. If the client's type lacks some
+  // fields of that union, report a mismatch: the client must learn those fields before it can send a patch.
   if (edit.isPatch && !hasSameFields(union, client)) return mismatch
   if (wasDeleted(at)) return { deleted: true }
   const types = { client, stored, union: hasSameFields(union, stored) ? stored : union }
@@ -72,13 +73,20 @@ export function judgeEdit(context: Context, at: Case): Verdict {
   return edit.isPatch ? judgePatch(context, at, types, ancestor) : judgeValue(context, at, types, whole(ancestor))
 }
 
-/** After a restore, the ancestor's version number can belong to a different value. */
+/**
+ * Returns false if the edit's stamp (a checksum of the key's history) does not match the stored stamp of the version
+ * that the edit started from. The check is needed because, after a restore, the same version number can belong to a
+ * different value.
+ */
 function hasStamp({ table }: Context, { edit: { stamp, lcaVersion }, key, version }: Case): boolean {
   if (stamp < 0 || lcaVersion <= 0) return true
   return table.trailOf(key, version).some((each) => each.version === lcaVersion && each.stamp === stamp)
 }
 
-/** Returns the ancestor's text in the client's type, or undefined if it is no longer kept. */
+/**
+ * Returns the text of the ancestor (the version that the edit started from), converted to the client's type. Returns
+ * undefined if that version is no longer kept.
+ */
 function ancestorOf(context: Context, at: Case, { client, stored }: Types): IndexedText | undefined {
   const { edit, version } = at
   if (edit.lcaVersion === 0) return storedText(client, client.empty)
@@ -111,7 +119,10 @@ function judgePatch(context: Context, at: Case, types: Types, ancestor: IndexedT
   return accept(context, at, types.union, text, types.union === types.stored ? result : undefined, details)
 }
 
-/** Evaluates an edit that has the whole value, or its delta. The answer is in the client's type. */
+/**
+ * Evaluates an edit that sends the whole new value, or a text delta that produces the new value. The merged value in
+ * the answer has the client's type.
+ */
 function judgeValue(context: Context, at: Case, types: Types, ancestor: string): Verdict {
   const { client, union } = types
   const { edit, version } = at
@@ -128,7 +139,7 @@ function judgeValue(context: Context, at: Case, types: Types, ancestor: string):
     return text.length > DETAIL_BYTES ? { long: true } : { ...hidden, value: text }
   }
   if (version === 0) {
-    // An edit that only checks that the key is missing does not create it.
+    // If the edit changes nothing and only checks that the key is missing, do not create the key.
     if (incoming === ancestor && edit.ifVersion === 0) return { write: undefined, details: {} }
     return accept(context, at, client, incoming, undefined, {})
   }
@@ -147,7 +158,7 @@ function judgeValue(context: Context, at: Case, types: Types, ancestor: string):
   return accept(context, at, union, text, union === types.stored ? result : undefined, detailsOf(text))
 }
 
-/** Checks the limits and the key's rule. */
+/** Accepts the merged value, unless it exceeds the size limits or the key's validation rule rejects it. */
 function accept(
   context: Context,
   at: Case,
@@ -165,7 +176,7 @@ function accept(
   return { write: { type: type.name, typeVersion: at.edit.typeVersion, rule: ruleOf(at), text, step }, details }
 }
 
-/** The key's text in the union type. */
+/** Returns the key's current text, converted to the union of the key's type and the client's type. */
 function currentOf({ version, text }: Case, { stored, union }: Types): string {
   return version === 0 ? storedText(union, union.empty) : converted(stored, union, text)
 }

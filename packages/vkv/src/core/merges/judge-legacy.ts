@@ -1,5 +1,5 @@
-// Evaluates one edit by the rules of vkv/4 to vkv/6. Old entries replay through this file, and groups
-// with members of an older release run it. Its results, including its messages, must never change.
+// Evaluates one edit of a merge by the rules of vkv/4 to vkv/6. This code replays old log entries, and serves groups
+// that have members of an older release. Its results, including its error messages, must therefore never change.
 import { applyDelta, deltaOf, spend, storedText, type Json, type MergeType } from '@coppice/mergeable/core'
 import { LEGACY_MAX_MERGED_BYTES } from '../wire/merge-operations.js'
 import {
@@ -45,7 +45,8 @@ export function judgeLegacy(context: Context, at: Case): Verdict {
     const delta = registry.isBrief && incoming === sent ? deltaOf(incoming, result) : undefined
     return delta === undefined ? { value: result } : { long: true, delta }
   }
-  // An edit that only checks that the key is missing does not create it.
+  // Write nothing if the edit changes nothing. In particular, an edit that only checks that the key is missing does not
+  // create the key.
   if (incoming === ancestor && (version !== 0 || ifVersion === 0))
     return { write: undefined, details: detailsOf(version === 0 ? incoming : text) }
   let next = incoming

@@ -1,5 +1,5 @@
-// The inputs, results and checks that the current and the legacy evaluation of an edit share. An
-// evaluation changes nothing and never throws on a user's data, because it runs at every replica on an
+// The inputs, results and checks that are shared by the current and the legacy evaluation of a merge's edits. An
+// evaluation changes nothing. It must never throw because of a user's data, because it runs at every replica on a log
 // entry that is already durable.
 import { type Chars, MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
 import type { BytesPort, Index } from '@coppice/protocol'
@@ -19,7 +19,9 @@ export interface Case {
   readonly version: Index
   /** The key's stored text. It is empty unless the key has a mergeable value. */
   readonly text: string
-  /** The same text for reading in parts. The key must have a mergeable value. */
+  /**
+   * The key's stored text, as an object that decodes only the parts that are read. The key must have a mergeable value.
+   */
   readonly value: Utf8Text
   /** Undefined if the key is missing or has an ordinary value. */
   readonly info: KeyInfo | undefined
@@ -45,9 +47,9 @@ export interface Accepted {
 
 export type Verdict = Accepted | MergeAnswer
 
-/** The longest message of a rule that is passed on, in characters. */
+/** The maximum length, in characters, of a validation rule's rejection message. Longer messages are truncated. */
 const MAX_REFUSAL_CHARS = 1_000
-/** The deepest nesting of arrays and objects. Every platform has enough stack for it. */
+/** The maximum nesting depth of arrays and objects in a value. Every platform has enough stack for this depth. */
 const MAX_DEPTH = 400
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
@@ -71,8 +73,8 @@ function problem(code: MergeProblem['code'], message: string): MergeProblem {
 }
 
 /**
- * Whether the key was deleted after the edit's ancestor version. The deletion wins over the edit, even if the key has
- * been created again.
+ * Whether the key was deleted after the version that the edit started from. The deletion wins over the edit, even if
+ * the key has been created again.
  */
 export function wasDeleted({ edit: { lcaVersion }, version, info }: Case): boolean {
   return version === 0 ? lcaVersion !== 0 : lcaVersion > 0 && lcaVersion < info!.born
@@ -83,7 +85,10 @@ export function ruleOf({ edit, info, decode }: Case): string {
   return decode(edit.ruleStart, edit.ruleEnd) || (info?.rule ?? '')
 }
 
-/** Returns the message with which the rule rejects the text `next`, or undefined. `view` reads a stored text. */
+/**
+ * Runs the edit's validation rule on the merged text `next`. Returns the rule's rejection message, or undefined if the
+ * text is accepted. `view` converts a stored text into the value that the rule receives.
+ */
 export function refusalOf(
   { registry }: Context,
   at: Case,
@@ -103,7 +108,10 @@ export function refusalOf(
   return why === undefined ? undefined : String(why).slice(0, MAX_REFUSAL_CHARS)
 }
 
-/** Parses JSON from a client. Throws a MergeError with `message`, because the platform's own messages differ. */
+/**
+ * Parses JSON from a client. For invalid JSON it throws a MergeError with the fixed `message`, because the parser's own
+ * messages differ between platforms.
+ */
 export function parseJson(text: string, message: string): Json {
   if (isTooDeep(text)) throw new MergeError('TOO_LARGE', `a value can be nested at most ${MAX_DEPTH} levels deep`)
   try {

@@ -19,17 +19,20 @@ const FORM_TEXT = 1
 const FORM_BOTH = 2
 const NEWLINE = 0x0a
 
-/** The older versions of a value are allowed at least this many bytes in total, however short the value is. */
+/** The memory budget for the older versions of one value is at least this many bytes, however short the value is. */
 export const MIN_PAST_BYTES = 1_024
 /**
- * If a value has at least this many bytes, its older versions do not expire, because reading the whole value is
- * expensive.
+ * If a value has at least this many bytes, its older versions do not expire with age. Without those versions a client
+ * would have to transfer the whole value, which is expensive.
  */
 const LONG_VALUE_BYTES = 16 * 1_024
 /** A long value keeps one version for every BYTES_PER_VERSION bytes, and at most MAX_VERSIONS. */
 const BYTES_PER_VERSION = 256
 const MAX_VERSIONS = 2_048
-/** The stamps of at least this many versions are kept. They do not expire. */
+/**
+ * The minimum number of a key's most recent versions whose stamps (checksums of the key's history) are kept. Stamps do
+ * not expire with age.
+ */
 const MIN_STAMPS = 256
 /** Added to the id of a version that does not expire, so that it sorts after all versions that do expire. */
 const LASTING = 2 ** 52
@@ -43,7 +46,7 @@ interface PastVersion {
   readonly id: number
 }
 
-/** A version with the checksum of the key's history up to it. */
+/** A version of a key, with its stamp: a checksum of the key's history up to that version. */
 export interface Stamped {
   readonly version: Index
   readonly stamp: number
@@ -107,15 +110,18 @@ export class MergeTable {
     }
   }
 
-  /** Rebuilds the text of an older version from the present text. Returns undefined if it is not kept at `index`. */
+  /**
+   * Rebuilds the text of an older version from the current text. Returns undefined if that version is no longer kept at
+   * log index `index`.
+   */
   textAt(key: Uint8Array, info: KeyInfo, version: Index, present: string, index: Index): string | undefined {
     const back = this.deltaTo(key, info, version, index)
     return back && applyDelta(present, back.delta)
   }
 
   /**
-   * Returns the delta from the present text to that of an older version, or undefined if that is not kept at `index`.
-   * `isSpliced` is true if all versions since then were written as patches.
+   * Returns the delta that turns the current text into the text of an older version. Returns undefined if that version
+   * is no longer kept at log index `index`. `isSpliced` is true if all later versions were written as patches.
    */
   deltaTo(
     key: Uint8Array,
@@ -142,7 +148,10 @@ export class MergeTable {
     return records.every((v) => v[0] === FORM_BOTH) ? records.map((v) => v.subarray(v.indexOf(NEWLINE) + 1)) : undefined
   }
 
-  /** Returns the newest versions of a key with their stamps, oldest first. A version from before vkv/7 has stamp 0. */
+  /**
+   * Returns the newest versions of a key with their stamps (checksums of the key's history), oldest first. A version
+   * from before vkv/7 has stamp 0.
+   */
   trailOf(key: Uint8Array, present: Index): readonly Stamped[] {
     const handle = this.#findPast(TRAIL, key)
     if (handle === 0) return [{ version: present, stamp: 0 }]
@@ -153,9 +162,9 @@ export class MergeTable {
   }
 
   /**
-   * Records that the key was written with `value` at `index`, and returns the stamp of the new version.
-   * `before` is the replaced version, or 0. Without a `step`, as after a change of the type, no older
-   * version is kept.
+   * Records that log entry `index` wrote `value` to the key, and returns the new version's stamp (a checksum of the
+   * key's history). `before` is the replaced version, or 0. `step` is the difference between the two versions. If
+   * `step` is undefined, as after a change of the type, all older versions are dropped.
    */
   written(
     index: Index,
@@ -187,7 +196,8 @@ export class MergeTable {
     const previous = trail.at(-1)?.stamp ?? 0
     w.u32(previous)
     w.u53(index)
-    // The previous stamp and the patch determine the value, so a long value need not be read.
+    // If possible, checksum the patch instead of the value, so that a long value need not be read. The previous
+    // version's checksum and the patch together determine the value.
     if (previous !== 0 && step !== undefined) this.#writeText(w, step.forward)
     else w.u32(this.#bytes.crc32(value, 0, value.length) >>> 0)
     const stamp = this.#bytes.crc32(w.buffer, 0, w.length) >>> 0
@@ -252,8 +262,8 @@ export class MergeTable {
     while (first > 0 && past.length - first < maxVersions) {
       const { id } = past[first - 1]!
       bytes += this.past.valueLengthOf(this.#findPast(id, key))
-      // Each version is rebuilt from the next newer one, so it is useless to keep a version that would outlast its
-      // successor.
+      // Each older version is rebuilt from the next newer one. A version that would expire later than that newer
+      // version is therefore dropped.
       const outlastsNext = first < past.length && id > past[first]!.id
       if (bytes > maxBytes || index - id >= KEPT_ENTRIES || outlastsNext) break
       first--

@@ -1,5 +1,6 @@
-// The query for the changes of a mergeable value since a version. The reply also reports whether that version is part
-// of the key's history, which is how a working copy detects a restore.
+// The query for the changes of a mergeable value since a version. The reply also reports, as `lineage`, whether that
+// version is part of the key's history. A client with an offline copy uses this to detect that the store was restored
+// from a backup.
 //
 //   query:  u8 kind · u8 flags · u53 version · u32 stamp · u16 n · key
 //   reply:  u8 lineage · u8 flags · u32 stamp · [u32 n · n × (u32 stamp · u32 n · patch)] · reply of read-mergeable.ts
@@ -20,7 +21,10 @@ const FLAG_WHOLE = 2
 /** In a reply: the reply has patches instead of the value. */
 const FLAG_PATCHES = 2
 
-/** Whether the key's history includes the reader's version. It is `unknown` if that version is too old. */
+/**
+ * The possible answers to whether the key's history includes the version that the reader has. The answer is `unknown`
+ * if that version is too old to check.
+ */
 const LINEAGES = ['included', 'lost', 'unknown'] as const
 type Lineage = (typeof LINEAGES)[number]
 
@@ -39,7 +43,10 @@ export function encodeGetChanges(
   return w.view()
 }
 
-/** Answers a valid query, and returns the version on which the answer depends. Before vkv/7 there are no stamps. */
+/**
+ * Answers a valid query for the changes of a mergeable value, and returns the version on which the answer depends.
+ * `hasStamps` is false before vkv/7, which keeps no checksums of a key's history.
+ */
 export function readChanges(
   { keys, merges }: KeyStore,
   hasStamps: boolean,
@@ -59,8 +66,8 @@ export function readChanges(
   const trail = info === undefined ? [] : merges.trailOf(key, version)
   // For a missing key, `version` is at least the index of its deletion.
   const lineage = since === 0 ? 'included' : since > version ? 'lost' : lineageIn(trail, since, stamp)
-  // Patches are sent only to a reader with a stamp. Without one, the reader may have a different value with the same
-  // version number.
+  // Send patches only if the reader has sent a stamp (a checksum of the key's history). Without a stamp, the reader may
+  // have a different value with the same version number.
   const wantsPatches = lineage === 'included' && stamp !== undefined && (flags & FLAG_WHOLE) === 0
   const patches = wantsPatches && info !== undefined ? merges.patchesSince(key, info, since, version) : undefined
   out.u8(LINEAGES.indexOf(lineage))

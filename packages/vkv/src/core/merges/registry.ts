@@ -1,12 +1,16 @@
-// The versions of the state machine, and the mergeable types and rules that each has. wire/since.ts
-// lists the features of each version. A custom type or rule must be in the program of every member
-// before it is used, so each one adds a further version, to which the group changes in the usual way.
+// The versions of the state machine, and the mergeable types and rules that each version supports. wire/since.ts lists
+// the features of each version. A custom type or rule may be used only when every member's program contains it. Each
+// custom type or rule therefore defines an additional version, and the group upgrades to that version like to any
+// other.
 import { NOT_YET, type BytesPort } from '@coppice/protocol'
 import { parseType, withLegacyRules, type MergeRule, type MergeType } from '@coppice/mergeable/core'
 import { NEWEST_VERSION, SINCE_DELETED_RANGES, SINCE_FIRST, SINCE_MERGE_PATCHES, SINCE_MERGES } from '../wire/since.js'
 import type { ParsedMerge } from '../wire/merge-operations.js'
 
-/** A custom type or rule. Only append to a list of them, because its order defines versions. */
+/**
+ * A custom mergeable type or validation rule. A list of these may only be appended to, because the order of the list
+ * defines the state machine's versions.
+ */
 export type Mergeable = MergeType | MergeRule
 
 const nameOf = (version: number): string => `vkv/${version}`
@@ -40,7 +44,10 @@ export class MergeRegistry {
     return this.#known >= 0
   }
 
-  /** Whether answers are deltas, and short values keep fewer old versions, as from vkv/5 on. */
+  /**
+   * Whether the group runs vkv/5 or later. In those versions, merge replies carry deltas instead of whole values, and
+   * short values keep fewer old versions.
+   */
   get isBrief(): boolean {
     return this.#version >= SINCE_DELETED_RANGES
   }
@@ -64,8 +71,8 @@ export class MergeRegistry {
   }
 
   /**
-   * Returns the reason why a merge cannot enter the log, or undefined. Every member must have its types
-   * and rules.
+   * Returns the reason why a merge cannot enter the log, or undefined if it can. Every member must support the types
+   * and rules that the merge uses.
    */
   problemOf(merge: ParsedMerge, b: Uint8Array): string | undefined {
     if (merge.since > SINCE_MERGES && !this.has(merge.since)) return this.problemSince(merge.since, 'merge')
@@ -88,12 +95,12 @@ export class MergeRegistry {
       : waits(what, `the store uses data format ${nameOf(this.#version)}, but this operation needs ${nameOf(since)}`)
   }
 
-  /** Whether a newer version could have the types and rules that this one lacks for the merge. */
+  /** Whether a newer state machine version might support the merge's types and rules that the current version lacks. */
   needsNewer(merge: ParsedMerge, b: Uint8Array): boolean {
     return this.hasNewer || (this.isLegacy && this.#unknownIn(merge, b) !== undefined && this.#isKnownLater(merge, b))
   }
 
-  /** Whether the merge names a type that only vkv/7 has, and nothing else that is unknown. */
+  /** Whether all types and rules that the merge uses would be known in vkv/7. */
   #isKnownLater(merge: ParsedMerge, b: Uint8Array): boolean {
     const own = this.#inForce.filter(isType)
     return this.merges && this.#unknownIn(merge, b, (name) => parseType(name, own)) === undefined
@@ -141,7 +148,10 @@ function waits(what: string, why: string): string {
   return `${what}${NOT_YET}${why}. The group switches to the newer format when all members support it; the versionWaits event in the log of the primary names the members to upgrade`
 }
 
-/** The name includes a checksum of the additions, which distinguishes members with different ones. */
+/**
+ * Returns the name of a state machine version that has custom types and rules. The name includes a checksum of their
+ * names, so that members with different custom lists have different versions.
+ */
 function versionOf(version: string, own: readonly Mergeable[], bytes: BytesPort): string {
   const names = own.map((each) => `${isType(each) ? 'type' : 'rule'} ${each.name}\n`).join('')
   const encoded = new Uint8Array(bytes.utf8Length(names))

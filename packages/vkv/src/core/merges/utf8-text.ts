@@ -1,5 +1,6 @@
-// A stored value that is read as text. Only the blocks that are read are decoded, and a changed value is assembled from the
-// bytes of the old one. The division into blocks is a cache, on which no result depends.
+// A stored UTF-8 value that is read as text. The value is divided into blocks, and only the blocks that are read are
+// decoded. A changed value is assembled from the bytes of the old one. The block boundaries affect only speed, never a
+// result.
 import { type Delta, firstAbove, type IndexedText, MemberIndex } from '@coppice/mergeable/core'
 import type { BytesPort } from '@coppice/protocol'
 

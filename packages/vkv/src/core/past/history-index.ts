@@ -22,7 +22,10 @@ export class HistoryIndex {
   /** Maps a key to the number of its newest record. The log may have dropped that record since. */
   readonly keys = new Table()
   readonly #log: UndoLog
-  /** The arrays hold the records from `#base` up to `#end`. The log has dropped those below `#first`. */
+  /**
+   * The arrays hold the records numbered from `#base` up to `#end`. The undo log has already dropped the records below
+   * `#first`.
+   */
   #base = 0
   #first = 0
   #end = 0
@@ -33,7 +36,7 @@ export class HistoryIndex {
   #forward = new Uint32Array(0)
   /** The position in the log up to which records are indexed. */
   #next: Position = 0
-  /** The sweep for keys without records continues after this key. */
+  /** The key after which the next sweep continues. A sweep removes keys whose records have all been dropped. */
   #swept: Uint8Array = EMPTY_BYTES
   readonly #value = new Uint8Array(8)
 
@@ -41,7 +44,10 @@ export class HistoryIndex {
     this.#log = log
   }
 
-  /** Indexes more records. The other methods may be used only after it has returned true, until the next write. */
+  /**
+   * Indexes the next batch of records, and returns true if the index is now up to date. The other methods may be used
+   * only while the index is up to date, which lasts until the next write.
+   */
   catchUp(): boolean {
     const log = this.#log
     while (this.#first < this.#end && log.isGone(this.#positions[this.#first - this.#base]!)) this.#first++
@@ -52,12 +58,16 @@ export class HistoryIndex {
       this.#add(at, index, b, start, end)
       return true
     })
-    // Visiting two keys for each added record keeps the number of stale keys proportional to the live ones.
+    // Remove keys whose records have all been dropped. Checking two keys for each added record keeps the number of such
+    // stale keys proportional to the number of live keys.
     if (this.#first > 0) this.#sweep(2 * (this.#end - before))
     return log.isAtEnd(this.#next)
   }
 
-  /** Returns the oldest record after entry `index` of the key that `handle` (of `keys`, or 0) names. */
+  /**
+   * Returns a key's oldest history record after log entry `index`, or NO_RECORD. `handle` identifies the key in `keys`,
+   * and is 0 if the key is not there.
+   */
   firstAfter(handle: number, index: Index): number {
     let found = NO_RECORD
     for (let at = this.newestOf(handle); at !== NO_RECORD && this.indexOf(at) > index; at = this.previousOf(at))
@@ -80,7 +90,7 @@ export class HistoryIndex {
     return distance === 0 ? NO_RECORD : record + distance
   }
 
-  /** Returns the first record that the same entry made for the same key. */
+  /** Returns the first history record that has the same key and the same log entry as `record`. */
   firstInEntry(record: number): number {
     const previous = this.previousOf(record)
     return previous !== NO_RECORD && this.indexOf(previous) === this.indexOf(record)
@@ -88,7 +98,10 @@ export class HistoryIndex {
       : record
   }
 
-  /** Returns the first record of entry `index` or a later entry, or the number after the last record. */
+  /**
+   * Returns the number of the first history record whose log index is at least `index`. If there is none, returns the
+   * number after the last record.
+   */
   firstRecordOf(index: Index): number {
     let low = this.#first
     let high = this.#end
@@ -138,7 +151,7 @@ export class HistoryIndex {
     this.keys.put(handle, 1, b, start, end, this.#value, 0, 8)
   }
 
-  /** Moves the live records to the front of new arrays with room for half as many again. */
+  /** Moves the live records to the front of new arrays, whose capacity is 1.5 times the number of live records. */
   #resize(): void {
     const capacity = Math.max(MIN_CAPACITY, Math.ceil(1.5 * (this.#end - this.#first)))
     const moved = <T extends Float64Array | Uint32Array>(from: T, to: T): T => {

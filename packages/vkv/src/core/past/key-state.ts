@@ -13,7 +13,10 @@ export const KEY_PLAIN = 1
 export const KEY_LASTING = 2
 export const KEY_MERGEABLE = 3
 
-/** Expiry times closer than this many ms count as equal, because a restored TTL is only this precise. */
+/**
+ * Two expiry times count as equal if they differ by less than this many ms. When a client restores a key's earlier
+ * state, the TTL is only this precise.
+ */
 const SAME_END_MS = 1_000
 
 /** The tables that hold the current state of keys. */

@@ -1,5 +1,5 @@
-// Answers the native queries about the past (PROTOCOL 9). While the history index is catching up, the
-// answer is "ask again", so that other requests do not wait for it.
+// Answers point-in-time queries, other than those of the etcd API (PROTOCOL 9). While the history index is still being
+// built, the reply tells the client to ask again, so that building the index does not delay other requests.
 import { readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { LogPosition } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
@@ -48,7 +48,7 @@ export function readPast(store: KeyStore, b: Uint8Array, start: number, position
   return kind === QUERY_CHANGED ? newest : at
 }
 
-/** Writes the newest entry that existed `ms` milliseconds ago. */
+/** Replies with the index of the log entry that was the newest one `ms` milliseconds ago. */
 function writeIndexAgo({ undo }: KeyStore, ms: Millis, { nextIndex, elapsedMs }: LogPosition, out: Writer): Index {
   const found = undo.indexAtTime(elapsedMs - ms, nextIndex - 1)
   if (found === undefined) return refuse(PAST_GONE, undo.oldest, out)

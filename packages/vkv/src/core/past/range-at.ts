@@ -1,5 +1,5 @@
-// One page of the store as it was after a given entry. It consists of the current keys, with each key that has changed
-// since replaced by its earlier state.
+// Reads one page of the store as it was after a given log entry. The page starts from the current keys. Each key that
+// has changed since that entry is replaced by its earlier state.
 import type { Index, Millis, Writer } from '@coppice/protocol'
 import type { KeyStore } from '../key-store.js'
 import type { ParsedPastRange } from '../wire/past-queries.js'
@@ -50,10 +50,10 @@ export function writeRangeAt(store: KeyStore, index: Index, query: ParsedPastRan
       if (order < 0) break
       isFull = !addChanged()
       if (isFull) return false
-      // This key has changed since, and its earlier state was handled above. Skip its current record.
+      // This key has changed since the requested index, and its earlier state was added above. Skip its current state.
       if (order === 0) return true
     }
-    // The list of changed keys was truncated, so any key after its end may have changed.
+    // Stop at the end of a truncated list of changed keys, because it is unknown whether later keys have changed.
     if (isCut && next === handles.length) return false
     const at = keys.valueOffset(handle)
     state.present(store, handle, keys.pageOf(handle), at - keys.keyLengthOf(handle), at)

@@ -38,7 +38,7 @@ type VisitRecord = (at: Position, index: Index, b: Uint8Array, keyStart: number,
 
 export class UndoLog {
   readonly #log: ChangeLog
-  /** The history that is kept regardless of compactions, in bytes. */
+  /** The number of bytes of history that are kept even if an etcd client compacts the history. */
   readonly #baseBytes: number
   #keeps: boolean
   readonly #before = new KeyState()
@@ -50,7 +50,7 @@ export class UndoLog {
     this.#keeps = limitBytes > 0
   }
 
-  /** Raises the limit. `release` gives the additional memory back. */
+  /** Raises the memory limit of the undo log. A later `release` can free the memory above the initial limit. */
   growTo(limitBytes: number): void {
     this.#log.setLimit(limitBytes)
     this.#keeps = true
@@ -66,7 +66,9 @@ export class UndoLog {
     return this.#log.floor <= GENESIS_NEXT
   }
 
-  /** The store can be read as it was after this entry, and after each later one. */
+  /**
+   * The oldest log index at which the store can still be read. A read at an index sees the state just after that entry.
+   */
   get oldest(): Index {
     return this.#log.floor - 1
   }
@@ -75,12 +77,15 @@ export class UndoLog {
     return this.#log.end - this.#log.start
   }
 
-  /** Declares that the state before the end of this entry is unknown. */
+  /** Declares that the history starts just after log entry `index`, and that earlier states are unknown. */
   beginAfter(index: Index): void {
     this.#log.floor = index + 1
   }
 
-  /** Records the key b[start, end) before entry `index` changes it. `handle` is its record, or 0 if it is missing. */
+  /**
+   * Saves the current state of the key b[start, end) before log entry `index` changes the key. `handle` is the key's
+   * record in the table, or 0 if the key is missing.
+   */
   note(index: Index, now: Millis, handle: number, from: Keys, b: Uint8Array, start: number, end: number): void {
     if (!this.#keeps) return this.beginAfter(index)
     if (isPlain(from, handle) && !from.etcd.enabled) return this.#notePlain(index, now, handle, from.keys)
@@ -116,7 +121,10 @@ export class UndoLog {
     copyRange(bytes, valueStart, valueEnd, to, at + extraBytes)
   }
 
-  /** The fast path. The table stores a key and its value adjacently, as a record does, so one copy suffices. */
+  /**
+   * The fast path of `note`, for a key that has only a value. The key and the value are adjacent both in the table and
+   * in the undo log, so one copy suffices.
+   */
   #notePlain(index: Index, now: Millis, handle: number, keys: Table): void {
     const log = this.#log
     const page = keys.pageOf(handle)

@@ -1,5 +1,6 @@
-// Holds the records that a capture copies because they are about to change (PROTOCOL 5). Entries are packed into a few
-// reusable blocks, so that tens of thousands per second create no work for the garbage collector.
+// Holds copies of records that are about to change while a snapshot is being captured (PROTOCOL 5). The copies are
+// packed into a few reusable blocks, so that tens of thousands of copies per second create no work for the garbage
+// collector.
 import { Writer } from '@coppice/protocol'
 
 /** A block accepts entries until it has this many bytes, and is emitted whole. */
@@ -12,7 +13,7 @@ export class CopyOnWriteBuffer {
   readonly #empty: Writer[] = []
   #open = emptyBlock()
 
-  /** The writer for the next entry, which must be written to it in full. */
+  /** The writer for the next copied record. The whole record must be written to this one writer. */
   get out(): Writer {
     if (this.#open.length < BLOCK_BYTES) return this.#open
     this.#full.push(this.#open)
@@ -20,7 +21,7 @@ export class CopyOnWriteBuffer {
     return this.#open
   }
 
-  /** Moves blocks to `out` until it is `maxBytes` long or none is left. */
+  /** Moves blocks to `out` until `out` has at least `maxBytes` bytes or no block is left. */
   giveTo(out: Writer, maxBytes: number): void {
     while (out.length < maxBytes) {
       let block = this.#full.pop()

@@ -14,13 +14,15 @@ export const AGENDA_SESSION = 1
 export const AGENDA_ONCE = 2
 /** A cache holder. The name is its ID in eight bytes, big-endian. */
 export const AGENDA_HOLDER = 3
-/** The mark of a writer that waits for a cached key. The name is the key. */
+/** The record that a writer is waiting for the cache leases on a key. The item's name is that key. */
 export const AGENDA_MARK = 4
-/** The end of a lock hold. The name is the lock's. */
+/** The expiry of a held lock. The item's name is the lock's name. */
 export const AGENDA_LOCK = 5
-/** The queue places of a session that has ended. The name is the session's ID. */
+/** The removal of an ended session's waiters from the lock queues. The item's name is the session's ID. */
 export const AGENDA_PLACES = 6
-/** The next batch of the migration of etcd side keys (vkv/7). It has no name. */
+/**
+ * The next batch of the migration that moves older etcd metadata out of ordinary keys (vkv/7). The item has no name.
+ */
 export const AGENDA_MIGRATION = 7
 
 export const ID_BYTES = 8

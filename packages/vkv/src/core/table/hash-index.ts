@@ -1,7 +1,8 @@
-// A hash index from key bytes to handles. It uses open addressing in 256 shards, so that growing a shard never takes
-// more than a few milliseconds (a V8 Map stalls for 993 ms at 8.4 M entries and holds at most 16.7 M; PROTOCOL 7). Each
-// cell stores the hash, so growth and removal touch no record. There are few shards so that their headers stay in the
-// CPU caches: a lookup costs one cache miss for the cell and one for the record.
+// A hash index from key bytes to record handles. It uses open addressing in 256 shards, so that growing one shard never
+// takes more than a few milliseconds. By comparison, a V8 Map stalls for 993 ms at 8.4 M entries and holds at most 16.7
+// M (PROTOCOL 7). Each cell stores the key's hash, so growth and removal need not read any record. The number of shards
+// is small so that their headers stay in the CPU caches. A lookup then costs one cache miss for the cell and one for
+// the record.
 import type { Slab } from './slab.js'
 
 const SHARD_BITS = 8

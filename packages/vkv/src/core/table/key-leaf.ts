@@ -1,6 +1,6 @@
-// A leaf of the B+tree: up to 128 handles in key order, each with the four key bytes that follow the leaf's common
-// prefix. A search compares those bytes and reads a record only to break a tie, because in a large store every record
-// is a cache miss.
+// A leaf of the B+tree. It holds up to 128 record handles in key order. With each handle it stores the four key bytes
+// that follow the leaf's common prefix. A search compares those bytes and reads a record only to break a tie, because
+// in a large store each record that is read costs a CPU cache miss.
 import type { Index } from '@coppice/protocol'
 import { compareBytes } from './compare-bytes.js'
 import { RECORD_HEADER, type Slab } from './slab.js'
@@ -12,7 +12,7 @@ export class Leaf {
   count = 0
   prev: Leaf | undefined = undefined
   next: Leaf | undefined = undefined
-  /** No key of this leaf's interval was deleted after this version. */
+  /** An upper bound on the log index of the last delete of any key in this leaf's interval. */
   deleted: Index = 0
   /** heads[i] is bytes [skip, skip + 4) of the key of handles[i] as a big-endian number, padded with zeros. */
   readonly #heads = new Uint32Array(LEAF_HANDLES)
@@ -34,7 +34,7 @@ export class Leaf {
       if (heads[middle]! < head) low = middle + 1
       else high = middle
     }
-    // Among equal heads, compare the full keys.
+    // Where the stored four-byte key fragments are equal, compare the full keys.
     high = low
     while (high < count && heads[high] === head) high++
     while (low < high) {
@@ -82,7 +82,10 @@ export class Leaf {
     return right
   }
 
-  /** Restores the invariant of `#skip` after a record was inserted at the first or last position, `at`. */
+  /**
+   * Updates the common prefix (`#skip`) and the stored key fragments after a record was inserted at position `at`,
+   * which is the first or the last position.
+   */
   #fit(slab: Slab, at: number, first: boolean): void {
     const common = commonLength(slab, this.handles[0]!, this.handles[this.count - 1]!)
     if (first || common < this.#skip) this.#rehead(slab)

@@ -1,7 +1,7 @@
-// The keys in byte order, for range queries: a B+tree whose leaves hold record handles (4 bytes per key) and whose
-// inner nodes hold short separators. Only new keys, deletes and moved records change it. Each leaf stores the version
-// of the last delete in its interval, so that a range result depends only on nearby deletes (PROTOCOL 4, "deletes and
-// ranges included").
+// The keys in byte order, for range queries. This is a B+tree whose leaves hold record handles (4 bytes per key) and
+// whose inner nodes hold short separators. The tree changes only when a key is added or deleted, or when a record
+// moves. Each leaf stores the log index of the last delete in its interval, so that a range result depends only on
+// nearby deletes (PROTOCOL 4, "deletes and ranges included").
 import { assert, type Index } from '@coppice/protocol'
 import { Inner } from './key-inner.js'
 import { commonLength, compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
@@ -14,7 +14,10 @@ export class KeyOrder {
   #root: Node
   /** The rightmost leaf. Keys that arrive in order, from a snapshot or an import, are appended without a descent. */
   #last: Leaf
-  /** The first `#depth` elements are the inner nodes on the last descent and the child chosen in each. */
+  /**
+   * The path of the last search from the root. The first `#depth` elements of `#path` are the inner nodes, and `#taken`
+   * has the position of the child that was chosen in each node.
+   */
   readonly #path: Inner[] = []
   readonly #taken: number[] = []
   #depth = 0
@@ -42,7 +45,8 @@ export class KeyOrder {
     const leaf = this.#descend(key, start, end)
     const at = leaf.lowerBound(slab, key, start, end)
     if (leaf.count < LEAF_HANDLES) return leaf.insert(slab, at, handle)
-    // An append keeps the old leaf full. Any other insertion splits it in the middle.
+    // If the new key sorts after all keys of the tree, keep the full leaf as it is and start a new leaf. Otherwise
+    // split the leaf in the middle.
     const keep = at === leaf.count && leaf.next === undefined ? leaf.count : leaf.count >>> 1
     const right = leaf.split(slab, keep)
     if (right.next === undefined) this.#last = right
@@ -53,8 +57,8 @@ export class KeyOrder {
   }
 
   /**
-   * Removes a record, deleted by entry `version`; its key must still be readable. An empty leaf is
-   * dropped.
+   * Removes a record that log entry `version` has deleted. The record's key must still be readable. A leaf that becomes
+   * empty is dropped.
    */
   remove(handle: number, version: Index): void {
     const leaf = this.#leafOf(handle)
@@ -62,7 +66,8 @@ export class KeyOrder {
     leaf.remove(at)
     leaf.deleted = version
     if (leaf.count > 0 || this.#depth === 0) return
-    // One neighbour inherits the dropped leaf's interval. Which one depends on the tree, so update both.
+    // One of the two neighbours inherits the dropped leaf's key interval. Which neighbour depends on the shape of the
+    // tree, so record the delete in both.
     for (const neighbour of [leaf.prev, leaf.next]) {
       if (neighbour !== undefined) neighbour.deleted = Math.max(neighbour.deleted, leaf.deleted)
     }
@@ -120,7 +125,7 @@ export class KeyOrder {
     let total = -at
     for (; leaf !== undefined; leaf = leaf.next) {
       const { count } = leaf
-      // Only the leaf whose last key reaches the end is searched.
+      // Count whole leaves, and search only within the leaf that contains the upper bound.
       if (end < endEnd && count > 0 && compareKey(slab, leaf.handles[count - 1]!, b, end, endEnd) >= 0) {
         return Math.max(0, total + leaf.lowerBound(slab, b, end, endEnd))
       }

@@ -161,7 +161,7 @@ export class Slab {
     if (large !== isLarge(page, at)) return false
     if (large) {
       this.#largeBytes += valueLength - page.words[(at >>> 2) + 2]!
-      // Always allocate a new buffer, because a capture may still refer to the old one.
+      // Always allocate a new buffer, because a snapshot that is being captured may still refer to the old buffer.
       this.#large[this.#largePlace(page, at)] = copyOfRange(value, valueStart, valueEnd)
     } else {
       if (classFor(RECORD_HEADER + keyLength + valueLength) !== page.slotClass) return false
@@ -195,7 +195,8 @@ export class Slab {
       page.place = room.length
       room.push(number)
     }
-    // An empty page can serve any class. Each class keeps one, so that alternating allocs and frees move no page.
+    // Return an empty page to the pool that all size classes share. Each class keeps its last page with free slots, so
+    // that alternating allocations and frees do not move a page back and forth.
     if (page.live === 0 && room.length > 1) {
       this.#unlist(page, room)
       this.#idlePages.push(number)

@@ -1,6 +1,6 @@
-// The hash of the tables at one index (I9), computed in slices while entries are applied. The hash is a sum over the
-// records, so their order does not matter. A record can therefore be hashed either when the walk reaches it or,
-// earlier, just before it changes.
+// Computes the hash of the tables as of one log index (I9), in small steps, while later entries are being applied. The
+// hash is a sum over the records, so their order does not matter. Each record is hashed when the scan reaches it, or
+// just before the record changes if that happens first.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { StateHashing } from '@coppice/replica'
 import type { Table } from './table.js'

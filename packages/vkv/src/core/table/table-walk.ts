@@ -1,6 +1,7 @@
-// Walks through the records that the tables had at one index, in steps, while entries are applied (PROTOCOL 5). Keys
-// are visited in order, which is the fastest to load. A record that the walk has not reached yet is copied aside before
-// its first change. Records with a newer version than the starting index are skipped.
+// Visits the records that the tables had at one log index, in steps, while later entries are being applied (PROTOCOL
+// 5). Keys are visited in sorted order, because a snapshot in that order loads fastest. If a record is about to change
+// before the walk has reached it, the old record is copied first. Records that were written after the starting index
+// are skipped.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { Table } from './table.js'
 

@@ -1,6 +1,6 @@
 // A versioned map from bytes to bytes, with records in a slab, a hash index for lookups and a B+tree for ranges. The
-// table tracks the version since which a missing key is certain to be missing, and notifies running walks before a
-// record changes.
+// table also tracks the versions of deletes, because a read of a missing key depends on them. Before a record changes,
+// the table notifies any snapshot or hash computation in progress.
 import { copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import { HashIndex, hashKey } from './hash-index.js'
 import { compareBytes } from './compare-bytes.js'
@@ -19,7 +19,10 @@ export class Table {
   readonly #order = new KeyOrder(this.#slab)
   /** The version of the last delete of any key in each hash bucket. */
   readonly #deletedByHash = new Float64Array(1 << DELETED_BITS)
-  /** The version of the last delete before the snapshot was loaded. A snapshot stores one number for all keys. */
+  /**
+   * The version of the last delete before the loaded snapshot. A snapshot stores only this one number instead of a
+   * delete version per key.
+   */
   #deletedFloor: Index = 0
   /** The version of the last delete. */
   lastDelete: Index = 0
@@ -65,15 +68,18 @@ export class Table {
   }
 
   /**
-   * For a key that the last `find` did not find, returns the version on which that result depends. The version is at
-   * least that of the key's deletion. It is tracked per hash bucket, and only one key in 4,096 falls into the same
-   * bucket, so a read of a missing key rarely waits for an unrelated delete.
+   * Returns the log index on which the result "key is missing" depends, for the key of the last `find`. That index is
+   * at least the index of the key's deletion. Deletes are tracked per hash bucket, and there are 4,096 buckets, so a
+   * read of a missing key rarely waits for an unrelated delete.
    */
   missingVersion(): Index {
     return Math.max(this.#deletedFloor, this.#deletedByHash[this.#hash >>> (32 - DELETED_BITS)]!)
   }
 
-  /** Sets the key of the last `find`, which returned `handle`. */
+  /**
+   * Inserts or overwrites a key. The most recent call of `find` must have been for this key, and `handle` must be its
+   * result.
+   */
   put(
     handle: number,
     version: Index,
@@ -98,7 +104,10 @@ export class Table {
     this.#slab.free(handle)
   }
 
-  /** Removes the key of the last `find`, which returned `handle`. The handle must not be 0. */
+  /**
+   * Removes a key. The most recent call of `find` must have been for this key, and `handle` must be its result, which
+   * must not be 0.
+   */
   remove(handle: number, version: Index): void {
     this.#onChange?.(handle)
     this.#order.remove(handle, version)

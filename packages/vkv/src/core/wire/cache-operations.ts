@@ -21,7 +21,10 @@ export function isCacheOperation(kind: number): boolean {
   return kind >= OP_CACHE_OPEN && kind <= OP_CACHE_CLOSE
 }
 
-/** Returns whether the client measures a duration from this operation: the holder's TTL or a leased key's. */
+/**
+ * Returns whether this cache operation depends on the log time. It does if the client uses the reply to compute when
+ * its cache or a leased key expires.
+ */
 export function cacheReadsTime(kind: number): boolean {
   return kind === OP_CACHE_OPEN || kind === OP_CACHE_KEEP || kind === OP_CACHE_LEASE
 }
@@ -38,7 +41,7 @@ export const MAX_FORGET = 1_000
 export const KEEP_UNKNOWN = 0
 /** Status of `keep`: the holder was renewed. */
 export const KEEP_DONE = 1
-/** Status of `keep`: the holder has not released some revoked leases, and must clear its cache and send `drop`. */
+/** Status of `keep`: the client has not released some revoked leases, and must clear its cache and send `drop`. */
 export const KEEP_REVOKED = 2
 
 /** Status of `lease`: the holder no longer exists. */
@@ -56,7 +59,10 @@ export const NO_END = 0xffff_ffff
 /** A lease that a holder releases. */
 export interface Forgotten {
   readonly key: Uint8Array
-  /** The index at which the lease was granted or revoked. A lease granted later is kept. */
+  /**
+   * The lease is released only if it was granted at or before this log index. The client passes the index at which the
+   * lease was granted or revoked.
+   */
   readonly upTo: Index
 }
 

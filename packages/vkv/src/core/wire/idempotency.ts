@@ -9,7 +9,10 @@ import { wholeNumber } from './whole-number.js'
 
 export const OP_ONCE = 20
 
-/** Marks an update, which counts as the same operation whatever value its caller computed. */
+/**
+ * Marks the operation as an update (a read-modify-write). A retry of an update counts as the same operation even if it
+ * writes a different value.
+ */
 const FLAG_ANY_VALUE = 1
 const HEAD_BYTES = 11
 /** The highest operation kind that is a single-key write. */
@@ -28,7 +31,10 @@ export interface Once {
   readonly key: Uint8Array
   /** How long the reply is stored, in ms. */
   readonly keepMs: Millis
-  /** True for an update, whose value is not part of the operation's identity. */
+  /**
+   * True for an update (a read-modify-write). A retry of an update counts as the same operation even if it writes a
+   * different value.
+   */
   readonly anyValue?: boolean
 }
 
@@ -77,6 +83,6 @@ export function parseOnce(op: OnceFields, b: Uint8Array, start: number, end: num
   const kind = b[op.onceEnd]!
   if (kind >= 1 && kind <= LAST_WRITE) return op.onceEnd
   if (!NAMED.has(kind)) return `operation ${kind} takes no idempotency key`
-  // These operations contain no value computed by the caller, so all their bytes identify them.
+  // Only a single-key write can be marked as an update. The other operations are identified by all their bytes.
   return op.anyValue ? `${NAMED.get(kind)} cannot be marked as an update` : op.onceEnd
 }

@@ -4,9 +4,9 @@ import { writeKey } from './operation-parts.js'
 import { OP_ACQUIRE, OP_RELEASE, OP_RENEW } from './operations.js'
 
 /**
- * Encodes an acquire. `owner` is 1–64 bytes that identify this one hold, which distinguishes a retry from another
- * caller's attempt. If the lock is busy, the owner queues until `session` ends; with session 0 it does not queue.
- * `value` is published to observers of the lock.
+ * Encodes the operation that acquires a lock. `owner` is an ID of 1–64 bytes for this one acquisition, by which the
+ * store distinguishes a retry from another caller's attempt. If the lock is busy, the owner waits in the queue for as
+ * long as `session` lasts. With session 0 the owner does not wait. `value` is published to observers of the lock.
  */
 export function encodeAcquire(
   lock: Uint8Array,
@@ -23,8 +23,9 @@ export function encodeAcquire(
 }
 
 /**
- * Encodes a renewal, which confirms a grant or extends a hold. A `ttlMs` of 0 ends the hold as if it had expired, so
- * the next holder learns that it was not released. `value`, if given, replaces the holder's published value.
+ * Encodes the renewal of a lock. A renewal either confirms that a waiter accepts the lock, or extends the lock's ttl. A
+ * `ttlMs` of 0 gives the lock up as if it had expired, so the next holder learns that the lock was not released.
+ * `value`, if given, replaces the holder's published value.
  */
 export function encodeRenew(
   lock: Uint8Array,
@@ -41,9 +42,10 @@ export function encodeRenew(
 }
 
 /**
- * Encodes a release of the lock, or of the queue place that this owner has with `session` (0 if it has none). An owner
- * that does not know whether it got the lock passes `fence` 0. In that case a lock whose previous hold had expired
- * stays marked as expired, because this owner has not checked the previous holder's unfinished work.
+ * Encodes the operation that releases a lock, or that removes the owner from the lock's queue. `session` is the session
+ * under which the owner waits, or 0. An owner that does not know whether it got the lock passes `fence` 0. If the
+ * previous holder let the lock expire, the lock then stays marked as expired, because this owner has not checked that
+ * holder's unfinished work.
  */
 export function encodeRelease(lock: Uint8Array, owner: Uint8Array, fence: Index, session: Index = 0): Uint8Array {
   const w = lockOperation(OP_RELEASE, lock, owner)
@@ -55,7 +57,7 @@ export function encodeRelease(lock: Uint8Array, owner: Uint8Array, fence: Index,
 /** A fencing token that no hold ever has. */
 const NO_FENCE = Number.MAX_SAFE_INTEGER
 
-/** Encodes the operation that gives up the owner's queue place, but never releases a hold. */
+/** Encodes the operation that removes the owner from the lock's queue. The operation never releases the lock itself. */
 export function encodeLeave(lock: Uint8Array, owner: Uint8Array, session: Index): Uint8Array {
   return encodeRelease(lock, owner, NO_FENCE, session)
 }

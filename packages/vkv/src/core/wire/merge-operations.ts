@@ -81,13 +81,16 @@ export interface ParsedEdit {
   typeEnd: number
   ruleStart: number
   ruleEnd: number
-  /** -1 if the edit has no such condition. */
+  /** The version that the key must have, or -1 if the edit has no such condition. */
   ifVersion: Index
-  /** -1 if the ancestor is given by its value. */
+  /** The version that the edit started from, or -1 if the edit contains that version's value instead. */
   lcaVersion: Index
   lcaStart: number
   lcaEnd: number
-  /** The stamp that the ancestor's version must have, or -1 if the edit has no such condition. */
+  /**
+   * The stamp (checksum of the key's history) that the edit's base version must have, or -1 if the edit has no such
+   * condition.
+   */
   stamp: number
   isDelta: boolean
   isPatch: boolean

@@ -1,5 +1,5 @@
-// The reply to a merge: one answer for each edit, as JSON. It is stored under the idempotency key, so
-// values that would make it too long are left out, and the client reads them instead.
+// The reply to a merge: one answer for each edit, as JSON. The reply is stored under the idempotency key, so its size
+// is limited. Values that do not fit are left out, and the client reads them separately.
 //
 //   u8 0 · answers as JSON  |  refusals of any write (replies.ts)
 import { MAX_STORED_REPLY_BYTES, type BytesPort, type TextPort, type Writer } from '@coppice/protocol'
@@ -7,14 +7,14 @@ import type { Delta, MergeAnswer } from '@coppice/mergeable/core'
 import { decodeWriteReply, WRITE_OK, type WriteReply } from './replies.js'
 
 /**
- * An answer as it is sent. `long` means that its value or patch was left out. `delta` then turns the
- * incoming value into the merged one, if there was space for it.
+ * The answer to one edit of a merge, as it is sent. `long` means that the merged value or patch was left out. In that
+ * case `delta`, if it fits into the reply, turns the client's value into the merged value.
  */
 export type SentAnswer = MergeAnswer & { readonly long?: true; readonly delta?: Delta }
 
 /**
- * The number of bytes of a reply that values and the sides of conflicts may take. The rest is reserved for answers
- * without such details.
+ * The number of bytes of a merge reply that may be used for merged values and for the conflicting values of conflicts.
+ * The rest of the reply is reserved for answers without such details.
  */
 export const DETAIL_BYTES = MAX_STORED_REPLY_BYTES / 2
 const BRIEF_CHARS = 100
@@ -37,7 +37,8 @@ export function writeAnswers(answers: readonly SentAnswer[], bytes: BytesPort, o
 function brief(answer: MergeAnswer): SentAnswer {
   if ('ok' in answer) return { ok: true, version: answer.version, long: true, stamp: answer.stamp }
   if ('refused' in answer) return { refused: answer.refused.slice(0, BRIEF_CHARS) }
-  // Shorten a type mismatch to `held`. Earlier answers of this reply already show why the request failed.
+  // Replace a type mismatch with the short answer `held` (not applied because another edit failed). Earlier answers of
+  // this reply already show why the request failed.
   if ('typeMismatch' in answer) return { held: true }
   if (!('conflict' in answer)) return answer
   const { code, message } = answer.conflict

@@ -54,7 +54,7 @@ export interface WriteConditions {
 export interface Lifetime {
   /** The TTL in milliseconds of log time, a positive integer. */
   readonly ttlMs?: number | undefined
-  /** Keeps the key's expiry time, and also its session unless `session` is given. Excludes `ttlMs`. */
+  /** Keeps the key's expiry time, and also its session unless `session` is given. Cannot be combined with `ttlMs`. */
   readonly keep?: boolean | undefined
   /** The ID of the session with which the key expires. */
   readonly session?: Index | undefined
@@ -159,7 +159,7 @@ export class ParsedOperation {
   by = 0
   /** The state machine version that introduced the operation (since.ts). */
   since = SINCE_FIRST
-  /** The session to end, or the one that a written key or a queue place is bound to (0 for none). */
+  /** The session to end, or the session to which a written key or a lock waiter is bound. It is 0 if there is none. */
   session: Index = 0
   /** The reason for ending a session. */
   why = 0
@@ -171,7 +171,10 @@ export class ParsedOperation {
   onceEnd = 0
   /** How long the reply is stored under the idempotency key, in ms. */
   keepMs = 0
-  /** True if the idempotency key names an update, which is the same operation whatever value was computed. */
+  /**
+   * True if the operation is an update (a read-modify-write) with an idempotency key. A retry counts as the same
+   * operation even if it writes a different value.
+   */
   anyValue = false
   /** The range of the operation without its idempotency header. */
   innerStart = 0
@@ -261,7 +264,8 @@ export class ParsedOperation {
     at = afterKey
     this.ifVersion = -1
     if ((flags & FLAG_IF_VERSION) !== 0) {
-      // A condPut compares the value. A second condition would need a second kind of reply.
+      // Reject `ifVersion` in a condPut, which already compares the value. A second condition would need a second kind
+      // of reply.
       if (this.kind === OP_COND_PUT) return 'condPut: ifVersion is not allowed in this operation'
       if (at + 8 > end) return `${name}: ifVersion is truncated`
       if (readU32(b, at + 4) > 0x1f_ffff) return `${name}: ifVersion is above 2^53`

@@ -55,7 +55,10 @@ export function encodePastRange(kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANG
   return w.view()
 }
 
-/** Encodes a historical query for one key. `index` is the entry to read at, or the version to list before. */
+/**
+ * Encodes a historical query for one key. For QUERY_GET_AT, `index` is the log index at which to read. For
+ * QUERY_VERSIONS, only versions below `index` are listed.
+ */
 export function encodePastOfKey(
   kind: typeof QUERY_GET_AT | typeof QUERY_VERSIONS,
   key: Uint8Array,

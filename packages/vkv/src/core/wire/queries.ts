@@ -19,7 +19,7 @@ export const QUERY_COUNT = 4
 export const QUERY_MERGEABLE = 5
 /** The changes of a mergeable value since a version (merges/read-changes.ts). */
 export const QUERY_MERGEABLE_SINCE = 40
-/** The bytes of that query before its key, including the length of the key. */
+/** The number of bytes before the key in a QUERY_MERGEABLE_SINCE query, including the key's length field. */
 export const SINCE_HEAD_BYTES = 16
 /** A get that also returns the key's remaining TTL. Kinds 6 to 10 are in past-queries.ts. */
 export const QUERY_ENTRY = 11

@@ -69,14 +69,20 @@ export type WriteReply =
       readonly kind: 'ok'
       readonly version: Index
       readonly existed: boolean
-      /** For a repeated update, the value that the first attempt wrote. An undefined `value` means that it deleted. */
+      /**
+       * Set if the write is a retry of an update under an idempotency key: the value that the first attempt wrote. An
+       * undefined `value` means that the first attempt deleted the key.
+       */
       readonly before?: { readonly value: Uint8Array | undefined }
     }
   | { readonly kind: 'sessionEnded'; readonly session: Index }
   | { readonly kind: 'reused' }
   | { readonly kind: 'mergeable' }
   | { readonly kind: 'full'; readonly of: number }
-  /** The guard at position `guard` is broken. `fence` is the lock's current fencing token, or 0 if it is free. */
+  /**
+   * The required lock at position `guard` is no longer held with the given token. `fence` is the lock's current fencing
+   * token, or 0 if the lock is free.
+   */
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
   | { readonly kind: 'mismatch'; readonly current: Found | undefined }
   /** Caches hold leases on the key. The last of them expires within `waitMs`. */
@@ -84,9 +90,15 @@ export type WriteReply =
 /** The result of an attempt to acquire a lock. */
 export type AcquireReply =
   | { readonly kind: 'acquired'; readonly fence: Index; readonly taken: 'free' | 'expired' | 'own' }
-  /** Another owner holds the lock with this fencing token. With 0, it is about to be granted to an earlier waiter. */
+  /**
+   * The lock was not acquired. `fence` is the current holder's fencing token, or 0 if the lock is about to be granted
+   * to an earlier waiter.
+   */
   | { readonly kind: 'busy' | 'full' | 'noSession'; readonly fence: Index }
-  /** The owner is queued. `place` is the index of the entry that queued it, and `index` that of this reply's entry. */
+  /**
+   * The owner is waiting in the lock's queue. `place` is the log index at which the owner joined the queue, and `index`
+   * is the log index of this request.
+   */
   | { readonly kind: 'queued'; readonly fence: Index; readonly place: Index; readonly index: Index }
 /** The values in the order of the keys, or a rejection if a guard is broken. */
 export type ManyReply =
@@ -196,8 +208,9 @@ export function readTtl(r: Reader, ttls: boolean): Millis | undefined {
 }
 
 /**
- * Returns the remaining TTL, at least 1, of a key that expires in `endsInMs`. This subtracts the millisecond that
- * `endOf` adds, so that a client never sees more than the TTL it asked for.
+ * Returns the remaining TTL in ms, at least 1, of a key that expires in `endsInMs`. The store adds one millisecond to
+ * each TTL (see `endOf`). This function subtracts it again, so that a client never sees more than the TTL that it asked
+ * for.
  */
 export function ttlLeft(endsInMs: Millis): Millis {
   return Math.max(1, endsInMs - 1)

@@ -8,7 +8,10 @@ export const SINCE_DELETED_RANGES = 5
 export const SINCE_INCREMENTS = 6
 /** The operations of the etcd API, and the tables that they use. */
 export const SINCE_ETCD = 7
-/** Merges by patches, with stamps, evolving types, values of 16 MiB and corrected rules for lists and texts. */
+/**
+ * The version that introduced merges by patches, checksums of a key's history, evolving types, mergeable values of 16
+ * MiB, and corrected rules for lists and texts.
+ */
 export const SINCE_MERGE_PATCHES = 7
 /**
  * The newest version that this program has.

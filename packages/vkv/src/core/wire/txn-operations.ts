@@ -41,7 +41,10 @@ export const OP_TXN = 60
 /** A transaction with a TTL in some step, which therefore depends on the log time. */
 export const OP_TXN_TIMED = 61
 
-/** Maximum number of comparisons and steps in both branches. This blocks the state machine for tens of milliseconds. */
+/**
+ * Maximum total number of comparisons and steps in a transaction, counting both branches. A transaction of this size
+ * blocks the state machine for tens of milliseconds.
+ */
 export const MAX_TXN_PARTS = 16_384
 /** The value of MAX_TXN_PARTS before vkv/6. */
 export const FIRST_TXN_PARTS = 1_024
@@ -57,9 +60,9 @@ export const VERSION_ABOVE = 6
 export const VALUE_EQUAL = 7
 export const VALUE_NOT_EQUAL = 8
 /**
- * A comparison on a range. It holds if the range has the given number of keys, which is the number that it had after
- * entry `since`, and no key has a later version than `since`. Together these prove that no key was written or deleted
- * since that entry.
+ * A comparison that holds if a range is unchanged since log entry `since`. The client supplies the number of keys that
+ * the range had at that entry. The store checks that the range still has that number of keys, and that no key has a
+ * version above `since`. Together the two checks prove that no key was written or deleted.
  */
 export const RANGE_UNCHANGED = 9
 /** Maximum number of keys in all ranges of one transaction. The state machine may have to visit each of them. */
@@ -268,7 +271,8 @@ export class ParsedTxn {
   #lifetimeProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {
     const ttlMs = wholeNumber(b, at, end)
     if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
-    // A TTL counts from the log time, and only the log record of a timed transaction is stamped with its arrival time.
+    // A TTL is allowed only in a transaction of kind OP_TXN_TIMED. A TTL counts from the log time, and only for that
+    // kind is the log time guaranteed to reflect the transaction's arrival.
     if (ttlMs > 0 && !timed) return 'txn: a ttl is allowed only in a timed transaction'
     const session = wholeNumber(b, at + 8, end)
     if (session < 0) return 'txn: session is not a valid id'

@@ -30,7 +30,10 @@ export type TxnReply =
       readonly failed: number
       readonly results: readonly StepResult[]
     }
-  /** The guard at position `guard` is broken. `fence` is the lock's current token, or 0. Nothing was written. */
+  /**
+   * The required lock at position `guard` is no longer held with the given token. `fence` is the lock's current token,
+   * or 0 if the lock is free. Nothing was written.
+   */
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
   /** The results of the gets exceed the limit for a stored reply. Nothing was written. */
   | { readonly kind: 'replyTooLarge' }

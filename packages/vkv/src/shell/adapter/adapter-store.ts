@@ -1,5 +1,6 @@
-// A part of the KV store that accepts any key, any time to live and batches of any size. The value under a hashed key
-// starts with a line that holds the original key as JSON, so that listings and watches can report that key.
+// A view of the KV store that accepts any key, any time to live and batches of any size. A key that the store would
+// reject is replaced by a hashed key. The value of a hashed key starts with a line that holds the original key as JSON,
+// so that listings and watches can report the original key.
 import { CoppiceError, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
 import type { Kv } from '../../client/kv/kv.js'
 import type { Watch } from '../../client/kv/watch.js'
@@ -13,7 +14,7 @@ export interface AdapterEntry {
   readonly key: unknown
   /** A string is stored as UTF-8. */
   readonly value: string | Uint8Array
-  /** Milliseconds, as `storedTtl` takes them. Zero or less deletes the key. */
+  /** The time to live in ms, which is adjusted to the store's limits by `storedTtl`. Zero or less deletes the key. */
   readonly ttlMs?: number | undefined
 }
 
@@ -100,7 +101,10 @@ export class AdapterStore {
     else await this.kv.put(this.key(key), this.wrap(key, value), { ttl: storedTtl(ttlMs) })
   }
 
-  /** Writes the entries in order. Up to 16,384 entries and 16 MiB are written atomically; more are split. */
+  /**
+   * Writes the entries in order. Up to 16,384 entries and 16 MiB are written atomically. A larger list is split into
+   * several transactions.
+   */
   async setMany(entries: readonly AdapterEntry[]): Promise<void> {
     await this.#commit(
       entries.map(({ key, value, ttlMs }) =>
@@ -116,7 +120,10 @@ export class AdapterStore {
     return (await this.kv.delete(this.key(key))).existed
   }
 
-  /** Deletes the keys, split like the entries of `setMany`, and returns whether each of them existed. */
+  /**
+   * Deletes the keys, and returns for each key whether it existed. A large list is split into several transactions, as
+   * in `setMany`.
+   */
   deleteMany(keys: readonly unknown[]): Promise<boolean[]> {
     return this.#commit(keys.map((key) => ({ key: this.key(key) })))
   }
@@ -146,8 +153,9 @@ export class AdapterStore {
   }
 
   /**
-   * The changes that a watch of `kv` reports, with their original keys. The original of a deleted hashed key comes
-   * from the store's history, so this fails with COMPACTED if the history no longer reaches back to the deletion.
+   * Yields the changes that a watch of `kv` reports, with the original keys instead of hashed keys. For a deleted
+   * hashed key, the original key is read from the store's history. The iteration therefore fails with COMPACTED if the
+   * history no longer reaches back to the deletion.
    */
   async *changes(watch: Watch<string, Uint8Array>): AsyncGenerator<AdapterChange, void> {
     for await (const event of watch) {

@@ -1,14 +1,15 @@
-// Rejects versions of a library that an adapter was not tested with. Package managers only warn about a peer range,
-// and another major version may change the contract of a store without any error.
+// Rejects versions of a library that an adapter was not tested with. The check is needed because package managers only
+// warn about a mismatched peer dependency, and another major version of the library may silently change what it expects
+// from a store.
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { CoppiceError } from '@coppice/protocol'
 
 /**
- * Throws INVALID_ARGUMENT if the installed `library` has none of the `supported` versions. Each is a major version
- * (`'5'`), or a minor one before 1.0 (`'0.5'`). `from` is the adapter's `import.meta.url`. In a bundle there is no
- * installed library to look at, and nothing is checked.
+ * Throws INVALID_ARGUMENT if the installed version of `library` is not among the `supported` versions. A supported
+ * version is given as a major version (`'5'`), or before 1.0 as a minor version (`'0.5'`). `from` is the adapter's
+ * `import.meta.url`. In a bundled application there is no installed library to inspect, so nothing is checked.
  */
 export function requireLibrary(library: string, supported: readonly string[], from: string | undefined): void {
   const version = installedVersion(library, from)

@@ -1,5 +1,5 @@
-// Maps any key to one that the KV store accepts. A key that the store accepts as it is stays unchanged, so data that
-// was written without this mapping stays readable.
+// Maps any key to one that the KV store accepts. A key that is already valid is not changed, so data that was written
+// without this mapping stays readable.
 import { createHash } from 'node:crypto'
 import { MAX_KEY_BYTES } from '@coppice/protocol'
 
