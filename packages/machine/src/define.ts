@@ -35,7 +35,10 @@ export interface Machine<Commands, Queries, State = unknown> {
   handleEffects(db: Connected, handlers: EffectHandlers, options?: EffectOptions): EffectWorker
   /** Lists the effects that have exhausted their attempts. */
   deadEffects(db: Connected): Promise<readonly DeadEffect[]>
-  /** Queues dead effects again: those in `ids`, or all of them. Resolves to their number. */
+  /**
+   * Retries effects that have exhausted their attempts: the effects listed in `ids`, or all such effects if `ids` is
+   * omitted. Resolves to the number of effects that were queued again.
+   */
   retryDeadEffects(db: Connected, ids?: readonly string[]): Promise<number>
   /** @deprecated Use `retryDeadEffects`. */
   reviveEffects(db: Connected, ids?: readonly string[]): Promise<number>
@@ -53,7 +56,8 @@ export type AnyMachine = Pick<Machine<unknown, unknown>, 'versions'>
 
 /**
  * Defines a machine. The state's type is inferred from `initial`. Throws INVALID_ARGUMENT for an invalid definition.
- * `previous` is the version that a running group may still use; the group upgrades once all its replicas have this one.
+ * `previous` is the earlier version, which a running group may still use. The group upgrades once all its replicas have
+ * the new version.
  */
 export function defineMachine<
   State extends object,
@@ -88,11 +92,11 @@ const THIS_PROCESS: Caller = { wallMs: Date.now, hold: holdProcess }
 
 export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })
 
-// The first overload of `command` and `query` matches no call, and exists only for type inference. TypeScript postpones
-// checking a call of a generic function that can return a function. By the time it checks the call, it has inferred the
-// state's type from `initial`.
+// The first overload of `command` and of `query` matches no call, and exists only for type inference. It returns a
+// function, and TypeScript checks a call later if the called generic function can return a function. By then,
+// TypeScript has inferred the state's type from `initial`.
 
-/** Makes the compiler infer the state's type first. It cannot be called. */
+/** An overload that cannot be called. It makes the compiler infer the state's type before it checks the command. */
 export function command<Never extends never>(a: Never, b: Never, c: Never): () => Never
 /** Defines a command without input: `command((state, _, context) => …)`. */
 export function command<State, Output, Names extends string = string>(
@@ -108,7 +112,7 @@ export function command(...args: unknown[]): unknown {
   return { schema, run }
 }
 
-/** Makes the compiler infer the state's type first. It cannot be called. */
+/** An overload that cannot be called. It makes the compiler infer the state's type before it checks the query. */
 export function query<Never extends never>(a: Never, b: Never, c: Never): () => Never
 /** Defines a query without input. */
 export function query<State, Output>(

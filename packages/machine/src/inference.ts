@@ -13,8 +13,8 @@ export type Synchronous<Output> = Output &
       : { error: 'a command or query cannot be async: use context.emit() for asynchronous work' })
 
 /**
- * The state as commands see it. `[]`, `{}`, `new Set()` or `null` in `initial` says nothing about later values, so the type of such
- * a property becomes `any` unless `initial` has a return type.
+ * The type of the state as commands see it. An initial value of `[]`, `{}`, `new Set()` or `null` does not reveal the
+ * type of later values. Such a property is therefore typed with `any`, unless `initial` declares its return type.
  */
 export type Widened<State> = [State] extends [null | undefined]
   ? Any
@@ -43,8 +43,8 @@ export interface Inferred<State, Names extends string> {
 export type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
 
 /**
- * The state during an upgrade. A property has its type if that is the same before and after the upgrade. The step may
- * convert, add or delete all other properties, so they are `any`.
+ * The type of the state during an upgrade. A property whose type is the same before and after the upgrade keeps that
+ * type. All other properties are `any`, because the step may convert, add or delete them.
  */
 export type Upgrading<Before, After> =
   Same<Before, After> extends true
@@ -64,8 +64,8 @@ export type Upgrading<Before, After> =
           } & Record<string, Any>
 
 /**
- * Types the argument of the step to `Version`, if the previous version is passed to `defineMachine`. The states of
- * other steps are unknown. A step can also declare its argument's type.
+ * Types the argument of the upgrade step that produces `Version`, provided that the previous version is passed to
+ * `defineMachine`. The arguments of other steps cannot be inferred. A step can also declare its argument's type.
  */
 export interface InferredUpgrade<Version extends number, Previous, State> {
   readonly version: Version

@@ -6,8 +6,8 @@ import { SKIP } from './core/wire.js'
 import { portsOf } from './define.js'
 
 /**
- * Confirms on all members that the poisoned entry at `index` has no effect, and resolves to the name of its command.
- * Rejects with INVALID_ARGUMENT if that entry does not block the group.
+ * Makes all members skip the entry at `index`, which exceeded a limit during replay and blocks the group. Resolves to
+ * the name of the entry's command. Rejects with INVALID_ARGUMENT if that entry does not block the group.
  * @internal
  */
 export async function skipEntry(clerk: ClerkLike, index: Index): Promise<string> {

@@ -7,7 +7,7 @@ export interface CallOptions {
   readonly signal?: AbortSignalLike | undefined
   /** The deadline for the whole call, including connecting and retries. Default: the connection's timeout. */
   readonly timeout?: Duration | undefined
-  /** False: the command may overtake earlier commands of this connection, and be overtaken by later ones. */
+  /** If false, the command may overtake earlier commands of this connection, and later commands may overtake it. */
   readonly ordered?: boolean | undefined
 }
 
@@ -15,7 +15,7 @@ export interface CallOptions {
 export interface Caller {
   /** Returns the Unix time in milliseconds. */
   readonly wallMs: () => number
-  /** Keeps the process alive while a watch is waiting. The returned function releases it. */
+  /** Keeps the process alive while a watch is waiting. Calling the returned function lets the process exit again. */
   readonly hold?: (() => () => void) | undefined
 }
 

@@ -18,7 +18,10 @@ import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 type Args<Input> = undefined extends Input
   ? [input?: Input, options?: CallOptions]
   : [input: Input, options?: CallOptions]
-/** A schema that declares no input type, or one that accepts anything, is called with its output type. */
+/**
+ * The type that callers pass. If the schema declares no input type or accepts anything, callers pass the schema's
+ * output type.
+ */
 type ArgumentOf<Input, Argument> = unknown extends Argument ? Input : Argument
 type CallOf<T> =
   T extends Command<never, infer Input, infer Output, infer Argument, never>
@@ -63,7 +66,10 @@ export class MachineError extends Error {
   }
 }
 
-/** Creates the calls. The first call fails if the clerk's group hosts a different machine. */
+/**
+ * Creates one asynchronous function for each command and query of `definition`, plus `watch`. The first call fails if
+ * the clerk is connected to a group that hosts a different machine.
+ */
 export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Calls<C, Q> {
   const calls: Record<string, (input?: unknown, options?: CallOptions) => Promise<unknown>> = {}
   const watch = (topic: string, options?: TopicWatchOptions): TopicWatch<unknown> =>
@@ -107,7 +113,7 @@ export async function submit(
   input: unknown,
   options?: CallOptions,
 ): Promise<unknown> {
-  // The call after setting the clock is a new operation, so it needs a new nonce.
+  // If the group's clock must be set first, the command is sent again as a new operation. Each send gets its own nonce.
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const operation = (): Uint8Array => encodeCall(name, input, nonce(), bytes)
   const call = clerkOptions(options)
@@ -115,8 +121,8 @@ export async function submit(
   try {
     const reply = decodeReply(await slot.submit(operation(), call, isNoClock), bytes)
     if (reply.kind !== 'noClock') return valueOf(reply)
-    // The first client of a group sets the group's clock. It uses the servers' time if their clock error is bounded,
-    // and otherwise its own.
+    // The first client of a group sets the group's clock. The client uses the servers' time if the servers' clock error
+    // is bounded, and otherwise its own time.
     const { earliest } = (await clerk.time?.(call)) ?? { earliest: 0 }
     await slot.submit(encodeSetClock(Math.floor(earliest > 0 ? earliest : wallMs()), nonce()), call, isNoClock)
     return valueOf(decodeReply(await slot.submit(operation(), call, isNoClock), bytes))

@@ -40,7 +40,10 @@ async function deliver(group: string, ports: CourierPorts): Promise<void> {
 const report = async (heard: Heard, { own }: CourierPorts): Promise<NextCalls | undefined> =>
   (await submit(own, HEARD, heard)) as NextCalls | undefined
 
-/** Returns the replies to a non-empty prefix of the batch. */
+/**
+ * Sends a batch of calls to `group` and returns the replies. The replies may cover only the first calls of the batch,
+ * but there is at least one.
+ */
 async function repliesTo(
   { calls, ...origin }: NextCalls,
   group: string,

@@ -32,7 +32,7 @@ export interface EffectOptions {
   readonly maxBackoff?: Duration
   /** @deprecated Use `maxBackoff`. */
   readonly longestPause?: Duration
-  /** Receives errors in talking to the cluster. The worker retries, unless the error is permanent. */
+  /** Called when communication with the cluster fails. The worker retries, unless the error is permanent. */
   readonly onError?: (error: unknown) => void
 }
 
@@ -46,11 +46,17 @@ export interface DeadEffect {
 }
 
 interface WorkerOptions extends EffectOptions {
-  /** Starts by taking the effects that are leased to other workers. A new primary's courier does this. */
+  /**
+   * If true, the worker's first poll also takes effects that are leased to other workers. A new primary uses this to
+   * take over the delivery of calls to other groups.
+   */
   readonly takesOver?: boolean
 }
 
-/** The lease on an effect. The worker renews it while the handler runs. */
+/**
+ * How long a worker holds an effect before another worker may take it. The worker renews this lease while the handler
+ * runs.
+ */
 const LEASE_MS = 30_000
 const RETRY_MS = 1_000
 
@@ -133,7 +139,7 @@ export class EffectWorker {
     this.#onError(error)
   }
 
-  /** Polls now, and again whenever a command emits an effect. */
+  /** Polls for effects now, and starts a watch that polls again whenever a command emits an effect. */
   #startWatch(): void {
     if (this.#isStopped) return
     const watch = this.#clerk.watch(
@@ -143,7 +149,8 @@ export class EffectWorker {
           watch.consumed(batch.reduce((sum, { size }) => sum + size, 0))
           this.#poll()
         },
-        // No effect is lost when a watch ends, because the effects are in the state.
+        // No effect is lost when the watch ends, because effects stay in the replicated state until a worker completes
+        // them.
         end: (error) => {
           if (this.#isStopped) return
           this.#fail(error)
@@ -228,7 +235,10 @@ export class EffectWorker {
   }
 }
 
-/** A lone surrogate would make the failure report invalid. */
+/**
+ * Returns the error's message with lone surrogates replaced, because a string that contains one cannot be sent to the
+ * cluster.
+ */
 const messageOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).replace(/\p{Surrogate}/gu, '\ufffd')
 

@@ -24,16 +24,17 @@ export interface TopicEvent<Value> {
   /** The log index of the command. */
   readonly index: Index
   /**
-   * A watch with `from: next` resumes after this event. If a command has published several values and only some
-   * were received, all of them are delivered again.
+   * The position to pass as `from` to resume after this event. If one command published several values and the watch
+   * stopped between them, the resumed watch delivers all values of that command again.
    */
   readonly next: Index
 }
 
 /**
  * Yields every published value exactly once and in order, across failovers. Leaving the loop, calling `return` or
- * aborting the signal ends the watch. It throws COMPACTED (a CompactedError) if events that it needs are no longer
- * retained, and ABORTED, TIMEOUT (if it never started), OVERLOADED or a permanent error of the connection.
+ * aborting the signal ends the watch. The iterator throws COMPACTED (a CompactedError) if the servers no longer retain
+ * the events that come next. It can also throw ABORTED, TIMEOUT (if the watch never started), OVERLOADED or a permanent
+ * error of the connection.
  */
 export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value>, undefined> {
   readonly #changes: ToldChanges<TopicEvent<Value> | undefined>
@@ -56,8 +57,8 @@ export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value
   }
 
   /**
-   * Resolves when the watch has started, so that it sees every call that starts later. Rejects if the watch ends
-   * before that.
+   * Resolves when the watch has started. The watch then receives the values of every command that is called afterwards.
+   * Rejects if the watch ends before it has started.
    */
   get ready(): Promise<void> {
     return this.#changes.ready
@@ -85,7 +86,9 @@ export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value
     return this
   }
 
-  /** Returns undefined for a progress notification. */
+  /**
+   * Converts a notification from the server to an event. Returns undefined if the notification only reports progress.
+   */
   #eventOf({ change, next }: Told): TopicEvent<Value> | undefined {
     this.#next = next
     if (change === undefined) return undefined

@@ -21,12 +21,15 @@ const DEFAULT_CODES: ReadonlyMap<string, string> = new Map([
   ['StateError', 'UNSUPPORTED_USE'],
 ])
 /**
- * The maximum length of the message of an error that the JavaScript engine has thrown. The limit keeps aborts small,
- * because every entry of a record may have one.
+ * The maximum message length for errors that the JavaScript engine throws. The primary records each such error in the
+ * log, possibly for every entry of a batch, so the message must be short.
  */
 const MAX_ENGINE_MESSAGE_LENGTH = 150
 
-/** The mutable root as user code sees it. `legacy` is defined for entries before log format 5. */
+/**
+ * Returns the root of the state as a mutable view for user code. For entries before log format 5, also returns
+ * `legacy`, the wrapper that reproduces the old behavior.
+ */
 export function openRoot(transaction: Transaction, { isLegacy }: TaskScope): { root: Root; legacy?: LegacyDraft } {
   if (!isLegacy) return { root: transaction.root.view as Root }
   const legacy = new LegacyDraft()
@@ -48,7 +51,10 @@ export function commitOf(
   return transaction.root.isDirty ? commit : undefined
 }
 
-/** The outcome of a task that has thrown. */
+/**
+ * Builds the outcome of a task that has thrown: the error reply and, for a programming error, a message for the
+ * server's log.
+ */
 export function failed(
   thrown: unknown,
   { name, index }: Pick<Task, 'name' | 'index'>,
@@ -75,5 +81,8 @@ export function failed(
   }
 }
 
-/** Most replies fit. A typed array of up to 64 bytes is allocated on the heap, which is much faster. */
+/**
+ * Creates a 64-byte buffer, which is enough for most replies. V8 allocates typed arrays up to that size on the
+ * JavaScript heap, which is much faster.
+ */
 export const newReply = (): Writer => new Writer(64)

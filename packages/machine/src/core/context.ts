@@ -1,5 +1,5 @@
-// The third argument of a command: time, randomness and ids that derive from the log and are therefore the same on
-// every replica, and the ways to schedule work.
+// The context, which is the third argument of a command. It provides time, randomness and ids, which derive from the
+// log and are therefore the same on every replica. It also lets the command schedule work.
 import {
   isName,
   MAX_TOPIC_BYTES,
@@ -29,11 +29,17 @@ export type CommandName<Name extends string, Names extends string> = string exte
     ? Name
     : Names
 
-/** The only source of time, randomness and side effects for a command. Values are copied when they are passed. */
+/**
+ * The only source of time, randomness and side effects for a command. The methods copy the values that are passed to
+ * them.
+ */
 export interface Context<Names extends string = string> {
   /** The time of the log entry, in milliseconds since 1970. It never decreases. */
   readonly now: Millis
-  /** Returns a uniformly distributed number in [0, 1). The caller can predict it, so it is not a secret. */
+  /**
+   * Returns a uniformly distributed number in [0, 1). The client that calls the command can predict the number, so do
+   * not use it as a secret.
+   */
   random(): number
   /** Returns a string that is unique within the group. */
   id(): string
@@ -155,7 +161,10 @@ export class CommandContext implements Context {
     this.#published.push({ stream: STREAM_PUBLISHED, topic, value: this.#capture(value, `the value of ${topic}`) })
   }
 
-  /** `isEnvelope` allows extra nesting, for a retried call whose input wraps the reply to another call. */
+  /**
+   * Queues a call to another group. `isEnvelope` allows the input to be nested more deeply than usual, which a retried
+   * call needs if its input wraps the reply to another call.
+   */
   addCall({ group, command, input, then }: GroupCall, isEnvelope = false): void {
     const call = encodeCall(command, input, 0, this.#port, isEnvelope)
     if (call.length > MAX_VALUE_BYTES)
@@ -185,7 +194,10 @@ export class CommandContext implements Context {
     })
   }
 
-  /** Before log format 5, a value was read when the command ended instead of when it was passed. */
+  /**
+   * Copies a value at the moment that the command passes it. Entries before log format 5 get no copy, because those
+   * formats read the value only when the command ended.
+   */
   #capture(value: Data, path: string): Data {
     return this.#legacy === undefined ? copyOf(value, path) : value
   }

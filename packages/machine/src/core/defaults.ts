@@ -1,21 +1,25 @@
 // Completes the input of a client that has an older version of the machine.
 //
-// A client sends the output of its own schema. Parsing that again would apply a transformation twice, so the replica
-// takes only the properties that the running version's schema adds, such as the default of a new field.
+// A client sends input that its own schema has already parsed. Using the result of a second parse would apply the
+// schema's transformations twice. The replica therefore takes from that result only the missing properties, such as the
+// default of a new field.
 import { copyOf } from './data/copy.js'
 import { isObject, isPlain, putOwn } from './data/data.js'
 import { parseInput, type AnyDefinition, type InputSchema } from './definition.js'
 
-/** Returns the schema of a command or query, unless no client can have an older one. */
+/**
+ * Returns the schema of a command or query. Returns undefined for version 1 of a machine, because no client can have an
+ * older schema.
+ */
 export const upgradedSchema = (
   { version }: AnyDefinition,
   call: { readonly schema: InputSchema | undefined } | undefined,
 ): InputSchema | undefined => (version > 1 ? call?.schema : undefined)
 
-/** Adds the missing properties to `input` in place, and returns it. */
+/** Adds to `input`, in place, the missing properties that `schema` supplies, and returns the completed input. */
 export function withDefaults(schema: InputSchema | undefined, input: unknown): unknown {
   if (schema === undefined || (input !== undefined && !isObject(input))) return input
-  // Some schemas modify their argument.
+  // Parse a copy, because some schemas modify their argument.
   const result = parseInput(schema, copyOf(input))
   return 'value' in result ? complete(input, result.value) : input
 }

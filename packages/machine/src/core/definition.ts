@@ -17,7 +17,7 @@ type SchemaResult<T> =
 
 /**
  * A function that changes the state, exactly once per call, and returns data. Callers pass an `Argument`, which the
- * schema turns into the command's `Input`. `Names` lists the commands that its timers can run.
+ * schema turns into the command's `Input`. `Names` lists the commands that this command can schedule with a timer.
  */
 export interface Command<State, Input, Output, Argument = Input, Names extends string = string> {
   readonly schema: InputSchema<Input> | undefined
@@ -59,8 +59,8 @@ export interface Definition<
   /** Checked after every command and upgrade. If it returns false, the call fails and changes nothing. */
   readonly invariant?: (state: State) => boolean
   /**
-   * Upgrade steps by the version that they lead to. A step changes the previous version's state in place, or returns
-   * a new state. It runs at the same log entry on every replica.
+   * Upgrade steps, keyed by the version that each step produces. A step changes the previous version's state in place,
+   * or returns a new state. Every replica runs the step at the same log entry.
    */
   readonly upgrade?: Readonly<Record<number, Upgrade>>
   /**
@@ -90,11 +90,14 @@ const DEFAULT_TIME_LIMIT_MS = 3_000
 export const timeLimitOf = ({ timeLimit }: AnyDefinition): Millis =>
   (timeLimit === undefined ? undefined : positiveDuration(timeLimit)) ?? DEFAULT_TIME_LIMIT_MS
 
-/** Looks up a name without finding inherited properties such as `toString`. */
+/** Returns `table[name]`, ignoring inherited properties such as `toString`. */
 export const namedIn = <T>(table: Readonly<Record<string, T>>, name: string): T | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined
 
-/** Wraps a command whose input no client has parsed. The wrapper rejects an unknown name and an invalid input. */
+/**
+ * Wraps the command `name` for input that no client has validated. When it runs, the wrapper throws if the command does
+ * not exist or the input does not match the schema.
+ */
 export function checkedCommand({ name: machine, version, commands }: AnyDefinition, name: string): AnyCommand {
   const known = namedIn(commands, name)
   const run = (state: unknown, input: unknown, context: Context): unknown => {
@@ -106,7 +109,7 @@ export function checkedCommand({ name: machine, version, commands }: AnyDefiniti
   return { schema: undefined, run }
 }
 
-/** Wraps a query whose input the client has not parsed. */
+/** Wraps a query so that the replica parses the input with the schema. Used when the client has sent unparsed input. */
 export function parsingQuery(name: string, { schema, look }: AnyQuery): AnyQuery {
   return {
     schema: undefined,
@@ -128,7 +131,7 @@ export function parseInput(
   if (schema === undefined) return input === undefined ? { value: undefined } : { problem: 'it takes no input' }
   const result = schema['~standard'].validate(input)
   if ('then' in result) {
-    // The input is rejected either way, and an unhandled rejection would end the process.
+    // Ignore the promise's result: the input is refused in any case, and an unhandled rejection would end the process.
     result.then(undefined, () => undefined)
     return { problem: 'its schema is asynchronous or threw an error, and a machine cannot wait for a promise' }
   }

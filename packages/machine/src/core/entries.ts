@@ -32,7 +32,7 @@ const TIMERS_PER_TICK = 100
 /** A repeating timer that exceeds a limit waits at least this long, so that it cannot keep the group stalled. */
 const OVERRUN_BACKOFF_MS = 60_000
 
-/** An operation that the replica has announced and not yet applied. */
+/** An operation that the replica has said it will apply (see `expect`), and has not applied yet. */
 interface Expected {
   readonly index: Index
   readonly elapsedMs: Millis
@@ -43,7 +43,10 @@ interface Expected {
 }
 
 export class Entries {
-  /** Undefined in development mode, which rejects nondeterministic commands instead. */
+  /**
+   * The hashes that replicas compare to detect a nondeterministic command. Undefined in development mode, which rejects
+   * such commands instead.
+   */
   readonly hashes: RecentEntryHashes | undefined
   /** The last entry that changed the state. */
   lastChange: Index = 0
@@ -63,12 +66,18 @@ export class Entries {
     this.hashes = ports.isDevelopment ? undefined : new RecentEntryHashes()
   }
 
-  /** True while the state may contain commands that the replica has not applied yet. */
+  /**
+   * True while the state may already contain the changes of commands that ran early in a batch, before the replica
+   * called `apply` for them.
+   */
   get isAhead(): boolean {
     return this.#expected.length > 0
   }
 
-  /** Announces an operation that will be applied, so that it can share a batch with those before it. */
+  /**
+   * Registers an operation that the replica will apply soon, so that its command can run in one batch with the
+   * preceding commands.
+   */
   expect(index: Index, elapsedMs: Millis, operation: Uint8Array): void {
     if (!this.#supervisor.limitsEntries || index <= (this.#expected.at(-1)?.index ?? 0)) return
     const bytes = new Uint8Array(operation)
@@ -82,7 +91,7 @@ export class Entries {
     if (ran !== undefined) return out.raw(this.#record(ran.name, index, ran.outcome, changes))
     const operation = decodeOperation(bytes, 0, bytes.length, this.#ports.bytes)
     if (operation.kind === 'setClock') return this.#setClock(index, operation.unixMs - elapsedMs, out)
-    // The group's clock is not set yet. This reply makes the client set it and call again.
+    // The group's clock is not set yet. This reply makes the client set the clock and send the command again.
     if (this.#holder.root.clock === undefined) return encodeNoClock(out)
     const { name, input, nonce } = operation
     const position = { index, part: 0, nonce, elapsedMs }
@@ -120,7 +129,10 @@ export class Entries {
     return runs
   }
 
-  /** Returns the outcome of an expected call, and first runs a batch that starts with it if necessary. */
+  /**
+   * Returns the outcome of the call at `index` if `expect` has registered it. If the call has not run yet, this first
+   * runs it in one batch with the registered calls that follow.
+   */
   #takeExpected(index: Index): Expected['ran'] {
     const queue = this.#expected
     const start = this.#nextExpected
@@ -167,7 +179,10 @@ export class Entries {
     return this.#record(invocation.name, position.index, outcome, changes)
   }
 
-  /** Runs a command that no client has sent, as one part of an entry. Each part has its own seed and ids. */
+  /**
+   * Runs a command that no client sent directly, such as a call from another group. One entry can run several such
+   * commands. `part` numbers them, so that each gets its own random seed and ids.
+   */
   #runPart(
     name: string,
     command: AnyCommand,
@@ -201,7 +216,9 @@ export class Entries {
     return reply
   }
 
-  /** Runs calls from another group. A repeated call gets its earlier reply. */
+  /**
+   * Runs a batch of calls from another group. A call that has already run is not run again, and gets its stored reply.
+   */
   #receive(sent: IncomingCalls, entry: Position, out: Writer, changes: ChangeSink): void {
     const port = this.#ports.bytes
     const perform = (call: Uint8Array, part: number): Uint8Array => {
@@ -213,7 +230,10 @@ export class Entries {
     encodeDone(answers, out, port)
   }
 
-  /** Passes replies from another group to their `then` commands, and gives the courier the next calls. */
+  /**
+   * Passes each reply from another group to the `then` command of its call, and returns the next batch of calls to the
+   * courier, which delivers them.
+   */
   #hear(heard: Heard, entry: Position, out: Writer, changes: ChangeSink): void {
     const { group } = heard
     const finished = answeredCalls(this.#holder.root.outbox, heard).map(({ number, sent, reply }, part) => ({
@@ -224,7 +244,10 @@ export class Entries {
     out.raw(this.#runPart(HEARD, OUTBOX_COMMANDS[HEARD]!, settled, entry, finished.length, changes))
   }
 
-  /** Returns a dead effect if the call failed without a `then` command, or if that command failed. */
+  /**
+   * Runs the call's `then` command, if any, with the reply. Returns a dead effect (a failure kept for an operator) if
+   * the `then` command fails, or if the call failed and has no `then` command.
+   */
   #continueWith(
     group: string,
     { call, then }: SentCall,
@@ -249,11 +272,14 @@ export class Entries {
     return deadCall({ group: OWN_GROUP, command: then, input: argument }, result.message)
   }
 
-  /** An operator confirms that a poisoned entry has no effect. */
+  /**
+   * Applies an operator's decision to skip a poisoned entry, which is an entry that exceeded a limit during replay and
+   * blocks the group.
+   */
   #skip(poisoned: Index, index: Index, out: Writer): void {
     const command = this.#holder.root.poisoned?.get(poisoned)
-    // If the skipped entry did finish on some member, that member's state differs from the others. The hash records
-    // which case applies, so that the difference is detected.
+    // A member on which the skipped entry did finish has a different state from the other members. The hash records
+    // whether the entry finished here, so that comparing hashes reveals the difference.
     this.hashes?.note(index, SKIP, command === undefined ? 1 : 2)
     this.#holder.update((root) => {
       root.poisoned?.delete(poisoned)

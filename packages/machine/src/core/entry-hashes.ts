@@ -12,7 +12,10 @@ export class RecentEntryHashes implements EntryHashes {
   #first: Index | undefined
   #last: Index = 0
 
-  /** An entry that runs several commands is named after the first. */
+  /**
+   * Records the hash of one command of entry `index`. If the entry runs several commands, their hashes are combined,
+   * and the name of the first command is kept.
+   */
   note(index: Index, command: string, hash: number): void {
     const at = index % DEEDS_KEPT
     this.#first ??= index

@@ -10,7 +10,7 @@ export interface Failure {
   readonly name: string
   readonly message: string
   readonly code: Data
-  /** The error's other own properties, as far as they are data. */
+  /** The error's other own properties, except those that are not plain data. */
   readonly fields?: Readonly<Record<string, Data>> | undefined
 }
 
@@ -50,7 +50,10 @@ export function textOf(error: unknown, name: 'name' | 'message' | 'code' | 'stac
 
 const cleaned = (text: string): string => text.slice(0, MAX_TEXT_LENGTH).replace(/\p{Surrogate}/gu, '\ufffd')
 
-/** Leaves out properties that are not data, and those that would make the reply too large to be kept for a retry. */
+/**
+ * Returns the extra properties of a thrown error. Omits properties that are not plain data, and properties that would
+ * make the reply too large for the server to store for retries.
+ */
 function fieldsOf(thrown: unknown, port: BytesPort): Failure['fields'] {
   if (!isObject(thrown) || Array.isArray(thrown)) return undefined
   const fields: Record<string, Data> = {}
@@ -69,7 +72,10 @@ function fieldsOf(thrown: unknown, port: BytesPort): Failure['fields'] {
   return Object.keys(fields).length === 0 ? undefined : fields
 }
 
-/** Returns undefined if user code throws. The original error is reported in any case. */
+/**
+ * Calls `read`, and returns undefined if it throws, as a user's getter may. The caller still reports the error that it
+ * is inspecting.
+ */
 function attempt<T>(read: () => T): T | undefined {
   try {
     return read()

@@ -28,11 +28,13 @@ import { firstPoisoned, validate } from './validate.js'
 import { MachineVersions } from './versions.js'
 import { isNoClock } from './wire.js'
 
-/** The hash of a state depends on this size, so it must never change. */
+/**
+ * The size of the pieces in which the state is hashed. The hash depends on this size, so the size must never change.
+ */
 const HASHED_PIECE_BYTES = 64 * 1024
 /**
- * In development mode, the state is reloaded about once in this many entries. The interval grows by one entry for every
- * RELOAD_BYTES_PER_ENTRY bytes of state.
+ * In development mode, the average number of entries between two reloads of the state from a snapshot. The interval
+ * grows by one entry for every RELOAD_BYTES_PER_ENTRY bytes of state.
  */
 const RELOAD_ENTRIES = 8
 const RELOAD_BYTES_PER_ENTRY = 64
@@ -51,10 +53,16 @@ export class DefinedMachine implements StateMachine {
   readonly #entries: Entries
   #elapsedMs: Millis = 0
   #timerRuns: readonly TimerRun[] = []
-  /** The queries of the request that is being answered, and the replies that were computed ahead, by offset. */
+  /**
+   * The buffer of queries that is being answered. `replies` holds the replies that were computed in advance, keyed by
+   * the query's offset in the buffer.
+   */
   #queries: { readonly buffer: Uint8Array; readonly end: number; readonly replies: Map<number, Uint8Array> } | undefined
   #reloadAt: Index = 0
-  /** The initial state under the current rules. Keeping it until the log format changes saves building it again. */
+  /**
+   * The initial state as the current log format builds it. It is kept while the group still uses an older format, so
+   * that it need not be built again when the group switches.
+   */
   #pristine: Root | undefined
 
   /** `definitions` holds every version that this program has, oldest first. */
@@ -251,7 +259,10 @@ export class DefinedMachine implements StateMachine {
     return validate(kind, request, rules, this.#ports)
   }
 
-  /** Runs the query in [start, end), and in the same batch the valid queries that follow it before `limit`. */
+  /**
+   * Runs the query at bytes [start, end) of `buffer`. Valid queries that follow it, up to offset `limit`, run in the
+   * same batch.
+   */
   #runQueries(buffer: Uint8Array, start: number, end: number, limit: number, replies: Map<number, Uint8Array>): void {
     const now = (this.#holder.root.clock ?? 0) + this.#elapsedMs
     const ranges: (readonly [number, number])[] = [[start, end]]

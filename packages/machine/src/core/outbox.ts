@@ -1,5 +1,5 @@
-// The transactional outbox. An effect stays in the state until a worker reports that it is complete. A worker leases
-// an effect for a limited time; if the lease expires, another worker gets the effect under the same id.
+// The transactional outbox. An effect stays in the state until a worker reports that it is complete. A worker leases an
+// effect for a limited time; if the lease expires, another worker gets the effect under the same id.
 import type { Millis } from '@coppice/protocol'
 import type { CommandContext } from './context.js'
 import type { Data } from './data/data.js'
@@ -12,7 +12,10 @@ export interface Effect {
   readonly payload: Data
   /** The number of failed attempts. */
   readonly tries: number
-  /** The end of the current lease or backoff, on the clock of `context.now`. */
+  /**
+   * The time before which no worker may take the effect: the end of its current lease or backoff. It uses the same
+   * clock as `context.now`.
+   */
   readonly notBefore: Millis
   /** The message of the last failure. */
   readonly error?: string

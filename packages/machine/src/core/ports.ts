@@ -1,7 +1,10 @@
 // The services that a machine needs from its host process.
 import type { BytesPort, Millis } from '@coppice/protocol'
 
-/** The user code that runs under a guard. One guard can cover several commands in a row. */
+/**
+ * Describes the user code that is running under a guard, which blocks nondeterministic calls. One scope can be reused
+ * for several commands in a row.
+ */
 export interface GuardScope {
   /** The name of the running command, for error messages. */
   name: string
@@ -9,14 +12,20 @@ export interface GuardScope {
   readonly isLegacy: boolean
   /** Set by the guard when user code creates a promise. */
   hasCreatedPromise: boolean
-  /** The error of the first forbidden call. It fails the command even if user code catches it. */
+  /**
+   * The error from the first forbidden call, such as `Date.now()`. The command fails with this error even if user code
+   * catches it.
+   */
   forbidden?: Error | undefined
 }
 
 /** Runs user code with clocks, randomness, timers and the network disabled. */
 export interface Guard {
   <T>(scope: GuardScope, run: () => T): T
-  /** Returns true if the JavaScript engine created the error, whose message may then differ between versions. */
+  /**
+   * Returns true if the JavaScript engine created the error. The message of such an error may differ between Node.js
+   * versions.
+   */
   isEngineError(error: unknown): boolean
 }
 
@@ -25,7 +34,7 @@ export type Overrun = 'time' | 'memory'
 
 export interface Budget {
   readonly limitMs: Millis
-  /** Allows as much memory as the process can give, instead of one command's share. */
+  /** If true, the task may use as much memory as the process can spare, instead of the usual limit for one command. */
   readonly usesWholeHeap: boolean
   /** Returns what the interrupted task was doing. Storing a command's changes gets extra time. */
   readonly stage: () => 'running' | 'storing' | 'idle'
@@ -42,9 +51,15 @@ export interface Watchdog {
   now(): Millis
   /** Returns true if the heap is too full for the state to grow. */
   isHeapFull(): boolean
-  /** The operator's time limit for entries before log format 5, which no primary has run under a limit. */
+  /**
+   * The time limit that the operator has set for entries before log format 5. The primary that first ran those entries
+   * applied no limit.
+   */
   readonly legacyLimitMs: Millis | undefined
-  /** Recent overruns by request. The map outlives a reload, so a retried request does not stall the process again. */
+  /**
+   * The requests that recently exceeded a limit, keyed by `Task.retryKey`. The map survives a reload of the state, so
+   * that a retry of such a request fails at once instead of stalling the process again.
+   */
   readonly overruns: Map<string, { readonly overrun: Overrun; readonly expiresAt: Millis }>
 }
 
@@ -57,7 +72,10 @@ export interface MachinePorts {
   readonly report: (message: string) => void
   /** Called when a command has stored an object below `path` that the state also contains elsewhere. */
   readonly onAlias?: ((command: string, path: string) => void) | undefined
-  /** Overrides the number of drafts that a command keeps, so that tests reach it with small states. */
+  /**
+   * Overrides `Transaction.maxDrafts`, the number of copy-on-write views that a command keeps, so that tests can reach
+   * that limit with small states.
+   */
   readonly maxDrafts?: number
   /** Development mode: runs every command twice, and reloads the state from a snapshot at random points. */
   readonly isDevelopment: boolean

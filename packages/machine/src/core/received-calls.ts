@@ -1,5 +1,5 @@
-// Runs calls from other groups exactly once and in order. Calls arrive in batches, and their replies are kept until
-// the next batch shows that the calling group has received them.
+// Runs calls from other groups exactly once and in order. Calls arrive in batches. The replies to a batch are kept
+// until the next batch confirms that the calling group has received those replies.
 import { MAX_VALUE_BYTES, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import { isNumbered, OWN_GROUP, type Numbered } from './sent-calls.js'
 import { failedReply } from './wire.js'
@@ -28,8 +28,9 @@ export interface IncomingCalls {
 }
 
 /**
- * Identifies a caller by its group name, the start of its log and its last restore, so that a recreated or restored
- * group is a new caller. A group's queue to OWN_GROUP is numbered separately from its queue to its own name.
+ * Returns the identity of a calling group: its name, the time at which its log began (`since`), and its last restore
+ * (`born`). A recreated or restored group therefore counts as a new caller. Calls addressed to OWN_GROUP get a
+ * different identity from calls that a group addresses to its own name, because the two use separate queues.
  */
 export const callerOf = (
   group: string,
@@ -44,8 +45,8 @@ export function isIncoming(sent: unknown): sent is IncomingCalls {
 }
 
 /**
- * Runs the calls that have not run yet. Returns the replies in order, possibly for only a prefix of the batch, and the
- * caller's new deduplication state.
+ * Runs the calls of a batch that have not run yet. Returns the replies in order, and the new deduplication state for
+ * the calling group. The replies may cover only the first calls of the batch.
  */
 export function answersTo(
   { calls }: IncomingCalls,
@@ -73,14 +74,20 @@ export function answersTo(
   return { answers, caller: { number: newest, replies } }
 }
 
-/** The reply to a stale courier. This message and the next are replicated state and must not change. */
+/**
+ * The error for a repeated call whose reply is no longer stored, which only an outdated courier sends. This message and
+ * the one in `withinLimits` are replicated state and must not change.
+ */
 const PASSED = {
   name: 'StateError',
   code: 'CALL_PASSED',
   message: 'a later call of this group was done already, and the answer to this one is kept no more',
 }
 
-/** Replaces a reply with an error if it is too large for the command in which the courier delivers it. */
+/**
+ * Returns the reply, or an error reply if it is too large to be sent back to the calling group as the input of a
+ * command.
+ */
 function withinLimits(reply: Uint8Array, port: BytesPort): Uint8Array {
   if (reply.length <= MAX_VALUE_BYTES) return reply
   const message = `the call was done, and its answer of ${reply.length} bytes is above the limit of ${MAX_VALUE_BYTES}`

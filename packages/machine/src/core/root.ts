@@ -20,17 +20,23 @@ export interface Root {
   clock: Millis | undefined
   /** Absent until another group has called this one. */
   received?: ReceivedCalls
-  /** Commands that have exceeded a limit in a replay, by index, until an operator skips them. */
+  /**
+   * The names of commands that exceeded a time or memory limit during replay, keyed by log index. Each blocks the group
+   * until an operator skips it.
+   */
   poisoned?: Map<Index, string>
 }
 
-/** Holds the committed root, and keeps the snapshots in progress consistent while it changes. */
+/** Holds the root of the committed state, and keeps snapshots in progress consistent while the state changes. */
 export class RootHolder {
-  /** Read-only: see state/stored.ts. */
+  /** The root of the committed state. It is read-only: see state/stored.ts. */
   root = new ObjectBuilder(0, true).finish() as Root
   /** True if the application's state may contain byte arrays, which cannot be frozen. */
   hasBytes = false
-  /** The commands that have needed a forgotten draft. Their transactions keep all drafts, which changes no outcome. */
+  /**
+   * The names of commands that had to restart because they needed a draft (a copy-on-write view) that their transaction
+   * had dropped to save memory. Later runs of these commands keep all drafts, which affects only performance.
+   */
   readonly revisiting = new Set<string>()
   readonly #walks = new Set<StateWalk>()
 
@@ -50,7 +56,10 @@ export class RootHolder {
     return commit
   }
 
-  /** Registers a walk until the returned function is called. */
+  /**
+   * Registers a snapshot in progress, so that it can save each container before a commit modifies it. The returned
+   * function unregisters the snapshot.
+   */
   track(walk: StateWalk): () => void {
     this.#walks.add(walk)
     return () => void this.#walks.delete(walk)

@@ -1,4 +1,4 @@
-// A command as a task: runs it and the invariant on a draft of the state.
+// The task that runs one command, and then the invariant, on a copy-on-write view of the state.
 import type { Index, Millis } from '@coppice/protocol'
 import { commitOf, failed, newReply, openRoot } from './attempt.js'
 import { CommandContext } from './context.js'
@@ -19,7 +19,7 @@ const MAX_DRAFTS = 1_000
 /** The position of a command in the log. One entry can run several commands, such as timers. */
 export interface Position {
   readonly index: Index
-  /** Numbers the commands of the entry from 0. */
+  /** The position of this command among the commands of its entry, starting at 0. */
   readonly part: number
   /** Seeds `context.random()`. */
   readonly nonce: number
@@ -29,7 +29,9 @@ export interface Position {
 export interface Invocation {
   readonly name: string
   readonly command: AnyCommand
-  /** Returns a new copy on each call, because a command may modify its input and may be run more than once. */
+  /**
+   * Returns a new copy of the input each time, because a command may modify its input and may be run more than once.
+   */
   readonly input: () => unknown
   readonly retryKey: () => string
 }

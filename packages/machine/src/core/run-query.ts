@@ -1,4 +1,4 @@
-// A query as a task. It reads the frozen state directly, without drafts.
+// The task that runs one query. Where possible, the query reads the frozen state directly, without copy-on-write views.
 import type { Millis } from '@coppice/protocol'
 import { failed, newReply } from './attempt.js'
 import { upgradedSchema, withDefaults } from './defaults.js'
@@ -41,14 +41,14 @@ export function queryTask(
   }
 
   const attempt = (scope: TaskScope): Outcome => {
-    // Read the frozen state directly if possible. Drafts are slower, but only they catch writes to byte arrays and
-    // writes from code in sloppy mode.
+    // Read the frozen state directly if possible. Drafts (copy-on-write views) are slower, but only drafts detect
+    // writes to byte arrays and writes from code that is not in strict mode.
     if (!holder.hasBytes && !ports.isDevelopment) {
       try {
         return look(holder.root, scope)
       } catch (thrown) {
-        // An engine error may mean that the query tried to write to the frozen state. Run the query again on drafts,
-        // which report such a write with a clear error.
+        // An error from the JavaScript engine may mean that the query tried to write to the frozen state. In that case,
+        // run the query again on copy-on-write views, which report such a write with a clear error.
         if (!ports.guard.isEngineError(thrown)) return failed(thrown, task, scope, ports)
       }
     }

@@ -1,5 +1,5 @@
-// Calls to other groups. They wait in the outbox, in one queue per group. A courier delivers the head of a queue as a
-// batch, and brings the replies back as a batch.
+// Calls to other groups. Each call waits in the outbox, in the queue for its target group. A courier, which runs in the
+// primary's process, delivers the oldest calls of a queue as a batch and brings the replies back as a batch.
 import { INDEXES_OF_A_LIFE, type Index, type Millis } from '@coppice/protocol'
 import type { CommandContext } from './context.js'
 import type { Data } from './data/data.js'
@@ -17,7 +17,10 @@ export interface GroupCall {
 
 /** A queued call. */
 export interface SentCall {
-  /** Already encoded, so that the courier's envelope does not count against the input's nesting limit. */
+  /**
+   * The encoded call. It is encoded in advance, so that the message in which it is delivered does not count against the
+   * nesting limit of its input.
+   */
   readonly call: Uint8Array
   readonly then?: string
 }
@@ -28,8 +31,8 @@ export interface SentCalls {
   /** The queues by target group. The property names here are part of the snapshot format. */
   readonly rows: Map<string, Map<number, SentCall>>
   /**
-   * The first entry that sent calls after the group was last restored from a backup file. A restored group reuses
-   * call numbers, so other groups must treat it as a new caller. Absent if it was never restored.
+   * The index of the first entry that sent calls after the group's latest restore from a backup file. A restored group
+   * reuses call numbers, so other groups must treat it as a new caller. Absent if the group was never restored.
    */
   born?: Index
 }
@@ -51,14 +54,17 @@ const MAX_BATCH_BYTES = 64 * 1024
  * with one.
  */
 export const OWN_GROUP = ''
-/** The effect that makes the courier deliver a queue. */
+/** The name of the built-in effect that asks the courier to deliver the queued calls for one group. */
 export const DELIVER = '$deliver'
 /** The built-in command with which a courier reports replies and fetches the next batch. */
 export const HEARD = '$heard'
-/** The name of a failed call among the dead effects. */
+/** The effect name under which a failed call is listed among the dead effects, which wait for an operator. */
 export const DEAD_CALL = '$call'
 
-/** The input of HEARD. The courier's first request has no replies. */
+/**
+ * The input of the HEARD command: the replies that a courier has received from `group`. A courier's first request has
+ * no replies.
+ */
 export interface Heard {
   readonly group: string
   /** Encoded replies. */
@@ -69,13 +75,15 @@ export interface NextCalls {
   readonly calls: Numbered
   /** The Unix time at which the calling group's log began. */
   readonly since: Millis
-  /** See SentCalls. */
+  /** Identifies the calling group's latest restore: see `SentCalls.born`. */
   readonly born?: Index
 }
 /** The replies of one batch, after their `then` commands have run. */
 export interface Settled {
   readonly group: string
-  /** The finished calls, each with a dead effect if its outcome was not handled. */
+  /**
+   * The finished calls. `dead` is set if the call failed and has no `then` command, or if its `then` command failed.
+   */
   readonly finished: readonly { readonly number: number; readonly dead: Effect | undefined }[]
   readonly since: Millis
   /** The entry that reports the replies. */
@@ -116,7 +124,7 @@ export function addCall(
   context.addEffect(context.id(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
 }
 
-/** A failed call that waits for an operator. */
+/** Returns the dead effect that keeps a failed call until an operator retries it. */
 export const deadCall = (call: GroupCall, error: string): Effect => ({
   name: DEAD_CALL,
   payload: { ...call },
@@ -125,7 +133,9 @@ export const deadCall = (call: GroupCall, error: string): Effect => ({
   error,
 })
 
-/** Matches replies to the head of the queue. Repeated and out-of-order replies are ignored. */
+/**
+ * Pairs each reply with the oldest unanswered call in the group's queue. Repeated and out-of-order replies are ignored.
+ */
 export function answeredCalls(
   outbox: Outbox,
   { group, answers = [] }: Heard,
@@ -169,5 +179,8 @@ export function nextCalls(
   return { calls: batch, since, ...(calls!.born === undefined ? {} : { born: calls!.born }) }
 }
 
-/** Counts the restores before an entry, since each restore skips ahead to a new range of indexes. */
+/**
+ * Returns how often the group was restored from a backup file before entry `index`. Each restore continues the log in a
+ * new range of indexes.
+ */
 const restoresBefore = (index: Index): number => Math.floor(index / INDEXES_OF_A_LIFE)

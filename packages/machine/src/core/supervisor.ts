@@ -1,8 +1,8 @@
 // Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
 //
-// Whether a command exceeds a limit is not deterministic, so only the primary decides. It runs a command before the
-// entry is replicated. If it aborts the command, the abort and its reply go into the same log record, and every other
-// replica returns that reply without running the command.
+// Whether a command exceeds a limit is not deterministic, so only the primary decides. The primary runs a command
+// before it replicates the command's log entry. If the primary aborts the command, it stores the abort and the error
+// reply in the same log record as the entry. Every other replica then returns that reply without running the command.
 import { Reader, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { Abort } from '@coppice/replica'
 import type { PublishedBytes } from './context.js'
@@ -26,7 +26,10 @@ export interface Outcome {
   readonly isLocal?: boolean
   /** True if the engine has thrown a RangeError, as it does for a stack overflow. */
   readonly mayHaveOverflowed?: boolean
-  /** True for an entry that has exceeded a limit here, although no primary has aborted it. */
+  /**
+   * True if the entry has exceeded a limit on this replica, although the log records no abort by a primary. Such an
+   * entry blocks the group.
+   */
   readonly isPoisoned?: boolean
 }
 
@@ -49,17 +52,21 @@ export interface Task {
 }
 
 /**
- * Tasks are added to one batch under the same watchdog until this much time has passed, because starting the watchdog
- * costs as much as dozens of commands.
+ * How long further tasks are added to a batch. The tasks of a batch share one start of the watchdog, which costs as
+ * much as dozens of commands.
  */
 const BATCH_MS = 5
 const DEFAULT_LEGACY_LIMIT_MS = 10_000
-/** As arguments, these take a tenth of the stack, so that other replicas have more room for a command than the primary. */
+/**
+ * Dummy arguments that fill a tenth of the primary's stack while it runs commands. A command that fits into the
+ * primary's stack then also fits on the other replicas.
+ */
 const STACK_RESERVE: readonly number[] = Array.from({ length: 12_000 }, () => 0)
 const OVERFLOW_RETRY_MS = 3_000
 /**
- * A client resends a query to other replicas while it gets no reply, so a runaway query would stall them in turn forever.
- * An equal query therefore fails at once for this multiple of the time limit.
+ * After a query exceeds a limit, identical queries fail at once for this multiple of the time limit. Otherwise a
+ * runaway query would stall one replica after another forever, because a client that gets no reply resends the query to
+ * other replicas.
  */
 const QUERY_MEMORY_FACTOR = 5
 const MAX_REMEMBERED_OVERRUNS = 256
@@ -71,7 +78,10 @@ export class Supervisor {
   isHosted = false
   readonly #ports: MachinePorts
   readonly #install: (commit: Commit) => void
-  /** The replies of the aborted commands in the record that is being replayed. Undefined on the primary. */
+  /**
+   * The error replies of the commands that the primary aborted, for the log record that this replica is replaying.
+   * Undefined on the primary.
+   */
   #replayed: Map<string, Uint8Array> | undefined
   #aborts: Abort[] = []
 
@@ -158,8 +168,9 @@ export class Supervisor {
   }
 
   /**
-   * The primary records every error of the engine as an abort, so an overflow during a replay is this replica's own. The
-   * primary may have run optimized code, whose stack frames are smaller. Repeated runs make V8 optimize it here too.
+   * Runs a task, and repeats it if it overflows the stack during replay. The primary records its own overflows as
+   * aborts, so the command must have fitted into the primary's stack. The primary may have run optimized code, whose
+   * stack frames are smaller, and repeated runs make V8 optimize the code here too.
    */
   #attempt(task: Task, scope: TaskScope): Outcome {
     let outcome = task.attempt(scope)

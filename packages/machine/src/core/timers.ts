@@ -7,13 +7,16 @@ import { parseInput, type AnyDefinition } from './definition.js'
 
 /** A scheduled command. */
 export interface Timer {
-  /** The log's time at which it is due, in milliseconds since the group began. */
+  /** The time at which the timer is due, in milliseconds of log time since the group began. */
   readonly at: Millis
   readonly command: string
   readonly input: Data
   /** The period, or 0 if the timer runs once. */
   readonly everyMs: Millis
-  /** Set from log format 5 on: the input is parsed when the timer runs, by the schema of the version in use then. */
+  /**
+   * True if `input` is stored unparsed, as it is since log format 5. The input is then parsed when the timer fires,
+   * with the schema of the machine version that is running at that time.
+   */
   readonly isRaw?: true
 }
 
@@ -73,7 +76,7 @@ export class TimerQueue {
   /** A binary min-heap, ordered by time and then by id. */
   readonly #heap: (readonly [Millis, string])[] = []
 
-  /** Includes stale entries. */
+  /** The number of entries in the heap, including those of cancelled or rescheduled timers. */
   get size(): number {
     return this.#heap.length
   }

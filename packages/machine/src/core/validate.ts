@@ -69,7 +69,8 @@ function validateCall(
     const scope: GuardScope = { name, isLegacy, hasCreatedPromise: false }
     const result = ports.guard(scope, () => parseInput(known.schema, input))
     if (!('problem' in result)) return undefined
-    // Schema libraries catch the error, and report it as something else.
+    // If the schema made a forbidden call, such as `Date.now()`, report that error. Schema libraries catch it and
+    // report a different problem.
     if (scope.forbidden !== undefined) throw scope.forbidden
     return `${name}: ${result.problem}`
   } catch (thrown) {
@@ -77,7 +78,10 @@ function validateCall(
   }
 }
 
-/** Throws a DecodeError for a malformed call or reply, which must never enter the log. */
+/**
+ * Validates a batch of calls or replies between groups. Throws a DecodeError for a malformed call or reply, which must
+ * never enter the log.
+ */
 function validateCourier(name: string, input: Data, { bytes }: MachinePorts): string | undefined {
   if (name === RECEIVE && isIncoming(input)) for (const [, call] of input.calls) decodeCall(call, bytes)
   else if (name === HEARD && isHeard(input)) for (const [, reply] of input.answers ?? []) decodeReply(reply, bytes)

@@ -50,7 +50,7 @@ export class MachineVersions {
     return this.#all.find((each) => each.version === version)
   }
 
-  /** Describes a failed upgrade. Older tools match this sentence. */
+  /** A message that describes a failed upgrade, or undefined. Older tools match its text, so do not reword it. */
   get problem(): string | undefined {
     const running = titleOf(this.definition)
     if (running === this.#title) return undefined
@@ -63,8 +63,8 @@ export class MachineVersions {
   }
 
   /**
-   * Upgrades the state at entry `index`. A failed step changes nothing, and the state keeps the last version that it
-   * reached. A later version repairs the step by defining it again.
+   * Upgrades the state to version `title` at entry `index`. A failed step changes nothing, and the state stays at the
+   * last version that it reached. A later version of the machine can repair a failed step by defining that step again.
    */
   upgrade(title: string, index: Index): void {
     this.#title = title
@@ -128,8 +128,8 @@ export class MachineVersions {
 }
 
 /**
- * Rejects an accidental result. A step such as `(s) => (s.currency = 'EUR')` returns the assigned value, which would
- * replace the whole state.
+ * Throws if an upgrade step seems to have returned a value by accident. A step such as `(s) => (s.currency = 'EUR')`
+ * returns the assigned value, which would replace the whole state.
  */
 function checkResult(step: number, result: unknown, state: unknown, initial: unknown): void {
   const problem = result === state ? undefined : problemOfResult(result, state, initial)

@@ -14,12 +14,15 @@ const SET_CLOCK = 2
 const INITIAL_CAPACITY = 256
 
 /**
- * Precedes a command's or query's name if the replica must parse the original input. Normally the client sends the
- * schema's output and the replica validates it again, but that is impossible if the schema does not accept its own
- * output.
+ * A prefix on the name of a command or query, which means that the input is unparsed and the replica must parse it.
+ * Normally the client sends the schema's output and the replica validates it again. The prefix is needed when a schema
+ * does not accept its own output.
  */
 export const RAW_INPUT = '$raw:'
-/** The built-in command that skips a poisoned entry. Its input is the entry's index. */
+/**
+ * The built-in command that skips a poisoned entry, which exceeded a limit during replay and blocks the group. The
+ * command's input is the entry's index.
+ */
 export const SKIP = '$skip'
 
 export interface Call {
@@ -30,10 +33,15 @@ export interface Call {
   readonly input: Data
 }
 
-/** A log entry. The clock is set once in the life of a group. */
+/**
+ * The content of a log entry: a call of a command, or the operation that sets the clock once in the life of a group.
+ */
 export type Operation = Call | { readonly kind: 'setClock'; readonly unixMs: Millis }
 
-/** For `isEnvelope`, see `encodeDone`. */
+/**
+ * Encodes a call of a command. `isEnvelope` allows extra nesting, for an internal input that wraps the application's
+ * data.
+ */
 export function encodeCall(
   name: string,
   input: unknown,
@@ -49,7 +57,7 @@ export function encodeCall(
   return out.view()
 }
 
-/** `nonce` distinguishes the operations of two clients. */
+/** Encodes the operation that sets the group's clock. `nonce` keeps the operations of two clients distinct. */
 export function encodeSetClock(unixMs: Millis, nonce: number): Uint8Array {
   const out = new Writer(16)
   out.u8(SET_CLOCK)
@@ -58,7 +66,7 @@ export function encodeSetClock(unixMs: Millis, nonce: number): Uint8Array {
   return out.take()
 }
 
-/** Throws a DecodeError. */
+/** Decodes a log entry's operation. Throws a DecodeError if the bytes are malformed. */
 export function decodeOperation(bytes: Uint8Array, start: number, end: number, port: BytesPort): Operation {
   const from = new Reader(bytes, start, end)
   const kind = from.u8()
@@ -71,7 +79,7 @@ export function decodeOperation(bytes: Uint8Array, start: number, end: number, p
   return operation
 }
 
-/** Throws a DecodeError. */
+/** Decodes a call of a command. Throws a DecodeError if the bytes are malformed or hold another operation. */
 export function decodeCall(bytes: Uint8Array, port: BytesPort): Call {
   const operation = decodeOperation(bytes, 0, bytes.length, port)
   if (operation.kind === 'call') return operation
@@ -85,7 +93,7 @@ export function encodeQuery(name: string, input: unknown, port: BytesPort): Uint
   return out.view()
 }
 
-/** Throws a DecodeError. */
+/** Decodes a query. Throws a DecodeError if the bytes are malformed. */
 export function decodeQuery(
   bytes: Uint8Array,
   start: number,
@@ -111,8 +119,8 @@ const FAILED = 1
 const NO_CLOCK = 2
 
 /**
- * Throws a NoDataError for an invalid result, after writing a part of it. `isEnvelope` allows extra nesting, for an
- * internal value that wraps the application's data.
+ * Encodes a successful reply. Throws a NoDataError for an invalid result, in which case `out` holds a partial encoding.
+ * `isEnvelope` allows extra nesting, for an internal value that wraps the application's data.
  */
 export function encodeDone(value: unknown, out: Writer, port: BytesPort, isEnvelope = false): void {
   out.u8(DONE)
@@ -135,7 +143,7 @@ export function isNoClock(reply: Uint8Array): boolean {
   return reply[0] === NO_CLOCK
 }
 
-/** Throws a DecodeError. */
+/** Decodes a reply. Throws a DecodeError if the bytes are malformed. */
 export function decodeReply(bytes: Uint8Array, port: BytesPort): Reply {
   const from = new Reader(bytes)
   const kind = from.u8()

@@ -1,14 +1,18 @@
-// Announces the allocations of built-in methods whose result can be far larger than their arguments. V8 cannot
-// interrupt these methods, and ends the process if the result does not fit into the heap.
+// Reports large allocations to the watchdog before they happen, for built-in methods whose result can be far larger
+// than their arguments. V8 cannot interrupt these methods, and ends the process if the result does not fit into the
+// heap.
 
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 /** V8 keeps a longer array in a hash table, which takes several times as much memory. */
 const MAX_FLAT_LENGTH = 2 ** 25
-/** Smaller allocations are not worth a look at the heap. */
+/** Allocations below this size are too small to justify checking the free space in the heap. */
 const MIN_ANNOUNCED_BYTES = 1024 * 1024
 
-/** Converting anything else could call user code a second time. */
+/**
+ * Converts a number or a string to a count. Any other value counts as 0, because converting it could call user code a
+ * second time.
+ */
 const countOf = (value: unknown): number =>
   typeof value === 'number' || typeof value === 'string' ? Number(value) || 0 : 0
 
@@ -16,10 +20,16 @@ const lengthOf = (value: unknown): number => countOf((value as { length?: unknow
 
 const arrayBytes = (length: number): number => length * (length > MAX_FLAT_LENGTH ? 48 : 8)
 
-/** V8 throws a RangeError for a longer string, without allocating it. */
+/**
+ * Estimates the memory of a string. A string above 2^29 characters counts as 0, because V8 throws a RangeError without
+ * allocating it.
+ */
 const stringBytes = (length: number): number => (length > 2 ** 29 ? 0 : 2 * length)
 
-/** Wraps the methods for the life of the process. While `isActive()`, they call `reserve` before they allocate. */
+/**
+ * Wraps the built-in methods that can allocate much memory, for the life of the process. While `isActive()` is true,
+ * each wrapper calls `reserve` before a large allocation.
+ */
 export function announceAllocations(isActive: () => boolean, reserve: (bytes: number) => void): void {
   const wrap = (owner: object, name: string, bytesOf: (self: unknown, args: unknown[]) => number): void => {
     const native = (owner as Record<string, Method>)[name]!

@@ -6,7 +6,10 @@ const nativeClone = structuredClone
 export const cloneState = ((value, options) =>
   nativeClone(toPlain(value, new Map()), options)) as typeof structuredClone
 
-/** `copies` preserves shared references and cycles, as the built-in function does. */
+/**
+ * Copies a value, replacing views of the state by ordinary objects. `copies` maps each visited object to its copy,
+ * which preserves shared references and cycles as `structuredClone` does.
+ */
 function toPlain(value: unknown, copies: Map<object, unknown>): unknown {
   if (!isObject(value)) return value
   if (copies.has(value)) return copies.get(value)

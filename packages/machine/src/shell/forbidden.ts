@@ -7,10 +7,13 @@ export class ForbiddenError extends Error {
   readonly code = 'FORBIDDEN'
 }
 
-/** `scope` is undefined outside user code. */
+/** The user code that is running now. `scope` is undefined outside user code. */
 export const running: { scope: GuardScope | undefined } = { scope: undefined }
 
-/** Returns a replacement for the function `name` that always throws. Replies in old logs hold this sentence. */
+/**
+ * Returns a function that replaces the global function `name` and always throws. Do not reword the message: replies to
+ * old log entries contain it.
+ */
 export const forbidden =
   (name: string, advice: string, legacyAdvice = advice) =>
   (): never => {

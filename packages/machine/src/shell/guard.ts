@@ -158,7 +158,8 @@ function run<T>(scope: GuardScope, task: () => T): T {
     globalThis.structuredClone = hostClone
     writeGlobals(host)
     running.scope = undefined
-    // The call has already failed because of the promise. An unhandled rejection would also end the process.
+    // Ignore rejections of the promises that user code created. Creating one has already failed the call, and an
+    // unhandled rejection would end the process.
     while (promises.length > 0) void Promise.prototype.then.call(promises.pop(), undefined, () => undefined)
   }
 }

@@ -22,7 +22,8 @@ export function hostVersions(
       const onAlias = (command: string, path: string): void => {
         if (warned.has(command)) return
         warned.add(command)
-        // A simulation treats every report as a finding, and an embedded cluster has no log by default.
+        // In development mode, emit a process warning instead of calling `report`. A simulation treats every report as
+        // a finding, and an embedded cluster has no log by default.
         ;(isDevelopment ? warn : report)(aliasWarning(command, path))
       }
       return new DefinedMachine(available, { bytes, guard, watchdog, report, onAlias, isDevelopment })

@@ -1,17 +1,17 @@
-// Watches a long task from a second thread, and interrupts it when it has used too much memory or time.
+// Watches a long task from a second thread, and interrupts the task when it has used too much memory or time.
 //
 // SIGINT is the only way for another thread to interrupt a script and let the process continue. Node.js intercepts the
-// signal while a script runs with `breakOnSigint`. The threads agree through shared memory, so the signal is never sent
-// at another time.
+// signal while a script runs with `breakOnSigint`. The two threads coordinate through shared memory, so that the signal
+// is sent only while such a script is running.
 import { isMainThread, Worker } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
 import type { Overrun } from '../core/ports.js'
 
 /** The limits of one run. */
 export interface Limits {
-  /** The growth of the process's resident memory. */
+  /** The maximum growth of the process's resident memory, in bytes. */
   readonly bytes: number
-  /** The task is interrupted when both this much time and this much CPU time have passed. */
+  /** The task is interrupted once both its elapsed time and its CPU time have reached this limit. */
   readonly ms: Millis
   /** The task is interrupted after this time even if it has had little CPU time. Pauses of the process do not count. */
   readonly maxMs: Millis
@@ -65,7 +65,9 @@ export function awaitInterruption(): never {
 }
 
 export class Monitor {
-  /** A value of STATE, and the number of the run. */
+  /**
+   * Two integers that both threads share: the current value of STATE, and a counter that identifies the current run.
+   */
   readonly #state = new Int32Array(new SharedArrayBuffer(8))
   readonly #limits = new Float64Array(new SharedArrayBuffer(24))
 
@@ -84,7 +86,10 @@ export class Monitor {
     return Atomics.load(this.#state, 0) === STATE.idle
   }
 
-  /** `runScript` must call its argument in a script with `breakOnSigint`, and return false if that was interrupted. */
+  /**
+   * Runs `task` while the second thread watches it, and returns the limit that it exceeded, if any. `runScript` must
+   * call its argument in a script with `breakOnSigint`, and return false if the script was interrupted.
+   */
   run(task: () => void, limits: Limits, runScript: (task: () => void) => boolean): Overrun | undefined {
     const state = this.#state
     this.#limits.set([limits.bytes, limits.ms, limits.maxMs])
@@ -95,7 +100,8 @@ export class Monitor {
       try {
         task()
       } finally {
-        // If the thread has already decided, its signal must arrive while the script still runs.
+        // If the monitor thread has already decided to interrupt the task, wait for its SIGINT, which must arrive while
+        // the script is still running.
         if (Atomics.compareExchange(state, 0, STATE.running, STATE.idle) !== STATE.running) awaitInterruption()
       }
     })
@@ -103,7 +109,7 @@ export class Monitor {
     const verdict = Atomics.exchange(state, 0, STATE.idle)
     if (verdict === STATE.time) return 'time'
     if (verdict === STATE.memory) return 'memory'
-    // The signal came from outside, and is meant for the process.
+    // The monitor thread did not send this SIGINT, so it is meant for the process. Raise it again.
     process.kill(process.pid, 'SIGINT')
     return 'time'
   }

@@ -1,9 +1,9 @@
 // Interrupts user code that runs too long or allocates too much.
 //
 // V8 can terminate a script after a timeout, but it cannot limit a script's memory, and it ends the process when the
-// heap is full. So a task first gets a time slice in which it cannot fill the heap. If it does not finish, it is started
-// again while a second thread watches it (monitor.ts). Where that thread is not available, the heap's growth in one
-// slice determines the length of the next.
+// heap is full. A task therefore first gets a time slice that is too short to fill the heap. A task that does not
+// finish in that slice is restarted while a second thread watches its memory (monitor.ts). Where that thread is not
+// available, the heap's growth in one slice determines the length of the next slice.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { createContext, runInNewContext, Script, type RunningScriptOptions } from 'node:vm'
 import { positiveDuration, type Millis } from '@coppice/protocol'
@@ -23,13 +23,18 @@ const MIN_SLICE_MS = 5
 const STORING_FACTOR = 4
 /** A task that gets only a part of a CPU may exceed its time limit by this much. */
 const STARVED_MS = 3_000
-/** A task may allocate faster later on, so an unwatched slice is at most this many times longer than the previous. */
+/**
+ * Without the monitor thread, each time slice is at most this many times as long as the previous one, because a task
+ * may allocate faster later on.
+ */
 const MAX_SLICE_GROWTH = 4
 const MAX_ATTEMPTS = 12
-/** The state may grow until this share of the heap is live. The rest is for snapshots and running commands. */
+/**
+ * The state may grow until live objects fill this share of the heap. The rest is for snapshots and running commands.
+ */
 const FULL_SHARE = 0.6
 
-// The guard replaces these functions while user code runs.
+// Saved here, because the guard replaces `process.hrtime` with a function that throws while user code runs.
 const { bigint: hrtime } = process.hrtime
 const now = (): Millis => Number(hrtime()) / 1e6
 
@@ -81,10 +86,13 @@ function liveBytes(): number {
 }
 
 let monitor: Monitor | undefined
-/** The memory of the running attempt. `isExceeded` is set if an allocation was refused. */
+/** The memory limits of the running attempt. `isExceeded` is set if an allocation was refused. */
 let allowance: { readonly maxUsedBytes: number; readonly bytes: number; isExceeded: boolean } | undefined
 
-/** Ends the running attempt if it cannot allocate this much. An exception would not do, because user code can catch it. */
+/**
+ * Interrupts the running attempt if allocating `bytes` would exceed its limits. Throwing is not enough, because user
+ * code could catch the exception.
+ */
 function reserve(bytes: number): void {
   const current = allowance!
   const fits = (used: number): boolean => used + bytes <= current.maxUsedBytes
@@ -108,9 +116,11 @@ function run(task: () => void, { limitMs, usesWholeHeap, stage }: Budget): Overr
     let overrun: Overrun | undefined
     try {
       if (isWatched) {
-        // Pages that the heap already has can fill without any growth of the process.
+        // The monitor sees only the growth of the process. Lower its limit, because the task can first fill free pages
+        // that the heap already owns.
         const bytes = Math.max(allowed / 2, allowed - (committed - used))
-        // An entry of an old log was acknowledged, so it gets its CPU time however busy the host is.
+        // An entry before log format 5 (`usesWholeHeap`) was already acknowledged to its client. It therefore gets its
+        // full CPU time, however long that takes on a busy host.
         const limits = { bytes, ms: limit, maxMs: usesWholeHeap ? Infinity : limit + STARVED_MS }
         overrun = monitor!.run(task, limits, (watched) =>
           runScript(watched, { breakOnSigint: true, displayErrors: false }),
@@ -125,7 +135,8 @@ function run(task: () => void, { limitMs, usesWholeHeap, stage }: Budget): Overr
     const grown = after.used_heap_size - used + Math.max(0, after.external_memory - external)
     const isLast = attempt === MAX_ATTEMPTS
     if (overrun === 'memory' || current.isExceeded || grown > 0.7 * allowed) {
-      // The allowance may have been small only because the heap was full of garbage.
+      // The memory limit may have been low only because the heap was full of garbage. Try again if collecting the
+      // garbage frees enough memory.
       if (isLast || allowed === MAX_TASK_BYTES || oldSpaceLimit() - liveBytes() < 1.25 * free) return 'memory'
       continue
     }
@@ -134,7 +145,7 @@ function run(task: () => void, { limitMs, usesWholeHeap, stage }: Budget): Overr
       if (stage() !== 'storing' || limit > limitMs) return 'time'
       limit *= STORING_FACTOR
     }
-    // The next attempt must not mistake the garbage of this one for a lack of room.
+    // Collect this attempt's garbage, so that it does not reduce the memory limit of the next attempt.
     if (grown > free / 8) liveBytes()
     isWatched = (monitor ??= new Monitor()).isReady
     const safeMs = (allowed / Math.max(grown, 1)) * Math.max(1, Math.min(spentMs, sliceMs))

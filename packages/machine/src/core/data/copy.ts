@@ -1,4 +1,4 @@
-// Deep copies of data, validated on the way.
+// Makes deep copies of data, and validates the data while copying.
 import { copyBytes } from './bytes.js'
 import {
   circular,

@@ -25,7 +25,10 @@ export const MAX_DEPTH = 200
 export const ENVELOPE_DEPTH = 20
 /** The deepest nesting of a value that is copied. The reply to a call is copied together with the call's input. */
 export const MAX_COPY_DEPTH = MAX_DEPTH + ENVELOPE_DEPTH / 2
-/** A string or a byte array must fit into one chunk of a snapshot transfer, together with other data. */
+/**
+ * The maximum size of one string or byte array in the state. The value must fit into one chunk of a snapshot transfer,
+ * together with other data.
+ */
 export const MAX_LEAF_BYTES = 30 * 1024 * 1024
 export const NO_PROPERTIES = 'a named property cannot be stored on a Map, a Set, an array or a date'
 
@@ -45,7 +48,7 @@ export class NoDataError extends Error {
 export const stateError = (code: string, message: string): StateError =>
   Object.assign(new StateError(message), { code })
 
-/** `legacyReason` is the wording before log format 5. */
+/** Creates a NoDataError. `legacyReason` replaces `reason` in the replies to entries before log format 5. */
 export const noDataError = (path: string, reason: string, legacyReason: string): NoDataError =>
   formerly(new NoDataError(path, reason), path === '' ? legacyReason : `${path}: ${legacyReason}`)
 

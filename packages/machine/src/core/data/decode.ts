@@ -83,7 +83,10 @@ export function decodeAtom(from: Reader, port: BytesPort): Atom {
   return value
 }
 
-/** Every element takes at least one byte, so a count above the remaining length is malformed. */
+/**
+ * Reads the element count of a container. Every element takes at least one byte, so a count above the number of
+ * remaining bytes is malformed.
+ */
 function countIn(from: Reader): number {
   const count = from.u32()
   if (count > from.end - from.at) throw new DecodeError(`${count} elements in ${from.end - from.at} bytes`)

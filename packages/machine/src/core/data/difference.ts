@@ -12,7 +12,10 @@ export interface Difference {
   readonly two: unknown
 }
 
-/** The order of properties, keys and elements counts, because it is part of the state. */
+/**
+ * Returns the first difference between two values, or undefined. A different order of properties, keys or elements is a
+ * difference too, because the order is part of the state.
+ */
 export function differenceIn(one: unknown, two: unknown, path: readonly unknown[]): Difference | undefined {
   const here = { path, one, two }
   if (Object.is(one, two)) return undefined

@@ -44,8 +44,9 @@ const double = new Float64Array(1)
 const doubleBytes = new Uint8Array(double.buffer)
 
 /**
- * Appends `value` to `out`. Throws a NoDataError that names the path of an invalid part, or a StateError if the
- * encoding would not fit into a message. `root` starts the path, and `depth` is the nesting level of `value`.
+ * Appends the encoding of `value` to `out`. Throws a NoDataError with the path of any invalid part, or a StateError if
+ * the encoding would not fit into a message. `root` is the start of that path, and `depth` is the nesting level of
+ * `value`.
  */
 export function encodeData(value: unknown, out: Writer, port: BytesPort, root = '', depth = 0): void {
   new Encoder(out, port, root).value(value, depth)

@@ -1,9 +1,9 @@
-// The wording that errors had before log format 5. A reply is replicated state, and a group that still has members of
-// release 0.2.0 must store the same reply as they do. These sentences must never change.
+// The error messages of log formats before 5. Replies are part of the replicated state, so in a group that still has
+// members of release 0.2.0, every member must produce the same message as 0.2.0. These sentences must never change.
 
 const messages = new WeakMap<object, string>()
 
-/** Records the earlier wording of an error, and returns the error. */
+/** Attaches to `error` the message that it had before log format 5, and returns the error. */
 export function formerly<T extends Error>(error: T, message: string): T {
   messages.set(error, message)
   return error

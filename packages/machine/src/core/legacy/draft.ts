@@ -1,7 +1,7 @@
-// The behavior of commands in log formats before 5. Those entries must replay to the state that their callers saw, and
-// a group with older members must compute what they compute, so this layer reproduces the old behavior, including its
-// faults. It wraps the views of a Transaction, which provides atomicity. Do not correct or reword anything here: the
-// error messages are part of the replicated state.
+// The behavior of commands in log formats before 5, reproduced with all its faults. Old entries must replay to the
+// state that their callers saw, and a new member must compute the same state as older members of its group. This layer
+// wraps the views of a Transaction, which provides atomicity. Do not correct or reword anything here: the error
+// messages are part of the replicated state.
 import { copyBytes, equalBytes } from '../data/bytes.js'
 import { copyOf } from '../data/copy.js'
 import { illFormed, isObject, isWellFormed, notData, putOwn, StateError, type Data } from '../data/data.js'
@@ -30,7 +30,7 @@ export class LegacyDraft {
   readonly #placements: Placement[] = []
   /** The objects that the command has created. */
   readonly #fresh = new Set<object>()
-  /** The number of positions of each object in the state. The default is 1. */
+  /** For each object, the number of places in the state that refer to it. The default is 1. */
   readonly #positions = new Map<object, number>()
 
   /** Returns the wrapper that the command sees for `value`, which was read from `container`. */
@@ -73,7 +73,10 @@ export class LegacyDraft {
     return this.#deleted.get(container) as Set<T>
   }
 
-  /** Like `deletedFrom`, but does not register the container. The order of registration affects the result. */
+  /**
+   * Returns the keys that the command has deleted from `container`. Unlike `deletedFrom`, it does not add the container
+   * to `#deleted`, because the order of that map affects the resulting state.
+   */
   deletedSoFar(container: object): Set<unknown> {
     return this.#deleted.get(container) ?? NOTHING_DELETED
   }
@@ -99,7 +102,10 @@ export class LegacyDraft {
       }
   }
 
-  /** Replaces a new object, or one with several positions, by a copy. */
+  /**
+   * Replaces an assigned object by a copy if the command created the object, or if the state refers to it in several
+   * places.
+   */
   #separate({ container, key, value }: Placement): void {
     const isList = Array.isArray(container)
     const current =

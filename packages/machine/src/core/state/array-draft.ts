@@ -1,5 +1,5 @@
-// Drafts of arrays. A large array records `push`, `pop`, `shift` and element assignments without being copied. Any
-// other write, and every write to a small array, works on a private copy.
+// Drafts (copy-on-write views) of arrays. For a large array, the draft records `push`, `pop`, `shift` and element
+// assignments without copying the array. Any other write, and every write to a small array, works on a private copy.
 import { StateError } from '../data/data.js'
 import type { Commit } from './commit.js'
 import { DELETED, DRAFT, draftOf, INSPECT, ProxyDraft, type Draft } from './draft.js'
@@ -7,7 +7,10 @@ import { iterate } from './overlay.js'
 import { dataProperty, elementsOf, keyOf, MAX_SMALL_ARRAY, storedArray } from './stored.js'
 import type { Transaction } from './transaction.js'
 
-/** See TARGET in object-draft.ts. This target is an array, so that `Array.isArray` accepts the proxy. */
+/**
+ * The empty proxy target that all array views share (see TARGET in object-draft.ts). It is an array, so that
+ * `Array.isArray` accepts the proxy.
+ */
 const TARGET: object = Object.assign([], {
   [INSPECT](this: unknown[]): unknown {
     return this.slice()
@@ -99,7 +102,9 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     return element
   }
 
-  /** Runs the built-in `splice` on the copy, which is much faster than moving each element through the traps. */
+  /**
+   * Runs the built-in `splice` on the private copy, which is much faster than moving each element through the proxy.
+   */
   splice(args: readonly unknown[]): unknown[] {
     this.willWrite(args[0], DELETED)
     this.transaction.checksum.add(args[1])
@@ -158,7 +163,7 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     }
     for (const [index, value] of this.#updated ?? []) put(index, commit.child(index - start, value))
     if (end < items.length) commit.update(items, () => (items.length = end))
-    // The length check makes the step safe to repeat.
+    // A commit may repeat this step after an interruption. The length check keeps it from removing elements twice.
     if (start > 0)
       commit.update(items, () => items.length === end && (start === 1 ? items.shift() : items.splice(0, start)))
     this.#tail.forEach((value, i) => put(end - start + i, commit.child(end - start + i, value)))
@@ -189,7 +194,9 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
   }
 }
 
-/** Returns a method that takes a shortcut on a draft, and behaves like the built-in one on any other receiver. */
+/**
+ * Returns an array method that calls `run` if `this` is a view of the state, and calls the built-in method otherwise.
+ */
 function shortcut(name: keyof unknown[], run: (draft: ArrayDraft, args: unknown[]) => unknown): PropertyDescriptor {
   const native = Array.prototype[name] as (...args: unknown[]) => unknown
   return dataProperty(function (this: unknown, ...args: unknown[]) {

@@ -1,4 +1,4 @@
-// Rebuilds the stored state from the pieces that a StateWalk has written.
+// Rebuilds the committed state from the pieces of a snapshot, which a StateWalk has serialized.
 import { DecodeError, Reader, type BytesPort } from '@coppice/protocol'
 import { asBuffer } from '../data/bytes.js'
 import { isDate } from '../data/dates.js'

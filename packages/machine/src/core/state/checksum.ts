@@ -24,7 +24,7 @@ export class Checksum {
     for (; i < bytes.length; i++) this.word(bytes[i]!)
   }
 
-  /** Adds a primitive value. Of an object, only the fact that it is one is added. */
+  /** Adds a primitive value to the checksum. All objects add the same constant, whatever they contain. */
   add(value: unknown): void {
     if (typeof value === 'number') {
       double[0] = Number.isNaN(value) ? NaN : value
@@ -32,7 +32,8 @@ export class Checksum {
       this.word(doubleWords[1]!)
     } else if (typeof value === 'string') {
       this.word(~value.length)
-      // A longer string cannot be stored, and reading it would allocate its flat form, which may not fit into the heap.
+      // Skip the characters of a string that is too long to be stored. Reading them would make V8 flatten the string,
+      // and the result may not fit into the heap.
       if (value.length <= MAX_LEAF_BYTES) for (let i = 0; i < value.length; i++) this.word(value.charCodeAt(i))
     } else if (typeof value === 'bigint') this.add(`${value.toString(16)}n`)
     else this.word(value === undefined ? 1 : value === null ? 2 : value === true ? 3 : value === false ? 4 : 5)

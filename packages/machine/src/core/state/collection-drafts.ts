@@ -1,5 +1,5 @@
-// Drafts of Maps and Sets. Their views extend the built-in classes, because libraries test for those, but the entries
-// are in an Overlay.
+// Drafts (copy-on-write views) of Maps and Sets. The objects that commands see extend Map and Set, because libraries
+// test for those classes, but they read and write their entries through an Overlay.
 import { NO_PROPERTIES, StateError } from '../data/data.js'
 import type { Commit } from './commit.js'
 import { Draft, DRAFT, INSPECT } from './draft.js'
@@ -15,7 +15,10 @@ export class CollectionDraft extends Draft<Collection> {
     this.view = base instanceof Map ? new MapView(this) : new SetView(this)
   }
 
-  /** No trap sees an assignment such as `map.key = value`, so the view is checked when the command ends. */
+  /**
+   * Throws if the command has assigned a property, as in `map.key = value`. The view is not a proxy, so such an
+   * assignment can be detected only when the command ends.
+   */
   detectWrite(): void {
     const [name] = Object.keys(this.view)
     if (name !== undefined) throw new StateError(`${String(this.key)}.${name}: ${NO_PROPERTIES}`)
@@ -28,8 +31,8 @@ export class CollectionDraft extends Draft<Collection> {
 }
 
 /**
- * The only built-in entry of a view. Native serializers such as `v8.serialize` bypass the overridden methods. They
- * fail on this symbol and print its description, instead of producing an empty collection.
+ * The only entry in the underlying Map or Set of a view. Native serializers such as `v8.serialize` bypass the
+ * overridden methods. This symbol makes them fail and print its description, instead of producing an empty collection.
  */
 const UNCLONEABLE = Symbol('a Map or Set of the state: copy it with structuredClone() first')
 
@@ -173,8 +176,8 @@ function define({ prototype }: { prototype: object }, name: string, value: unkno
 }
 
 /**
- * Newer versions of Node.js add methods, such as `Set.prototype.union`, that read the built-in entries. Every method
- * that a view does not override runs on an ordinary copy instead.
+ * Makes every method that a view does not override run on an ordinary copy of the collection. Newer versions of Node.js
+ * add methods, such as `Set.prototype.union`, that would otherwise bypass the view's overrides and miss its entries.
  */
 function adaptOtherMethods(view: { prototype: object }, native: new (entries: never) => Collection): void {
   define(view, 'constructor', native)

@@ -1,5 +1,6 @@
-// Turns the drafts of a finished command into the next state, in two phases. The constructor validates everything and
-// changes nothing, so it may throw or be interrupted. `apply` cannot fail, and resumes if it is interrupted.
+// Turns the pending writes of a finished command into the next state, in two phases. The constructor validates
+// everything and changes nothing, so it may throw or be interrupted. `apply` cannot fail, and can be called again after
+// an interruption.
 import { copyBytes, isBuffer } from '../data/bytes.js'
 import {
   circular,
@@ -34,13 +35,22 @@ import {
 } from './stored.js'
 import type { Transaction } from './transaction.js'
 
-/** Called with a mutable container before a commit updates it, so that snapshots in progress can save its contents. */
+/**
+ * Called before a commit modifies a container in place, so that snapshots in progress can save the container's
+ * contents.
+ */
 export type BeforeUpdate = (container: object) => void
 
-/** The treatment of an object that the new state would contain twice. With `report`, it is copied and `alias` is set. */
+/**
+ * How to handle an object that the new state would contain twice: copy it, copy it and set `Commit.alias` ('report'),
+ * or throw ('reject').
+ */
 export type AliasRule = 'copy' | 'report' | 'reject'
 
-/** V8 throws when a Map that has had deletions grows much beyond this size, and `apply` must not throw. */
+/**
+ * The maximum size of a collection. V8 throws when a Map that has had deletions grows much beyond this size, and
+ * `apply` must not throw.
+ */
 const MAX_ENTRIES = 8_000_000
 /** The deepest level of the state that a command can write to. */
 const MAX_WRITE_DEPTH = 600
@@ -56,10 +66,15 @@ export class Commit {
   addedBytes: number
   /** True if the command has stored a byte array in the application's state. */
   storesBytes = false
-  /** The top-level property, such as `state.queue`, that has received the copy of an object stored elsewhere too. */
+  /**
+   * Set if the command stored an object that the state also contains elsewhere. The value is the path of the top-level
+   * property that received the copy, such as `state.queue`.
+   */
   alias: string | undefined
   #aliasRule: AliasRule
-  /** The new objects that have been copied, while aliases are looked for. */
+  /**
+   * The new objects that this commit has copied so far. They are tracked only to detect an object that is stored twice.
+   */
   #copied: Set<object> | undefined
   readonly #transaction: Transaction
   readonly #isStrict: boolean
@@ -71,8 +86,8 @@ export class Commit {
   #nextStep = 0
 
   /**
-   * Throws a NoDataError for a value that cannot be stored. Without `isStrict`, getters, subclasses of built-in
-   * collections and oversized values are accepted as log formats before 5 accepted them.
+   * Throws a NoDataError for a value that cannot be stored. If `isStrict` is false, the rules of log formats before 5
+   * apply, which accept getters, subclasses of built-in collections and oversized values.
    */
   constructor(transaction: Transaction, isStrict: boolean, aliasRule: AliasRule = 'copy') {
     this.#aliasRule = aliasRule
@@ -125,7 +140,10 @@ export class Commit {
     return key
   }
 
-  /** Returns the stored value for the content of a draft's slot. */
+  /**
+   * Returns the value to store under `key` in the next state. `content` is either the committed value at that key or a
+   * value that the command assigned.
+   */
   child(key: unknown, content: unknown): unknown {
     if (!isStored(content)) return this.#assigned(key, content)
     const draft = this.#transaction.find(content)
@@ -136,7 +154,10 @@ export class Commit {
     return stored
   }
 
-  /** Returns a stored copy of an object that the command has created, or of a view that cannot be moved. */
+  /**
+   * Returns a read-only copy of `source` for the next state. `source` is an object that the command has created, or a
+   * part of the old state that cannot be moved.
+   */
   copy(source: object): object {
     if (this.#ancestors.includes(source)) throw circular(this.#path)
     if (this.#ancestors.length > MAX_COPY_DEPTH + (this.#isStrict ? 0 : 1)) throw tooDeep(this.#path)
@@ -164,7 +185,10 @@ export class Commit {
     return stored
   }
 
-  /** Moves a part of the old state to its new position if the new state has it nowhere else, and copies all else. */
+  /**
+   * Returns the value to store for an assigned object. A part of the old state is moved if the new state contains it
+   * nowhere else. Any other object is copied.
+   */
   #place(value: object): object {
     const draft = this.#transaction.draftOf(value)
     if (draft?.claim() === true) {
@@ -173,7 +197,8 @@ export class Commit {
       return this.#settle(draft)
     }
     if (this.#aliasRule === 'copy' || this.#ancestors.includes(value)) return this.copy(value)
-    // The copy of a split draft reaches the shared part, whose path is the more useful one.
+    // If only a descendant of this object is shared (`isSplit`), do not report an alias here. Copying the object
+    // reaches that descendant, whose path is more useful in the report.
     if (draft === undefined ? this.#copied?.has(value) === true : !draft.isSplit) this.#onAlias(value)
     else (this.#copied ??= new Set()).add(value)
     return this.copy(value)
@@ -181,7 +206,7 @@ export class Commit {
 
   #onAlias(value: object): void {
     if (this.#aliasRule === 'reject') throw new NoDataError(this.#path, ALIAS)
-    // Programs share dates and byte arrays all the time, and rarely change them in place.
+    // Do not warn about dates and byte arrays: programs often share them, and rarely change them in place.
     if (isDate(value) || value instanceof Uint8Array) return
     this.alias = pathOf('', this.#keys.slice(0, 2))
     this.#aliasRule = 'copy'
@@ -275,7 +300,10 @@ export class Commit {
     throw new NoDataError(pathOf(this.#path, [name]), NO_PROPERTIES)
   }
 
-  /** The copy of a subclass's instance would silently lose its methods. */
+  /**
+   * Validates the class, size and properties of a built-in object. An instance of a subclass is rejected, because its
+   * copy would silently lose the subclass's methods.
+   */
   #checkClass(source: object, expected: { name: string }, size: number): void {
     if (this.#isStrict && source.constructor !== expected) throw notData(this.#path, source)
     this.checkSize(size)

@@ -1,11 +1,11 @@
-// A draft is a command's view of one stored object. It collects the command's writes and never touches the stored
-// object, so a command can be abandoned at any instruction without a rollback.
+// A draft is a copy-on-write view of one object of the committed state. It collects a command's writes and never
+// modifies the committed object, so the command can be abandoned at any instruction without a rollback.
 import { isObject, StateError } from '../data/data.js'
 import type { Commit } from './commit.js'
 import { isStored, Mark, sizeOf } from './stored.js'
 import type { Transaction } from './transaction.js'
 
-/** The key under which a view returns its draft. */
+/** The property through which a view (the object that a command sees) exposes its Draft. */
 export const DRAFT = Symbol('draft')
 /** Node.js calls this method to print a value, as in `console.log(state)`. */
 export const INSPECT = Symbol.for('nodejs.util.inspect.custom')
@@ -15,9 +15,9 @@ export const DELETED = '\0deleted'
 
 /** The draft or one of its descendants was written to. */
 const DIRTY = 1
-/** The draft was removed from its original position in its parent. */
+/** Flag: the command has removed the object from its original position in its parent. */
 const DETACHED = 2
-/** The stored object has a position in the new state. */
+/** Flag: the committed object already has a position in the new state, so any further position needs a copy. */
 const CLAIMED = 4
 /**
  * A descendant was moved to another position, so the stored object can no longer be moved as a whole and must be
@@ -27,7 +27,7 @@ const SPLIT = 8
 /** The draft is a collection that was cleared, which detaches all its children. */
 const CLEARED = 16
 
-/** Returns the draft behind a view, or undefined for any other value. */
+/** Returns the Draft that backs `value` if `value` is a view of the state, and otherwise undefined. */
 export function draftOf(value: unknown): Draft | undefined {
   if (!isObject(value)) return undefined
   const draft = (value as { [DRAFT]?: Draft })[DRAFT]
@@ -35,8 +35,9 @@ export function draftOf(value: unknown): Draft | undefined {
 }
 
 /**
- * A slot of a draft holds either a stored value at its original position, or exactly the value that the command
- * assigned, which may be a view. An assigned object therefore keeps its identity for the rest of the command.
+ * The pending changes to one committed object. Each slot (a property, element or entry) holds either its original
+ * committed value or exactly the value that the command assigned, which may itself be a view of the state. An assigned
+ * object therefore keeps its identity for the rest of the command.
  */
 export abstract class Draft<Base extends object = object> {
   // The fields are assigned in the constructor only: field initializers in a shared base class are slow in V8.
@@ -60,19 +61,25 @@ export abstract class Draft<Base extends object = object> {
     this.dirtyChildren = undefined
   }
 
-  /** Returns the new stored value of a dirty draft, and schedules any in-place updates on `commit`. */
+  /**
+   * Returns the value that the next state stores for this modified object, and schedules any in-place updates on
+   * `commit`.
+   */
   abstract settle(commit: Commit): object
 
   get isDirty(): boolean {
     return (this.flags & DIRTY) !== 0
   }
 
-  /** Dirty children that are still at their original positions. */
+  /** The drafts of modified children that are still at their original positions. */
   protected get changedChildren(): readonly Draft[] {
     return this.dirtyChildren?.filter((child) => (child.flags & DETACHED) === 0) ?? []
   }
 
-  /** Converts the content of a slot to the value that the command sees. */
+  /**
+   * Returns the value that the command sees for a property, element or entry: a view if `content` is a committed
+   * object, and otherwise `content` itself.
+   */
   reveal(content: unknown, key: unknown): unknown {
     if (typeof content !== 'object' || content === null || !Mark.has(content)) return content
     return this.transaction.viewOf(content, this, key)
@@ -89,14 +96,14 @@ export abstract class Draft<Base extends object = object> {
     this.markDirty()
   }
 
-  /** Must be called with the content of a slot that is overwritten or removed. */
+  /** Must be called with the old value whenever a property, element or entry is overwritten or removed. */
   release(content: unknown): void {
     this.transaction.released.push(content)
     const child = isStored(content) ? this.transaction.recall(content) : undefined
     if (child !== undefined) child.flags |= DETACHED
   }
 
-  /** Must be called when all slots are removed at once. */
+  /** Must be called when the whole collection is cleared. */
   releaseAll(): void {
     this.transaction.released.push(this.base)
     this.flags |= CLEARED
@@ -111,14 +118,17 @@ export abstract class Draft<Base extends object = object> {
     }
   }
 
-  /** True if the new state has the stored object elsewhere only in part. */
+  /**
+   * True if a descendant of this object was moved to another position in the new state, so that the object cannot be
+   * moved as a whole.
+   */
   get isSplit(): boolean {
     return (this.flags & SPLIT) !== 0
   }
 
   /**
-   * Reserves the stored object for a new position. Returns false if the new state contains it, or a part of it,
-   * elsewhere; the caller must then copy it, so that the state remains a tree.
+   * Reserves the committed object for a new position. Returns false if the new state already contains the object, or a
+   * part of it, elsewhere. The caller must then copy the object, so that the state remains a tree.
    */
   claim(): boolean {
     if ((this.flags & (CLAIMED | SPLIT)) !== 0) return false

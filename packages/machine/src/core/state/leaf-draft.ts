@@ -1,4 +1,5 @@
-// Drafts of dates and byte arrays. The command gets a real copy, which is compared with the original at the end.
+// Drafts of dates and byte arrays. The command gets a real copy instead of a proxy. When the command ends, the copy is
+// compared with the original to detect writes.
 import { copyBytes, equalBytes } from '../data/bytes.js'
 import { dateOf, isDate } from '../data/dates.js'
 import type { Commit } from './commit.js'

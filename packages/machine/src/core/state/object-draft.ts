@@ -1,4 +1,5 @@
-// Drafts of plain objects. A small object is copied on the first write; a large one has an Overlay.
+// Drafts (copy-on-write views) of plain objects. A small object is copied on the first write. Writes to a large object
+// are collected in an Overlay.
 import { putOwn } from '../data/data.js'
 import type { Commit } from './commit.js'
 import { DELETED, DRAFT, INSPECT, ProxyDraft, type Draft } from './draft.js'
@@ -8,7 +9,10 @@ import type { Transaction } from './transaction.js'
 
 type Properties = Record<string, unknown>
 
-/** All proxies share an empty target, because a frozen target would force the traps to return stored values. */
+/**
+ * The empty target that all proxies share. With the frozen object as its target, JavaScript would require a proxy to
+ * return that object's own values instead of views.
+ */
 const TARGET = {
   [INSPECT](this: object): unknown {
     return { ...this }
@@ -37,7 +41,7 @@ abstract class ObjectDraft extends ProxyDraft<Properties> {
 }
 
 export class SmallObjectDraft extends ObjectDraft {
-  /** The base until the first write, then a private copy. */
+  /** The committed object until the first write, and a private copy afterwards. */
   declare private current: Properties
 
   constructor(transaction: Transaction, base: Properties, parent: Draft | undefined, key: unknown) {

@@ -9,11 +9,11 @@ export type Collection = Map<unknown, unknown> | Set<unknown>
 export class Overlay {
   readonly #owner: Draft
   readonly #base: Collection
-  /** New values for keys of the base that keep their positions. */
+  /** New values for keys that the committed collection already has. These keys keep their positions. */
   #updated: Map<unknown, unknown> | undefined
   /** Keys that were deleted from the base. They may appear again in `#appended`. */
   #deleted: Set<unknown> | undefined
-  /** Entries that follow those of the base. */
+  /** New entries, which come after the entries of the committed collection in iteration order. */
   #appended: Map<unknown, unknown> | undefined
   #isCleared = false
 
@@ -37,7 +37,7 @@ export class Overlay {
     return this.#owner.reveal(this.contentAt(key), key)
   }
 
-  /** Returns the content of a slot without creating a draft for it. */
+  /** Returns the value under `key` as it is, without wrapping it in a copy-on-write view. */
   contentAt(key: unknown): unknown {
     if (this.#isDeleted(key) || this.#appended?.has(key) === true) return this.#appended?.get(key)
     if (this.#updated?.has(key) === true) return this.#updated.get(key)
@@ -97,7 +97,10 @@ export class Overlay {
     }
   }
 
-  /** Schedules the changes as in-place updates of the base. `children`: dirty drafts of values in the base. */
+  /**
+   * Schedules the pending changes as in-place updates of the committed collection. `children` are the drafts of the
+   * collection's values that the command has modified.
+   */
   settle(commit: Commit, children: readonly Draft[]): void {
     const base = this.#base
     const put = (key: unknown, value: unknown): void => commit.update(base, () => putEntry(base, key, value))

@@ -25,8 +25,9 @@ class Adopt {
 }
 
 /**
- * Marks every stored object with a private field, which is invisible to user code and stays writable after a freeze.
- * The field holds the position of the object's draft in the current transaction. A WeakMap would be ten times slower.
+ * Marks every object of the committed state with a private field, which is invisible to user code and stays writable
+ * after `Object.freeze`. The field holds the index of the object's draft in the current transaction's list of drafts. A
+ * WeakMap would be ten times slower.
  */
 export class Mark extends Adopt {
   #slot = 0
@@ -92,7 +93,10 @@ const backings = new WeakMap<object, unknown[] | Map<unknown, unknown>>()
 /** Returns the elements of a stored array. The result is `stored` itself unless the array is large. */
 export const elementsOf = (stored: readonly unknown[]): unknown[] => (backings.get(stored) ?? stored) as unknown[]
 
-/** Returns the properties of a large stored object by `keyOf(name)`, or undefined if the object is small. */
+/**
+ * Returns the Map that holds the properties of a large stored object, keyed by `keyOf(name)`. Returns undefined if the
+ * object is small.
+ */
 export const propertiesOf = (stored: object): Map<unknown, unknown> | undefined =>
   backings.get(stored) as Map<unknown, unknown> | undefined
 
@@ -138,7 +142,10 @@ export const newStoredSet = (): Set<unknown> => Object.freeze(Mark.add(new Store
 
 export const storedDate = (unixMs: number): Date => Object.freeze(Mark.add(new StoredDate(unixMs)))
 
-/** Takes ownership of an array of stored values. */
+/**
+ * Turns `elements` into a read-only array of the committed state. The array is not copied, so the caller must not
+ * modify it afterwards.
+ */
 export function storedArray(elements: unknown[]): readonly unknown[] {
   if (elements.length <= MAX_SMALL_ARRAY) return Object.freeze(Mark.add(elements))
   const proxy = Mark.add(new Proxy<unknown[]>(elements, READ_ONLY))

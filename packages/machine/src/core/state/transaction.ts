@@ -1,4 +1,5 @@
-// One run of a command on the state: the drafts that it has opened, and a checksum of its writes.
+// A transaction is one run of a command on the state. It holds the drafts (copy-on-write views) of the objects that the
+// command has accessed, and a checksum of the command's writes.
 import { StateError } from '../data/data.js'
 import { isDate } from '../data/dates.js'
 import { ArrayDraft } from './array-draft.js'
@@ -9,25 +10,37 @@ import { LeafDraft } from './leaf-draft.js'
 import { LargeObjectDraft, SmallObjectDraft } from './object-draft.js'
 import { Mark, propertiesOf } from './stored.js'
 
-/** Numbers the transactions that forget drafts. A repeated number only causes a needless second run. */
+/**
+ * A counter that gives each transaction its own marker for the drafts that it drops. If the counter wraps around and
+ * repeats a marker, a command at worst runs a second time.
+ */
 let lastStamp = 0
 
 export class Transaction {
   /**
-   * A transaction keeps its drafts, so that an object has only one view. In a scan of a large collection, the garbage
-   * collector then takes most of the time. Beyond this number, drafts of small objects are forgotten unless they are
-   * written to. If a forgotten draft is needed again, the transaction fails with `needsAllDrafts`.
+   * The number of drafts (copy-on-write views) that the transaction keeps before it starts dropping unmodified drafts
+   * of small objects. Keeping drafts ensures that each object has only one view, but in a scan of a large collection it
+   * makes garbage collection take most of the time. If the command needs a dropped draft again, the transaction fails
+   * and sets `needsAllDrafts`.
    */
   maxDrafts = Infinity
-  /** True if the outcome is void, and the command must run again in a transaction that keeps all drafts. */
+  /**
+   * True if the outcome must be discarded, and the command must run again in a transaction that keeps all its drafts.
+   */
   needsAllDrafts = false
   readonly checksum = new Checksum()
-  /** Values and keys that the command has overwritten or removed. They estimate the memory that it frees. */
+  /**
+   * The values and keys that the command has overwritten or removed, used to estimate how much memory the command
+   * frees.
+   */
   readonly released: unknown[] = []
   /** The estimated size of the primitive values that the command has assigned. */
   writtenBytes = 0
   readonly root: Draft
-  /** Indexed by the slot in each stored object's Mark. A slot left by an earlier transaction is detected in `find`. */
+  /**
+   * The kept drafts. Each committed object records its draft's index in its Mark. `find` detects an outdated index from
+   * an earlier transaction.
+   */
   #drafts: Draft[] = []
   /** Drafts whose views are not proxies, and that must be inspected for writes. */
   readonly #untrapped: (LeafDraft | CollectionDraft)[] = []
@@ -36,12 +49,15 @@ export class Transaction {
   #indexedLeaves = 0
   readonly #reader: string | undefined
   #isOpen = true
-  /** The negative slot that marks the objects whose drafts this transaction has forgotten. */
+  /** The negative number that this transaction writes into an object's Mark when it drops the object's draft. */
   #stamp: number | undefined
-  /** The newest forgotten draft, which a loop body is likely to need again. */
+  /** The most recently dropped draft, which a loop body is likely to need again. */
   #newest: Draft | undefined
 
-  /** `reader` makes the transaction read-only, and names its user in error messages. */
+  /**
+   * If `reader` is given, the transaction is read-only, and error messages use `reader` as the name of the code that
+   * tried to write.
+   */
   constructor(root: object, reader?: string) {
     this.#reader = reader
     this.root = this.#open(root, undefined, undefined)
@@ -52,7 +68,10 @@ export class Transaction {
     return (this.recall(stored) ?? this.#open(stored, parent, key)).view
   }
 
-  /** Returns the draft that the command has seen for `stored`, if any. */
+  /**
+   * Returns the existing draft of the committed object `stored`, if any. Throws to restart the command if that draft
+   * was dropped and cannot be recovered.
+   */
   recall(stored: object): Draft | undefined {
     if (Mark.slotOf(stored) !== this.#stamp) return this.find(stored)
     if (this.#newest?.base === stored) return this.keep(this.#newest)
@@ -61,20 +80,23 @@ export class Transaction {
     throw new StateError('the command is restarted')
   }
 
-  /** Keeps a draft for the rest of the transaction, even if it was forgotten. */
+  /** Keeps a draft for the rest of the transaction, even if the draft was dropped earlier. */
   keep(draft: Draft): Draft {
     if (this.find(draft.base) === undefined) Mark.setSlot(draft.base, this.#drafts.push(draft) - 1)
     return draft
   }
 
-  /** Returns the kept draft of `stored`. Every dirty draft is kept. */
+  /**
+   * Returns the draft that the transaction has kept for the committed object `stored`, if any. The draft of a modified
+   * object is always kept.
+   */
   find(stored: object): Draft | undefined {
     const slot = Mark.slotOf(stored)
     const draft = slot >= 0 && slot < this.#drafts.length ? this.#drafts[slot]! : undefined
     return draft?.base === stored ? draft : undefined
   }
 
-  /** Returns the draft behind a view of this transaction, or undefined for any other object. */
+  /** Returns the Draft that backs `value` if `value` is one of this transaction's views, and otherwise undefined. */
   draftOf(value: object): Draft | undefined {
     if (!isDate(value) && !(value instanceof Uint8Array)) {
       const draft = draftOf(value)
@@ -96,7 +118,7 @@ export class Transaction {
     if (this.#reader !== undefined) throw new StateError(`${this.#reader} may not change the state`)
   }
 
-  /** Looks for writes that no proxy has seen, such as those to dates. Throws if they are not allowed. */
+  /** Detects writes that no proxy could intercept, such as changes to a date. Throws if such a write is not allowed. */
   detectWrites(): void {
     for (const draft of this.#untrapped) draft.detectWrite()
   }
@@ -106,7 +128,7 @@ export class Transaction {
     this.#drafts.forEach(({ base }, slot) => Mark.setSlot(base, slot))
   }
 
-  /** Any later use of a view throws. */
+  /** Ends the transaction. Any later use of one of its views throws. */
   close(): void {
     this.#isOpen = false
     this.#drafts = []

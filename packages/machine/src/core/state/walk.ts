@@ -1,6 +1,6 @@
-// Serializes the state as it was at one moment, piece by piece, while commands continue. Frozen values never change.
-// The contents of a mutable container are saved as flat arrays before its first update, which takes a few
-// milliseconds per million entries.
+// Serializes the state as it was at one moment, piece by piece, while commands continue to run. Frozen values need no
+// protection, because they never change. Before a command first modifies a mutable container, the container's contents
+// are saved as flat arrays, which takes a few milliseconds per million entries.
 import { Writer, type BytesPort } from '@coppice/protocol'
 import { isBuffer } from '../data/bytes.js'
 import { isObject } from '../data/data.js'
@@ -14,18 +14,18 @@ interface Contents {
   readonly values?: readonly unknown[]
 }
 
-/** A container that is being written. */
+/** A container that is being serialized. */
 interface Cursor extends Contents {
   readonly tag: number
   readonly size: number
-  /** The positions of the entries in the order of writing, if that differs from the order of `keys`. */
+  /** Indexes into `keys` in the order of serialization, or undefined if `keys` is already in that order. */
   readonly order: ArrayLike<number> | undefined
   written: number
 }
 
 /**
- * Stored in place of a container's saved contents once the walk has reached the container, which then need not be saved
- * again.
+ * Marks a container whose serialization has begun, in place of its saved contents. Such a container need not be saved
+ * again before an update.
  */
 const REACHED: Contents = {}
 
@@ -37,7 +37,10 @@ export class StateWalk {
   readonly #saved = new Map<object, Contents>()
   #root: { readonly value: unknown } | undefined
 
-  /** `isExact` preserves Buffers, null prototypes and holes, with tags that readers before log format 5 reject. */
+  /**
+   * If `isExact` is true, the snapshot preserves Buffers, null prototypes and array holes. It then uses tags that code
+   * older than log format 5 rejects.
+   */
   constructor(root: unknown, port: BytesPort, isExact: boolean) {
     this.#root = { value: root }
     this.#encoder = new Encoder(this.#out, port, 'state', Infinity)
@@ -78,7 +81,7 @@ export class StateWalk {
     else this.#write(values[at])
   }
 
-  /** Writes a value. Of a container, only the header is written here. */
+  /** Serializes a value. For a container, this emits only the header; `next` emits the entries later. */
   #write(value: unknown): void {
     const out = this.#out
     if (value instanceof Uint8Array) {
@@ -99,8 +102,8 @@ export class StateWalk {
 
   #reach(container: object): Contents {
     const contents = this.#saved.get(container) ?? contentsOf(container)
-    // Mark only large containers as reached. Saving a small container needlessly is cheaper than remembering every
-    // container of the state.
+    // Remember only large containers as already serialized. Saving a small container needlessly is cheaper than
+    // remembering every container of the state.
     if ((contents.keys ?? contents.values)!.length > 1_000) this.#saved.set(container, REACHED)
     return contents
   }
@@ -123,7 +126,8 @@ function contentsOf(container: object): Contents {
 /** Returns the positions of a large object's keys in property order, or undefined if they are in that order. */
 function propertyOrder(keys: readonly unknown[]): Uint32Array | undefined {
   if (isInPropertyOrder(keys)) return undefined
-  // Each pair is sorted as one 64-bit integer, with the key in the high half, which is far faster than a comparator.
+  // Sort each pair of key and position as one 64-bit integer, with the key in the high half. That is far faster than
+  // sorting with a comparator.
   const pairs = new Uint32Array(2 * keys.length)
   const order = new Uint32Array(keys.length)
   let indexes = 0
