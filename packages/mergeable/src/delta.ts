@@ -9,7 +9,10 @@ export type Delta = readonly (string | readonly [from: number, length: number])[
 
 /** The shortest match that is worth a reference, in characters. */
 const MIN_MATCH = 24
-/** The first NEAR_SEARCHES characters of a literal are looked for within NEAR characters of the last match. */
+/**
+ * For the first NEAR_SEARCHES positions of unmatched text, the encoder searches only the NEAR characters of the base
+ * that follow the last match.
+ */
 const NEAR = 1_000
 const NEAR_SEARCHES = 200
 /** Long matches are extended in blocks of this many characters, which the engine compares natively. */
@@ -22,7 +25,8 @@ const BLOCK = 512
 export function deltaOf(base: string, next: string, maxLiteral = Infinity): Delta | undefined {
   const delta: (string | [number, number])[] = []
   let index: ReadonlyMap<string, number> | undefined
-  // `next` is encoded up to `encoded`, by a match that ended at `expected` in `base`.
+  // `encoded` is the length of the prefix of `next` that is already encoded. `expected` is the position in `base` at
+  // which the last match ended.
   let encoded = 0
   let expected = 0
   let misses = 0
@@ -54,7 +58,7 @@ export function deltaOf(base: string, next: string, maxLiteral = Infinity): Delt
   return length < next.length || length < JSON.stringify(next).length ? delta : undefined
 }
 
-/** The number of characters that `a` from `i` on and `b` from `j` on have in common. */
+/** Returns the length of the common prefix of `a.slice(i)` and `b.slice(j)`. */
 export function matchLength(a: string, i: number, b: string, j: number): number {
   const max = Math.min(a.length - i, b.length - j)
   let n = 0
@@ -103,8 +107,8 @@ function pieceOf(base: string, reference: unknown): string {
 }
 
 /**
- * Returns the delta that has the effect of one or more valid deltas in a row. It composes by halves, so that each part is
- * copied a logarithmic number of times.
+ * Combines one or more valid deltas, which apply one after another, into a single delta. It splits the list in halves
+ * recursively, so that each piece is copied only a logarithmic number of times.
  * @internal
  */
 export function composeDeltas(deltas: readonly Delta[]): Delta {

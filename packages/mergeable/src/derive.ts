@@ -14,16 +14,16 @@ export interface Derivation<V, R extends Relations> {
   /** Adds tuples that decide the cases which the merged relations leave open. */
   arbitrate?(merged: R, agreed: R): R
   /**
-   * Builds the value that has the `merged` relations. It must be a pure function. The merged relations
-   * can contradict each other, for example an order with a cycle. `agreed` has the tuples that both
-   * sides have; resolve a contradiction by giving up other tuples, never these.
+   * Builds the value that has the `merged` relations. It must be a pure function. The merged relations can contradict
+   * each other, for example if an order has a cycle. To resolve a contradiction, drop some tuples, but never a tuple in
+   * `agreed`, which holds the tuples that both sides have.
    */
   concretize(merged: R, agreed: R): V
 }
 
 /**
- * Returns the merge that follows from a type's relations. Its cost is the size of the relations,
- * which is quadratic for the order of a list.
+ * Returns a three-way merge function that is derived from a type's relations. The cost of a merge grows with the size
+ * of the relations, which is quadratic for the order of a list.
  */
 export function deriveMerge<V, R extends Relations>({
   relations,
@@ -37,8 +37,8 @@ export function deriveMerge<V, R extends Relations>({
     for (const name of Object.keys(three[0]!)) {
       const [l, c, i] = three.map((each) => sortedUnique(each[name]!)) as [Element[], Element[], Element[]]
       merged.push([name, diamond(l, c, i)])
-      // Compute the intersection as a merge whose ancestor is the union: neither side has added anything then, so only
-      // the common tuples remain.
+      // Compute the intersection of the two sides by merging them with their union as the ancestor. Relative to that
+      // ancestor neither side has added anything, so only the common tuples remain.
       agreed.push([name, diamond(diamond([], c, i), c, i)])
     }
     const common = Object.fromEntries(agreed) as R

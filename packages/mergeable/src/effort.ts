@@ -5,7 +5,10 @@ import { MergeError } from './errors.js'
 
 let remaining = Infinity
 
-/** Charges steps, each of which costs about one comparison of numbers. Throws TOO_LARGE when none remain. */
+/**
+ * Deducts `steps` from the budget that `withEffort` has set. One step costs about as much as comparing two numbers.
+ * Throws TOO_LARGE when the budget is exhausted.
+ */
 export function spend(steps: number): void {
   remaining -= steps
   if (remaining < 0) throw new MergeError('TOO_LARGE', 'the merge would take too long')

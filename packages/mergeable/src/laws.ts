@@ -13,16 +13,16 @@ export interface LawOptions<V = unknown> {
   readonly runs?: number
   readonly random?: Random
   /**
-   * For an ordered type, returns the unique elements of a value in their order. The merge must then
-   * keep every order of two elements on which both sides agree. Built-in ordered types need none.
+   * For an ordered type, returns the unique elements of a value in their order. The check then requires the merge to
+   * keep the order of any two elements on which both sides agree. Built-in ordered types do not need this option.
    */
   readonly order?: (value: V) => readonly Element[]
 }
 
 /**
- * Throws an Error that names a broken law and the values that break it. `arbitrary` returns a random
- * value, derived from `from` if that is given, as the edits of one copy would derive it: anything that
- * must be unique, such as a token, is generated anew.
+ * Checks the merge laws on random values, and throws an Error that names a broken law and the values that break it.
+ * `arbitrary` must return a random value. If `from` is given, the value must be derived from `from` as a copy's edits
+ * would derive it, with new tokens and other unique data.
  */
 export function checkLaws<V>(
   type: MergeType<V>,

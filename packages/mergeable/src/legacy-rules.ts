@@ -1,9 +1,10 @@
-// Selects the merge rules of vkv/4 to vkv/6. A merge runs in the log at every replica, so an entry
-// that was written under those versions must replay with the same result and the same error message.
+// Selects the merge rules of the key-value state machine's versions 4 to 6 (vkv/4 to vkv/6). Every replica runs a merge
+// when it applies the log, so an entry that was written under those versions must replay with the same result and the
+// same error message.
 //
-// The selection is a dynamic scope rather than an argument, because custom types call the built-in
-// merges themselves. It is kept under a registered symbol, because the module that defines a
-// server's custom types can load its own instance of this package.
+// The selection is a global flag rather than an argument, because custom types call the built-in merges themselves. The
+// flag is kept under a registered symbol, because the module that defines a server's custom types can load its own
+// instance of this package.
 
 const SCOPE = Symbol.for('@coppice/mergeable: legacy rules')
 const scope = ((globalThis as { [SCOPE]?: { isLegacy: boolean } })[SCOPE] ??= { isLegacy: false })

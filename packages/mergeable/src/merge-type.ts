@@ -12,7 +12,8 @@ export interface Stamps {
   /** Returns a string that no copy has used before. */
   fresh(): string
   /**
-   * Derives the id of a new list element from its view. A migration uses it to give one element the same id in every value.
+   * Derives the id of a new list element from the element's content. A migration uses this, so that the same element
+   * gets the same id in every value that is migrated.
    * @internal
    */
   idOf?(view: unknown): string
@@ -39,8 +40,8 @@ export interface MergeType<V = unknown, View = unknown, Draft = unknown> {
   equals(a: V, b: V): boolean
   view(value: V): View
   /**
-   * Returns the value as JSON. Equal values have equal JSON, apart from the order of keys. `short`
-   * selects the form that is stored and sent; a type that contains other types passes it on.
+   * Returns the value as JSON. Equal values have equal JSON, apart from the order of keys. The `form` 'short' selects
+   * the compact form that is stored and sent. A type that contains other types must pass `form` on to them.
    */
   toJson(value: V, form?: 'short'): Json
   /** Reads either form that `toJson` writes. Throws a MergeError that describes an invalid value. */
@@ -55,7 +56,7 @@ export type DraftOf<T> = T extends MergeType<infer _V, infer _W, infer Draft> ? 
 /** The internal value of a type. */
 export type ValueOf<T> = T extends MergeType<infer V, infer _W, infer _D> ? V : never
 
-/** Defines a built-in type. Its `merge` is called only when both sides differ from the ancestor. */
+/** Defines a built-in type. `definition.merge` is called only when both sides differ from their common ancestor. */
 export function mergeType<V, View, Draft>(
   definition: MergeType<V, View, Draft>,
   traits: Traits<V> = {},

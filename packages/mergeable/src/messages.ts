@@ -1,6 +1,6 @@
-// Error messages that reading or merging a value can produce. A store keeps the answer of a merge
-// under its idempotency key, so these messages are replicated state: changing one needs a new version
-// of the state machine. The second wording of each is that of vkv/4 to vkv/6.
+// Error messages that reading or merging a value can produce. A store keeps the answer to a merge for retries, so these
+// messages are replicated state: changing one needs a new version of the state machine. The second wording of each
+// message is the one that versions vkv/4 to vkv/6 use.
 import { isLegacy } from './legacy-rules.js'
 
 const worded = (current: string, legacy: string): string => (isLegacy() ? legacy : current)

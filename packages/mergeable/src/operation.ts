@@ -8,7 +8,9 @@ import type { Conflict, MergeErrorCode } from './errors.js'
  */
 export interface Revision {
   readonly version: number
-  /** A checksum of the key's history up to this version. A store before vkv/7 has none. */
+  /**
+   * A checksum of the key's history up to this version. A store before state machine version vkv/7 does not provide it.
+   */
   readonly stamp?: number | undefined
   /** The id of the cluster that reported this version. */
   readonly cluster?: string | undefined
@@ -22,8 +24,8 @@ export interface MergeEdit<Key = string> {
   /** Programs with different type versions cannot share a value. Default 1. */
   readonly typeVersion?: number | undefined
   /**
-   * The name of a rule of the store's servers, which can reject the merged value. The store keeps the
-   * name with the key, and applies the rule to later merges that name none.
+   * The name of a rule on the store's servers that can reject the merged value. The store saves the name with the key,
+   * and also applies the rule to later merges that do not specify one.
    */
   readonly accept?: string | undefined
   /**
@@ -32,8 +34,9 @@ export interface MergeEdit<Key = string> {
    */
   readonly lca: { readonly version: number } | { readonly value: string }
   /**
-   * The edited value, or its delta from the ancestor. If both are given, only the delta is sent, and
-   * the answer is a delta too. Working copies send a structural `patch` to a store that gave them a stamp.
+   * The edited value, or its delta from the ancestor. If both are given, only the delta is sent, and the store answers
+   * with a delta too. A working copy sends a structural `patch` instead if the store has reported a `Revision.stamp`,
+   * which shows that it accepts patches.
    */
   readonly incoming:
     | { readonly value: string; readonly delta?: undefined; readonly patch?: undefined }
@@ -42,13 +45,14 @@ export interface MergeEdit<Key = string> {
   /** Merges only if the key has this version (0 if it is missing), and answers `changed` otherwise. */
   readonly ifVersion?: number | undefined
   /**
-   * Asks for the `stamp` and `cluster` of the merged version, and moves the group to vkv/7 if it can. If a
-   * `stamp` is given, the version in `lca` must have it; otherwise the answer is `needLca`.
+   * Asks the store to return the history checksum (`stamp`) and the `cluster` id of the merged version, and upgrades
+   * the group to vkv/7 if possible. If a `stamp` is given here, it must match the stamp of the version in `lca`;
+   * otherwise the store answers `needLca`.
    */
   readonly lineage?: { readonly stamp?: number | undefined } | undefined
   /**
-   * Replaces a value of a lower `typeVersion` with `incoming.value`, whatever its type. It needs
-   * `ifVersion` and vkv/7.
+   * If true, `incoming.value` replaces a stored value of a lower `typeVersion`, whatever the stored type is. This
+   * requires `ifVersion` and state machine version vkv/7.
    */
   readonly migrates?: boolean | undefined
 }
@@ -56,9 +60,14 @@ export interface MergeEdit<Key = string> {
 /** The answer to an edit that was merged. */
 export interface MergedAnswer extends Revision {
   readonly ok: true
-  /** The store's value at `version`. It is omitted if it equals the incoming value, and for a patch. */
+  /**
+   * The store's value at `version`. It is omitted if it equals the incoming value, or if the edit was sent as a patch.
+   */
   readonly value?: string
-  /** For a patch, the patch from the incoming value to the merged one. It is omitted if the two are equal. */
+  /**
+   * If the edit was sent as a patch: the patch that turns the incoming value into the merged value. It is omitted if
+   * the two values are equal.
+   */
   readonly patch?: string
   /** Set if the store's value has changes or fields that the answer does not describe. */
   readonly partial?: true
@@ -74,7 +83,9 @@ export type MergeAnswer =
   | { readonly needLca: true }
   /** The key was deleted after the ancestor, and the deletion wins. */
   | { readonly deleted: true }
-  /** The key has a value of an incompatible type, or (null) an ordinary value. */
+  /**
+   * The key has a value of an incompatible type. `typeMismatch` is that type, or null if the value is not mergeable.
+   */
   | { readonly typeMismatch: StoredType | null }
   /** The two values cannot be merged. */
   | { readonly conflict: MergeProblem }
@@ -82,7 +93,7 @@ export type MergeAnswer =
   | { readonly refused: string }
   /** The merged value, or the work of merging it, is above the store's limits. */
   | { readonly tooLarge: true }
-  /** The key does not have the version in `ifVersion`, but this one (0 if it is missing). */
+  /** The key's version does not match `ifVersion`. `changed` is the actual version, or 0 if the key is missing. */
   | { readonly changed: number }
   /** This edit was not applied because another edit of the request failed. */
   | { readonly held: true }
@@ -109,7 +120,7 @@ export interface StoredValue extends StoredType, Revision {
 
 /** The changes of a mergeable value after the revision that the reader has. */
 export interface StoredChanges extends StoredType, Revision {
-  /** One patch for each later version, oldest first, with the stamp of that version. */
+  /** One patch for each later version, oldest first, with that version's history checksum (`stamp`). */
   readonly changes: readonly { readonly stamp: number; readonly patch: string }[]
 }
 

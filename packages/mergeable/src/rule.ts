@@ -11,8 +11,8 @@ export interface Judged<View = unknown> {
 }
 
 /**
- * A named rule. It runs at every replica and must be a pure function of its input, without clocks or
- * randomness. Give a changed rule a new name.
+ * A named rule that accepts or rejects a merged value. The rule runs on every replica and must be a pure function of
+ * its input, without clocks or randomness. If you change a rule, give it a new name.
  */
 export interface MergeRule {
   readonly name: string

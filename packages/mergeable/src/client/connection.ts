@@ -1,5 +1,5 @@
-// A workspace's connection to its store. It is opened on first use, so that an application can start
-// offline, and it is replaced when the cluster at its address has been restored under a new id.
+// A workspace's connection to its store. The connection is opened on first use, so that an application can start
+// offline. It is replaced if the cluster at the same address has been restored from a backup and has a new id.
 import { closed, codeOf } from './copies-error.js'
 import type { ClosableStore, MergeStore } from './merge-store.js'
 
@@ -9,11 +9,17 @@ export type StoreSource = MergeStore | (() => Promise<ClosableStore>)
 export class Connection implements MergeStore {
   readonly kv: MergeStore['kv']
   readonly #connect: (() => Promise<ClosableStore>) | undefined
-  /** The application's own store, until it is replaced. The workspace never closes it. */
+  /**
+   * The connected store that the application passed in, until a new connection replaces it. The workspace never closes
+   * this store.
+   */
   #given: MergeStore | undefined
   #opened: Promise<ClosableStore> | undefined = undefined
   #isClosed = false
-  /** Counts replacements, so that several calls that fail on one connection replace it only once. */
+  /**
+   * The number of times that the connection was replaced. Calls compare it, so that several calls that fail on the same
+   * connection replace that connection only once.
+   */
   generation = 0
 
   constructor(source: StoreSource) {
@@ -32,7 +38,10 @@ export class Connection implements MergeStore {
     }
   }
 
-  /** Returns whether a call that began in `generation` and failed with `error` can be repeated on a new connection. */
+  /**
+   * Handles a failed call, and replaces the connection if the cluster's id has changed. Returns true if the call can be
+   * retried on a new connection. `generation` is the value that `this.generation` had when the call began.
+   */
   async recover(error: unknown, generation: number): Promise<boolean> {
     if (this.#isClosed || this.#connect === undefined) return false
     if (generation !== this.generation) return ['WRONG_CLUSTER', 'CLOSED'].includes(codeOf(error))
@@ -56,7 +65,7 @@ export class Connection implements MergeStore {
     await store?.close?.()
   }
 
-  /** If connecting fails, the next call tries again. */
+  /** Returns the connection, and opens it on first use. If connecting fails, the next call tries again. */
   #open(): Promise<ClosableStore> {
     if (this.#isClosed) return Promise.reject(closed())
     if (this.#opened === undefined) {

@@ -20,46 +20,54 @@ import {
 } from './copy-state.js'
 
 /**
- * Fills in a value of a new type version from the view of an older one. `draft` starts with every part
- * that has the same path and type in both. The function must be deterministic, because several devices
- * run it, and each runs it on more than one value.
+ * Converts a value to a new type version: the function reads the view `old` and fills in `draft`. `draft` already
+ * contains every part whose path and type are the same in both versions. The function must be deterministic, because
+ * several devices run it, and each device runs it on more than one value.
  */
 export type Migrate<Draft = unknown> = (old: never, draft: Draft, from: StoredType) => void
 
-/** Identifies a copy. It is saved with the copy, so that its edits can be sent without opening it. */
+/**
+ * The key, type and acceptance rule of a working copy. They are saved with the copy, so that its edits can be sent even
+ * if the application has not opened it.
+ */
 export interface CopyKind extends StoredType {
   readonly key: string
   readonly accept?: string | undefined
 }
 
-/** A type in the version that a value was written with. */
+/** A mergeable type, together with the type version that a value was written with. */
 export interface Schema {
   readonly type: MergeType
   readonly typeVersion: number
 }
 
-/** The store's value, in the type that the copy had when it was read. */
+/** A value that was read from the store, together with the type that the working copy had at the time of the read. */
 export interface Remote extends Schema {
   readonly base: Base
-  /** Whether the store was restored to a state without the copy's base. */
+  /**
+   * Whether the store was restored from a backup, and therefore lacks the version on which the copy's edits are based.
+   */
   readonly isRestored: boolean
 }
 
 export interface CopyEntry {
   kind: CopyKind
   /**
-   * The copy's type. It has all fields that the copy has ever seen, but its views show only the fields of the type with
-   * which the application opened the copy.
+   * The copy's type, including every record field that the copy has ever seen. Views show only the fields of the type
+   * that the application passed to `open`.
    */
   type: MergeType
   /** Immutable, and replaced on every change. */
   state: CopyState
   /** Whether the application has opened the copy. */
   isOpen: boolean
-  /** Set while the function of an edit runs. */
+  /** True while the application's edit function is running. */
   isEditing?: boolean
   migrate?: Migrate | undefined
-  /** The store's value when a sync or a pull last failed to merge, and the conflicts that it reported. */
+  /**
+   * The store's value from the last sync or pull that could not merge, and the conflicts that were reported to the
+   * application.
+   */
   theirs?: (Remote & { readonly reported: readonly Contradiction[] }) | undefined
 }
 
@@ -67,7 +75,10 @@ export function schemaOf({ type, kind }: CopyEntry): Schema {
   return { type, typeVersion: kind.typeVersion }
 }
 
-/** Parses a stored type. It can refer to the custom types in `own`, and to those that `known` contains. */
+/**
+ * Parses the name of a stored type. The name can refer to the custom types that are listed in `own` or are part of the
+ * type `known`.
+ */
 export function storedTypeOf(name: string, known: MergeType | undefined, own: readonly MergeType[]): MergeType {
   const leavesOf = (type: MergeType): readonly MergeType[] =>
     traitsOf(type).container?.types.flatMap(leavesOf) ?? [type]
@@ -79,7 +90,7 @@ export function storedTypeOf(name: string, known: MergeType | undefined, own: re
 export function carried(from: Schema, to: Schema, migrate: Migrate | undefined, value: unknown): unknown {
   const converted = convert(from.type, to.type, value)
   if (from.typeVersion === to.typeVersion) return converted
-  // Deterministic stamps give every device the same result for the same value.
+  // Generate ids deterministically, so that every device migrates the same value to the same result.
   let tokens = 0
   const stamps: Stamps = {
     by: '',
@@ -133,8 +144,9 @@ export function carriedState(
 }
 
 /**
- * Prepares a migrated state for a merge with `to`. Each migration of a text gives its characters new ids, so the copy's
- * ids do not match those in `to`. The base and the links are therefore rewritten as edits of the text in `to`.
+ * Prepares a migrated copy for a merge with the new base `to`. Each migration of a shared text gives its characters new
+ * ids, so the copy's ids do not match those in `to`. The copy's base and its local edits are therefore rewritten as
+ * edits of the text in `to`.
  */
 export function alignedWith(type: MergeType, state: CopyState, to: Base, stamps: Stamps): CopyState {
   const { base } = state

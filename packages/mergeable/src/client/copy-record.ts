@@ -1,6 +1,6 @@
-// The stored form of a working copy. Each value is stored as the patches that lead to it: the base from
-// the empty value, and each link from the value before it. Long patches are separate, immutable records,
-// so saving an edit or a pull writes little more than the change.
+// The stored form of a working copy. Each value is stored as patches: the base as patches from the empty value, and
+// each local edit as patches from the preceding value. Long patches are separate, immutable records, so saving an edit
+// or a pull writes little more than the change.
 import { applyDelta, type Delta } from '../delta.js'
 import type { MergeType } from '../merge-type.js'
 import { applyPatch, diff, NO_CHANGE } from '../structure/patch.js'
@@ -24,12 +24,15 @@ export const COPY_PREFIX = 'copy/'
 /** A patch that is longer than this is stored as a separate record, called a part. */
 const MAX_INLINE_CHARS = 16 * 1_024
 /**
- * A value is rewritten as a single part if it needs more parts than this, or if its parts take more than twice its
- * size.
+ * The maximum number of parts (separately stored patches) for one value. A value that needs more, or whose parts take
+ * more than twice its size, is rewritten as a single part.
  */
 const MAX_PARTS = 256
 
-/** Patches in the order of their application. A number refers to a part. */
+/**
+ * Patches in the order in which they are applied. A string is the patch itself, and a number is the id of a patch that
+ * is stored as a separate record.
+ */
 type Patches = readonly (string | number)[]
 
 interface Format2 extends CopyKind {
@@ -41,7 +44,10 @@ interface Format2 extends CopyKind {
   readonly recovered?: Patches | undefined
 }
 
-/** The format of 0.2.0 and earlier, with whole texts. It is only read. */
+/**
+ * The record format of 0.2.0 and earlier, which stored whole values as text. Current code reads this format but never
+ * writes it.
+ */
 interface Format1 extends CopyKind {
   readonly format?: undefined
   readonly base: { readonly text: string; readonly version?: number | undefined }
@@ -52,7 +58,10 @@ interface Format1 extends CopyKind {
 
 export type CopyRecord = Format1 | Format2
 
-/** A stored patch between two values, which are recognised by identity. */
+/**
+ * A patch that is stored as a separate record. It turns the value `from` into the value `to`; both are compared by
+ * object identity.
+ */
 interface Part {
   readonly id: number
   readonly from: unknown
@@ -60,23 +69,32 @@ interface Part {
   readonly chars: number
 }
 
-/** The patches that lead from one value to another: some stored parts, and a short patch for the rest. */
+/**
+ * The patches that lead from one value to another: first the separately stored `parts`, and then one short inline
+ * patch, `rest`.
+ */
 interface Route {
   readonly from: unknown
   readonly parts: readonly Part[]
   readonly rest: string
 }
 
-/** Stands for the empty value, whose identity differs between instances of a type. */
+/**
+ * A placeholder for the empty value. `type.empty` cannot be compared by identity, because each instance of a type has
+ * its own.
+ */
 const START = Symbol('empty value')
 
-/** Reads and writes the records of one copy, and remembers which parts are stored. */
+/**
+ * Reads and writes the storage records of one working copy, and remembers which long patches are already stored as
+ * separate records.
+ */
 export class CopyFile {
   readonly #key: string
   #parts: readonly Part[] = []
-  /** The routes of the last write, by the value that they lead to. */
+  /** For each value in the last write, the patches that lead to that value. */
   #routes = new Map<unknown, Route>()
-  /** The type that the parts were written with. */
+  /** The name of the type with which the patches in `#parts` were written. */
   #typeName = ''
   #nextId = 0
 
@@ -111,7 +129,10 @@ export class CopyFile {
     return { base, links, sent: record.sent, superseded: record.superseded, recovered }
   }
 
-  /** Adds the records that have changed to `records`. They must be written before those of the next call. */
+  /**
+   * Adds the copy's changed records to `records`. The caller must write these records before it writes the records from
+   * the next call of `encode`.
+   */
   encode({ kind, type, state }: CopyEntry, records: Map<string, string | undefined>): void {
     const isSameType = type.name === this.#typeName
     const stored = new Map(isSameType ? this.#parts.map((part) => [part.from, part]) : [])
@@ -145,8 +166,8 @@ export class CopyFile {
   }
 
   /**
-   * Finds the patches that lead from `from` to `to`, reusing stored parts as far as possible. Any choice of parts is
-   * correct, because a final patch covers the remaining difference.
+   * Finds the patches that lead from `from` to `to`, reusing already stored patches as far as possible. Any choice of
+   * stored patches is correct, because a final patch covers the remaining difference.
    */
   #route(
     type: MergeType,

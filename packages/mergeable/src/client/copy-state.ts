@@ -15,28 +15,34 @@ export interface Sized {
   readonly size: number
 }
 
-/** The relation between a copy's base and the value in the store. */
+/** Describes how a copy's base (the value on which its local edits were made) relates to the value in the store. */
 export interface Origin {
-  /** The version of the store that has this value. It is 0 for a missing key, and undefined if no version has it. */
+  /**
+   * The version of the key at which the store has exactly this value. It is 0 for a missing key, and undefined if no
+   * version has this value.
+   */
   readonly version: number | undefined
-  /** The newest revision of the store whose content the value includes. */
+  /** The newest revision of the key whose changes are included in this value. */
   readonly revision?: Revision | undefined
-  /** The stamps of that revision and of recent ones before it, oldest first. */
+  /** The history checksums (`Revision.stamp`) of `revision` and of recent earlier revisions, oldest first. */
   readonly stamps?: readonly number[] | undefined
-  /** Set if the store has an older type version, from which the value was migrated. */
+  /** Set if this value was migrated from an older type version that the store still has. It names that older type. */
   readonly storedAs?: StoredType | undefined
-  /** Set if the value was migrated here, so that its character ids differ from those in the store. */
+  /**
+   * True if the value was migrated on this device, so that the character ids of its shared texts differ from those in
+   * the store.
+   */
   readonly isMigrated?: boolean | undefined
-  /** Set if an older release has saved the value, until it has been compared with the store's. */
+  /** True if an older release saved this value, and the value has not been compared with the store's value since. */
   readonly isUnverified?: boolean | undefined
   /** Set if the store was restored to a state that does not include this value. */
   readonly isLost?: boolean | undefined
 }
 
-/** The value that the edits were made on. */
+/** The value on which a working copy's local edits were made, usually the last known value of the store. */
 export interface Base extends Sized, Origin {}
 
-/** The fields of a link other than its value. */
+/** The metadata of a link, which is one step in a copy's chain of local edits. */
 export interface LinkMarks {
   /** The id of the transaction, if the link is part of one. */
   readonly txn?: string | undefined
@@ -44,7 +50,10 @@ export interface LinkMarks {
   readonly isRead?: boolean | undefined
   /** Whether another copy has changed the value that the transaction read. */
   readonly isStale?: boolean | undefined
-  /** The edits up to this link that a pull has dropped. Undoing the link also discards this list. */
+  /**
+   * The local edits, up to and including this step, that lost against concurrent changes during a pull. Undoing this
+   * step also discards this list.
+   */
   readonly superseded?: readonly Superseded[] | undefined
 }
 
@@ -53,11 +62,14 @@ export interface LinkMarks {
  * edits of this copy.
  */
 export interface Link extends Sized, LinkMarks {
-  /** The characters that the link does not share with the value that it was derived from. */
+  /** The number of characters in this step's value that it does not share with the preceding value. */
   readonly weight: number
 }
 
-/** Marks that the first link was sent, and that its answer is outstanding or will never be known. */
+/**
+ * Records that the copy's oldest unmerged edit was sent to the store, and that the store's answer is still outstanding
+ * or will never be known.
+ */
 export interface Sent {
   /** The keys of all copies in the request. */
   readonly keys: readonly string[]
@@ -69,12 +81,15 @@ export interface CopyState {
   readonly base: Base
   readonly links: readonly Link[]
   readonly sent?: Sent | undefined
-  /** Dropped edits that no sync has reported yet, other than those that a link lists. */
+  /**
+   * Local edits that lost against concurrent changes and that no sync has reported yet. Further such edits are listed
+   * in each link's own `superseded`.
+   */
   readonly superseded?: readonly Superseded[] | undefined
   /**
-   * Set after `resolve` has handled a restore: the base with the lost data merged in. The first link includes this
-   * data. That link is merged only if the store still has the base's version, because otherwise another copy may
-   * already have merged the same lost data.
+   * Set after `resolve` has handled a restored store. It holds the base with the lost data merged back in, and the
+   * first local edit includes that data. The store merges that edit only if the key still has the base's version,
+   * because otherwise another copy may already have merged the same lost data.
    */
   readonly recovered?: Sized | undefined
 }
@@ -83,7 +98,10 @@ export function sized(type: MergeType, value: unknown): Sized {
   return { value, size: storedText(type, value).length }
 }
 
-/** Measures a value by its difference from `from`. The weight is 0 exactly if the two are equal. */
+/**
+ * Returns `value` with its size and with its weight, which measures how much it differs from `from`. The weight is 0 if
+ * and only if the two values are equal.
+ */
 export function derived(type: MergeType, from: Sized, value: unknown): Link {
   const { added, removed } = measure(type, from.value, value)
   return { value, size: from.size + added - removed, weight: added === 0 ? Math.min(removed, 1) : added }
@@ -109,7 +127,10 @@ export function latestOf({ base, links }: CopyState): Sized {
   return links.at(-1) ?? base
 }
 
-/** Adds a link. Throws TOO_LARGE if that exceeds a limit. */
+/**
+ * Returns the state with one more local edit. Throws TOO_LARGE if the value or the unsent changes would exceed their
+ * limit.
+ */
 export function appended(state: CopyState, link: Link): CopyState {
   if (link.size > MAX_VALUE_CHARS && link.size > latestOf(state).size)
     throw new CopiesError('TOO_LARGE', `a value of ${link.size} characters is above the limit of ${MAX_VALUE_CHARS}`)
@@ -135,24 +156,27 @@ export function isPlain(link: Link): boolean {
 }
 
 /**
- * Whether this link is needed only for `undo`. That is so if the next link includes its edits and the two will be sent
- * together.
+ * Whether `links[i]` is needed only for `undo`. That is the case if the next link includes its edits and both will be
+ * sent in the same request.
  */
 function isUndoStep(links: readonly Link[], i: number, sent: Sent | undefined): boolean {
   return (i > 0 || sent === undefined) && i + 1 < links.length && isPlain(links[i]!) && isPlain(links[i + 1]!)
 }
 
-/** The links without the undo history, which is not saved. */
+/** Returns the steps of the edit chain that must be saved, leaving out the steps that exist only for `undo`. */
 export function essentialLinks({ links, sent }: CopyState): readonly Link[] {
   return links.filter((_, i) => !isUndoStep(links, i, sent))
 }
 
-/** The last link before the first transaction. It includes all edits that can be sent now. */
+/**
+ * Returns the last step of the edit chain before the first transaction. That step includes all edits that can be sent
+ * now.
+ */
 export function plainHead(state: CopyState): Link | undefined {
   return state.links[plainLength(state) - 1]
 }
 
-/** Combines the edits before the first transaction into one link. */
+/** Combines all edits before the first transaction into one step of the edit chain. */
 export function joinedHead(state: CopyState): CopyState {
   const length = plainLength(state)
   return length < 2 ? state : { ...state, links: state.links.slice(length - 1) }
@@ -163,23 +187,23 @@ function plainLength({ links }: CopyState): number {
   return end < 0 ? links.length : end
 }
 
-/** Concatenates lists of dropped edits without duplicates. Returns undefined if there are none. */
+/** Concatenates lists of superseded edits, and removes duplicates. Returns undefined if all lists are empty. */
 export function combined(...lists: (readonly Superseded[] | undefined)[]): readonly Superseded[] | undefined {
   const given = lists.filter((list) => list !== undefined && list.length > 0) as (readonly Superseded[])[]
   return given.length < 2 ? given[0] : [...new Map(given.flat().map((each) => [JSON.stringify(each), each])).values()]
 }
 
-/** All dropped edits that no sync has reported yet. */
+/** Returns all local edits that lost against concurrent changes and that no sync has reported yet. */
 export function unreported(state: CopyState): readonly Superseded[] | undefined {
   return combined(state.superseded, ...essentialLinks(state).map((link) => link.superseded))
 }
 
-/** Merges one link's value into a new base. */
+/** A three-way merge that moves the locally edited value `mine` from the old base `from` to the new base `to`. */
 export type MergeLink = (from: unknown, to: unknown, mine: unknown) => unknown
 
 /**
- * Moves a copy to the new base `to`. The first `taken` links are removed, because they were merged or
- * given up, and the later ones are merged into `to`. Throws a MergeError if one conflicts with it.
+ * Moves a copy to the new base `to`. The first `taken` links (steps of local edits) are removed, because they were
+ * merged or discarded. Each later link is merged with `to`. Throws a MergeError if a link conflicts with `to`.
  */
 export function rebased(
   type: MergeType,
@@ -210,8 +234,8 @@ export function rebased(
 }
 
 /**
- * Like `rebased`, but never throws. If a link conflicts with `to`, all links stay on the value that they
- * were made on, and the next sync reports the conflict.
+ * Like `rebased`, but does not throw on a conflict. If a remaining local edit conflicts with `to`, all remaining edits
+ * keep the base that they were made on, and the next sync reports the conflict.
  */
 export function settled(type: MergeType, state: CopyState, taken: number, to: Base): CopyState {
   try {

@@ -19,7 +19,7 @@ export interface CopyHost {
 
 const internals = new WeakMap<object, { readonly entry: CopyEntry; readonly state: WorkspaceState }>()
 
-/** Throws INVALID_ARGUMENT for anything but a copy of this workspace. */
+/** Returns the internal record of `copy`. Throws INVALID_ARGUMENT if `copy` is not a copy of this workspace. */
 export function entryOf(copy: unknown, state: WorkspaceState): CopyEntry {
   const found = typeof copy === 'object' && copy !== null ? internals.get(copy) : undefined
   if (found?.state === state) return found.entry
@@ -69,8 +69,8 @@ export class Copy<View = unknown, Draft = unknown> {
   }
 
   /**
-   * Takes back the latest edit, and returns false if there is no unsent one. The edits of an earlier
-   * process count as one. A transaction, and data that `resolve` has recovered, cannot be undone.
+   * Reverts the latest unsent edit, and returns false if there is none. Edits that an earlier process made are reverted
+   * together, as one edit. Transactions and data that `resolve` has recovered cannot be undone.
    */
   undo(): boolean {
     const { state } = this.#entry
@@ -87,31 +87,36 @@ export class Copy<View = unknown, Draft = unknown> {
   }
 
   /**
-   * Merges the edits into the store exactly once, however often it is retried. Without edits it is a
-   * `pull`. It rejects with the store's error if the store cannot be reached, and the edits stay in the copy.
+   * Merges the local edits into the store exactly once, however often the call is retried. If there are no edits, it
+   * behaves like `pull`. If the store cannot be reached, it rejects with the store's error, and the edits stay in the
+   * copy.
    */
   async sync(options: CallOptions = {}): Promise<SyncOutcome<View>> {
     const [outcome] = await this.#host.sync([this.#entry], options)
     return outcome as SyncOutcome<View>
   }
 
-  /** Fetches the changes of others and puts the local edits on top of them. It sends no new edits. */
+  /**
+   * Fetches the changes that other clients have made, and reapplies the local edits on top of them. It sends no new
+   * edits.
+   */
   pull(options: CallOptions = {}): Promise<SyncOutcome<View>> {
     return this.#host.pull(this.#entry, options) as Promise<SyncOutcome<View>>
   }
 
   /**
-   * Yields the present view, then pulls whenever the key changes and yields each new view. It survives
-   * network failures, and yields once when it finds the store restored. Only `sync` sends edits.
+   * Yields the current view. Then, whenever the key changes in the store, it pulls and yields the new view. It
+   * continues through network failures, and also yields once when it finds that the store was restored. It does not
+   * send edits; only `sync` does.
    */
   live(options: { readonly signal?: CallSignal | undefined } = {}): AsyncGenerator<View, void, undefined> {
     return this.#host.live(this.#entry, options.signal) as AsyncGenerator<View, void, undefined>
   }
 
   /**
-   * Continues after a sync that could not merge, and then applies `change`. After `conflict`, the
-   * conflicting regions take the store's side and all other edits stay. After `deleted`, the next sync
-   * creates the key again. After `restored`, the next sync merges the lost data in again.
+   * Continues after a sync that could not merge, and then applies `change`. After the outcome `conflict`, the
+   * conflicting regions take the store's value and all other edits stay. After `deleted`, the next sync creates the key
+   * again. After `restored`, the next sync merges the data that the store has lost back into the store.
    */
   resolve(change: (draft: Draft) => void = () => undefined): void {
     const entry = this.#idle('resolve')
@@ -123,8 +128,8 @@ export class Copy<View = unknown, Draft = unknown> {
   }
 
   /**
-   * Drops the unsent edits, except transactions and the edits after them. After `restored` it also drops
-   * the data that the store has lost.
+   * Drops the unsent edits that precede the first pending transaction. Transactions and later edits are kept. After the
+   * outcome `restored`, it also drops the data that the store has lost.
    */
   discard(): void {
     const entry = this.#idle('discard')
@@ -136,8 +141,9 @@ export class Copy<View = unknown, Draft = unknown> {
   }
 
   /**
-   * Continues after the outcome `unknown`. With `merged`, the request counts as done. With `lost`, the request is sent
-   * again, so its edits are merged twice if the store had already merged them. Check the store's value first.
+   * Continues after the outcome `unknown`. Pass 'merged' to treat the request as done. Pass 'lost' to have its edits
+   * sent again, which merges them twice if the store had already merged them. Check the store's value before you
+   * choose.
    */
   settle(belief: 'merged' | 'lost', options: CallOptions = {}): Promise<void> {
     return this.#host.settle(this.#entry, belief, options)

@@ -1,5 +1,6 @@
-// Runs the application's function on a draft, and rejects every use of that draft which would lose an edit silently: an
-// assignment, a call after the function has returned, and another edit of the same copy in the meantime.
+// Runs the application's edit function on a draft (the object through which it changes the value). Rejects every use
+// that would silently lose an edit: assigning to the draft, calling the draft after the function has returned, and
+// starting another edit of the same copy inside the function.
 import { edit, type MergeType, type Stamps } from '../merge-type.js'
 import { isBuiltIn, traitsOf } from '../structure/traits.js'
 import { CopiesError } from './copies-error.js'
@@ -24,7 +25,10 @@ export function guardedEdit(entry: CopyEntry, value: unknown, stamps: Stamps, ch
   }
 }
 
-/** The draft of a custom type is returned as it is, because it may be meant to be assigned to. */
+/**
+ * Wraps the draft of a built-in type in a proxy that rejects misuse. The draft of a custom type is not wrapped, because
+ * it may be designed for assignments.
+ */
 function guarded(type: MergeType, draft: unknown, scope: Guard['scope']): unknown {
   return isBuiltIn(type) ? new Proxy(draft as Draft, new Guard(type, scope)) : draft
 }

@@ -9,7 +9,7 @@ import type { CopyPorts } from './ports.js'
 
 /** The delay before the store is tried again after a failure. */
 const RETRY_MS = 1_000
-/** The signal is checked this often during that delay. */
+/** How often the abort signal is checked while waiting to retry, in ms. */
 const CHECK_MS = 100
 /** Errors that no retry can fix: the store's permanent errors, and those of the caller or the copy. */
 const FINAL = new Set([
@@ -61,7 +61,10 @@ export async function* follow(
   }
 }
 
-/** Polls the signal, because many copies can share one, and Node warns of a leak at the eleventh listener. */
+/**
+ * Waits for RETRY_MS or until the signal aborts. It polls instead of adding a listener, because many copies can share
+ * one signal, and Node warns of a leak at the eleventh listener.
+ */
 async function pause(ports: CopyPorts, isAborted: () => boolean): Promise<void> {
   for (let waited = 0; waited < RETRY_MS && !isAborted(); waited += CHECK_MS)
     await new Promise<void>((resolve) => void ports.after(CHECK_MS, resolve))

@@ -11,8 +11,8 @@ export interface CallOptions {
 /** Options of one merge. */
 export interface MergeOptions extends CallOptions {
   /**
-   * The store applies a request with this key once, and gives every repetition the same answer. That
-   * includes a rejection, so a delayed duplicate changes nothing.
+   * The store applies a request with this key once, and gives every retry the same answer. A rejection is repeated too,
+   * so a delayed duplicate of a rejected request changes nothing.
    */
   readonly idempotencyKey?: string | undefined
   /** False if the merge need not wait for, or hold up, the other writes of the connection. */
@@ -22,7 +22,7 @@ export interface MergeOptions extends CallOptions {
 /** The part of a store that working copies use. */
 export interface MergeStore {
   readonly kv: {
-    /** Applies all edits at one index, or none. */
+    /** Applies all edits atomically, in one log entry, or applies none. */
     merge(edits: readonly MergeEdit[], options?: MergeOptions): Promise<readonly MergeAnswer[]>
     /**
      * Returns a mergeable value, or undefined if the key is missing. It rejects with the code CONFLICT if

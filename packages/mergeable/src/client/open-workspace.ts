@@ -7,8 +7,8 @@ import { Workspace, type WorkspaceOptions } from './workspace.js'
 /** Options of `openWorkspace`. */
 export interface OpenWorkspaceOptions extends WorkspaceOptions {
   /**
-   * A directory for this workspace alone, or in a browser a name within the page's origin. Do not copy it
-   * to another host or restore it from a backup, because its edits would be merged a second time.
+   * A directory that only this workspace uses or, in a browser, a name within the page's origin. Do not copy the
+   * directory to another host or restore it from a backup, because the edits in it would be merged a second time.
    */
   readonly dir: string
 }

@@ -10,21 +10,28 @@ type OneOf<T> = {
 export interface Restored<View = unknown> {
   /** The view of the store's value. It is the view of the empty value if the key is missing. */
   readonly theirs: View
-  /** The parts of the copy that `resolve` cannot merge in again. They keep the store's value. */
+  /**
+   * The parts of the copy that `resolve` cannot merge back into the store's value. For these parts, the store's value
+   * is kept.
+   */
   readonly conflicts: readonly Contradiction[]
   /**
-   * If the common ancestor is unknown, the data that only one side has. `resolve` keeps all of this data, so anything
-   * that the other side had deliberately removed comes back. The field is omitted if there is no such data.
+   * The data that only the store or only the copy has, listed if their common ancestor is unknown. `resolve` keeps all
+   * of this data, so anything that one side had deliberately removed comes back. The field is omitted if there is no
+   * such data.
    */
   readonly oneSided?: readonly OneSided[]
 }
 
 /**
- * The result for one copy. It has exactly one of the fields from `merged` to `unreadable`. With any field other than
- * `merged`, the edits stay in the copy.
+ * The result of a sync or pull for one copy. Exactly one of the fields from `merged` to `unreadable` is set. Unless
+ * that field is `merged`, the local edits stay in the copy.
  */
 export type SyncOutcome<View = unknown> = OneOf<{
-  /** The view of the store's value. After a sync it has every earlier edit, except those in `superseded`. */
+  /**
+   * The view of the store's value. After a sync, it includes every edit that was made before the sync, except the edits
+   * listed in `superseded`.
+   */
   merged: View
   /** The locations that others have changed in an incompatible way. Continue with `resolve` or `discard`. */
   conflict: readonly Contradiction[]
@@ -32,20 +39,23 @@ export type SyncOutcome<View = unknown> = OneOf<{
   refused: string
   /** The key was deleted. `resolve` creates it again from this copy, and `discard` drops the edits. */
   deleted: true
-  /** The store has lost data that this copy has. `resolve` merges it in again, and `discard` drops it. */
+  /**
+   * The store was restored and has lost data that this copy has. `resolve` merges that data back in, and `discard`
+   * drops it.
+   */
   restored: Restored<View>
   /** The name of the incompatible type that the key has in the store, or "an ordinary value". */
   typeMismatch: string
   /** The merged value is above the store's limit of 16 MiB, or the merge would take too long. */
   tooLarge: true
   /**
-   * A request is so old that the store may have forgotten it, so it is unknown whether the request was merged. The
-   * request is not sent again until `settle` is called.
+   * It is unknown whether an earlier request was merged, because the request is so old that the store may have
+   * forgotten its idempotency key. The edits are not sent again until `settle` is called.
    */
   unknown: true
   /**
-   * Others have changed the value that a transaction has read; `onConflict` gets this outcome. A sync
-   * returns it only if others kept writing while it tried to migrate the key.
+   * Another client has changed a value that a transaction read; `onConflict` receives this outcome. A sync itself
+   * returns this outcome only if other clients kept writing to the key while the sync tried to migrate the key's type.
    */
   changed: true
   /** This copy was not merged because another copy of the same sync failed. */
@@ -54,8 +64,9 @@ export type SyncOutcome<View = unknown> = OneOf<{
   unreadable: string
 }> & {
   /**
-   * With `merged`, the edits that have lost against concurrent changes by the rule of their type. It is
-   * omitted if there are none. A pull lists them too, and they stay listed until a sync has returned them.
+   * Accompanies `merged`: the local edits that lost against concurrent changes under the merge rule of their type. The
+   * field is omitted if there are none. A pull lists these edits too, and every outcome repeats them until a sync has
+   * returned them once.
    */
   readonly superseded?: readonly Superseded[]
   /** The key of a copy that `Workspace.sync()` has synced although it is not open. */
@@ -63,11 +74,11 @@ export type SyncOutcome<View = unknown> = OneOf<{
 }
 
 /**
- * A placeholder for the outcome `merged`. It is replaced when the outcome is returned to the application, so that
- * internal steps need not build a view.
+ * A placeholder for the outcome `merged`, so that internal steps need not build a view. The real outcome replaces the
+ * placeholder before it is returned to the application.
  */
 export const MERGED: SyncOutcome = { merged: undefined }
 export const HELD: SyncOutcome = { held: true }
 
-/** The `typeMismatch` of a key that has no mergeable value. */
+/** The value of the outcome `typeMismatch` for a key whose value is not mergeable. */
 export const ORDINARY = 'an ordinary value'

@@ -2,7 +2,10 @@
 
 /** Durable storage for named strings. One process at a time has it open. */
 export interface CopyStorage {
-  /** Throws a CopiesError with the code DAMAGED, and the location, for a corrupt record. */
+  /**
+   * Returns the record with this name, if any. If the record is corrupt, throws a CopiesError with the code DAMAGED
+   * that says where the record is stored.
+   */
   read(name: string): Promise<string | undefined>
   /** Writes all records atomically, and resolves when they are durable. The value undefined deletes a record. */
   write(records: ReadonlyMap<string, string | undefined>): Promise<void>

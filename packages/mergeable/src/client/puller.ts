@@ -19,7 +19,7 @@ export class Puller {
     this.#reader = reader
   }
 
-  /** The copy must have no request in flight. */
+  /** Fetches the store's value and reapplies the copy's edits on top of it. The copy must have no request in flight. */
   async pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome> {
     const found = await this.#reader.read(entry, call)
     if (typeof found === 'string') return { typeMismatch: found }
@@ -41,7 +41,10 @@ export class Puller {
     return isDeleted ? { deleted: true } : MERGED
   }
 
-  /** Returns the outcome `restored` if the store lacks data of the copy's base, and marks that base as lost. */
+  /**
+   * Checks whether a restore has removed data from the store that the copy's base contains. If so, marks the base as
+   * lost and returns the outcome `restored`.
+   */
   checkRestored(entry: CopyEntry, remote: Remote): SyncOutcome | undefined {
     const { state } = entry
     const now = baseOf(entry, remote)
@@ -75,8 +78,8 @@ export class Puller {
       return deletedOutcome(entry, { ...schemaOf(entry), base: missing(entry.type), isRestored: false })
     const conflict = conflictsWith(entry, { ...found, isRestored: false })
     if (conflict.length > 0) return { conflict }
-    // The value has changed again since the store found the conflict, so the conflict cannot be reproduced here. Report
-    // it as the store's answer describes it.
+    // The store's value has changed again since the store found the conflict, so the conflict cannot be reproduced
+    // locally. Report the conflict as the store's answer describes it.
     const { path, message, sides } = answer.conflict
     const { base, current, incoming } = (sides ?? {}) as { base?: Json; current?: Json; incoming?: Json }
     return { conflict: [{ path, why: message, base, theirs: current, mine: incoming }] }

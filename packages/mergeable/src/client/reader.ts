@@ -1,5 +1,6 @@
-// Reads the store's value for a copy. It fetches only the changes since the copy's base where it can,
-// adopts fields that other versions of the application have added, and notices a restored store.
+// Reads the store's value for a working copy. Where possible, it fetches only the changes since the version that the
+// copy last saw. It also adopts record fields that other versions of the application have added, and detects a restored
+// store.
 import { MergeError } from '../errors.js'
 import type { MergeType } from '../merge-type.js'
 import type { ChangesSince, Revision, StoredChanges, StoredValue } from '../operation.js'
@@ -13,7 +14,7 @@ import type { CallOptions, MergeStore } from './merge-store.js'
 import { ORDINARY } from './outcomes.js'
 import type { WorkspaceState } from './workspace-state.js'
 
-/** The store's value, or the name of its type if that is incompatible with the copy's. */
+/** The store's value or, if the stored type is incompatible with the copy's type, the name of the stored type. */
 export type Found = Remote | string
 
 export class Reader {
@@ -31,7 +32,8 @@ export class Reader {
       const whole = needsWhole || base.version === undefined || base.isUnverified === true
       const answer = await this.#fetch(entry, base.revision ?? { version: 0 }, whole, call)
       if (answer === ORDINARY) return answer
-      // The application can call `discard`, `resolve` or `open` while the request is in flight.
+      // Read again if the copy's base changed while the request was in flight, which `discard`, `resolve` or `open` can
+      // cause.
       if (entry.state.base !== base) continue
       const found = this.#interpret(entry, answer)
       if (found !== undefined) return found
@@ -57,7 +59,10 @@ export class Reader {
     })
   }
 
-  /** Returns undefined if the answer has changes that cannot be applied to the base. */
+  /**
+   * Converts the store's answer to a value for the copy. Returns undefined if the answer consists of patches that
+   * cannot be applied to the copy's base, so that the whole value must be fetched.
+   */
   #interpret(entry: CopyEntry, answer: ChangesSince): Found | undefined {
     const isReported = answer !== undefined && 'restored' in answer
     const stored = isReported ? answer.restored : answer
@@ -70,8 +75,8 @@ export class Reader {
         ? this.#current(entry, type, stored)
         : migrated(this.#state, entry, type, stored)
     if (typeof next !== 'object') return next
-    // Detect a restore by a lower version, or by a different value under the same version. Both checks also work with a
-    // store that has no stamps.
+    // Detect a restore by a lower version, or by a different value under the same version. Both checks also work with
+    // an older store that has no history checksums.
     const { base } = entry.state
     const isOlder = stored.version < (base.revision?.version ?? 0)
     const isOther = stored.version === base.version && !entry.type.equals(base.value, next.value)
@@ -94,7 +99,8 @@ export class Reader {
     if (union === undefined) return stored.type
     if ('changes' in stored && (!hasSameFields(union, entry.type) || entry.state.base.storedAs !== undefined))
       return undefined
-    // The copy also adopts the store's order of fields, which a store before vkv/7 insists on.
+    // The copy also adopts the store's order of record fields, because a store before state machine version vkv/7
+    // requires the same order.
     if (union.name !== entry.type.name) this.#state.retype(entry, { type: union, typeVersion: stored.typeVersion })
     const { base } = entry.state
     if ('value' in stored)
@@ -102,7 +108,8 @@ export class Reader {
         value: sharing(entry.type, base.value, entry.type.fromJson(JSON.parse(stored.value))),
         size: stored.value.length,
       }
-    // Patches refer to the texts of the store's type, which can lack fields that the copy has not written yet.
+    // Apply the patches to the value as the store's type represents it. That type can lack fields that the copy has not
+    // written to the store yet.
     let value = stored.changes.length === 0 ? base.value : convert(entry.type, type, base.value)
     for (const { patch } of stored.changes) value = applyPatch(type, value, patch)
     if (stored.changes.length > 0 && type.name !== entry.type.name)
@@ -131,7 +138,8 @@ function migrated(
   const { typeVersion } = stored
   if (entry.migrate === undefined || typeVersion > entry.kind.typeVersion) return stored.type
   if ('changes' in stored) return stored.changes.length === 0 ? entry.state.base : undefined
-  // The migration replaces the store's value, so it must carry along the fields that this application does not have.
+  // The migrated value will replace the store's value, so it must keep the record fields that this version of the
+  // application does not know.
   const union = migratedType(type, entry.type)
   if (!hasSameFields(union, entry.type)) state.retype(entry, { type: union, typeVersion: entry.kind.typeVersion })
   const { base } = entry.state
@@ -140,7 +148,10 @@ function migrated(
   return { ...sized(entry.type, sharing(entry.type, base.value, value)), storedAs, isMigrated: true }
 }
 
-/** The origin of a value that the store has at a revision which follows `previous`. */
+/**
+ * Builds the Origin of a value that the store has at the given revision. The revision's history checksums are appended
+ * to those of `previous`.
+ */
 export function originOf(
   { version, stamp, cluster }: Revision,
   previous: Origin | undefined,

@@ -1,5 +1,6 @@
-// The cases in which the store's value cannot simply become a copy's base: a conflict, a deleted key and
-// a restored store. Each has an outcome that describes it, and a state to which `resolve` moves the copy.
+// Handles the cases in which a copy cannot simply adopt the store's value: a conflict, a deleted key and a restored
+// store. For each case, this file builds the outcome that describes it, and the state to which `resolve` moves the
+// copy.
 import type { MergeType, Stamps } from '../merge-type.js'
 import {
   type Contradiction,
@@ -52,7 +53,7 @@ export function restoredOutcome(entry: CopyEntry, remote: Remote): SyncOutcome {
   }
 }
 
-/** Merges a base that the store has lost into the store's value. */
+/** Merges `lost`, a value that the store had before it was restored, into the store's current value `theirs`. */
 function recovery(
   type: MergeType,
   lost: Base,
@@ -67,7 +68,10 @@ function recovery(
   return { ...mergeWithoutAncestor(type, theirs.value, lost.value), oneSided }
 }
 
-/** Returns the state after `resolve`. A conflicting edit that no outcome has reported is listed as superseded. */
+/**
+ * Returns the copy's state after `resolve`. If a local edit is dropped in a conflict that the application was never
+ * told about, the edit is listed as superseded.
+ */
 export function resolved(entry: CopyEntry, remote: NonNullable<CopyEntry['theirs']>, stamps: Stamps): CopyState {
   const { type } = entry
   const theirs = baseOf(entry, remote)

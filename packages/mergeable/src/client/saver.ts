@@ -10,7 +10,9 @@ export class Saver {
   readonly #storage: CopyStorage
   /** The objects that have changed since the last write began. */
   readonly #dirty = new Map<string, Encode>()
-  /** The records that are encoded but not durable. After a failure they are part of the next write. */
+  /**
+   * The records that are encoded but not yet durable. If a write fails, the next write includes these records again.
+   */
   #records = new Map<string, string | undefined>()
   #writing: Promise<void> | undefined = undefined
 
@@ -18,7 +20,10 @@ export class Saver {
     this.#storage = storage
   }
 
-  /** Schedules a write. `encode` is called when the write begins, and `saved` reports a failure. */
+  /**
+   * Schedules a write. `encode` is called when the write begins. If the write fails, the error is reported by
+   * `saved()`.
+   */
   changed(name: string, encode: Encode): void {
     this.#dirty.set(name, encode)
     this.#write().catch(() => undefined)
@@ -26,7 +31,8 @@ export class Saver {
 
   /** Resolves when all changes so far are durable. */
   async saved(): Promise<void> {
-    // The write in flight may have begun before the last change. If it fails, it is repeated below.
+    // The write in flight may have begun before the last change, so another write may be needed. Ignore its failure
+    // here, because the next statement retries the write.
     await this.#writing?.catch(() => undefined)
     if (this.#isPending) await this.#write()
   }

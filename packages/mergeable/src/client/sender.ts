@@ -14,20 +14,20 @@ import type { CopyPorts } from './ports.js'
 import { originOf, type Reader } from './reader.js'
 import type { Request, WorkspaceState } from './workspace-state.js'
 
-/** A copy whose first link is to be merged. */
+/** A working copy whose oldest unmerged edit is to be sent to the store. */
 export interface Outgoing {
   readonly entry: CopyEntry
   /** Whether to send the ancestor's value instead of its version. */
   readonly byValue: boolean
 }
 
-/** `unknown` means that the request is too old to find out whether it was merged. */
+/** The store's answers to a request, or 'unknown' if the request is too old to find out whether it was merged. */
 type Answers = readonly MergeAnswer[] | 'unknown'
 
-/** The copy's new base after its first link was merged. */
+/** The value on which a copy continues after the store has merged the edit that the copy sent. */
 interface Settlement {
   readonly remote: Remote
-  /** The value that resulted from merging the first link, if it is known. Otherwise the new base is used instead. */
+  /** The store's value right after the merge, if it is known. If it is not, `remote` is used instead. */
   readonly merged?: Remote | undefined
 }
 
@@ -39,7 +39,7 @@ export class Sender {
   readonly #state: WorkspaceState
   readonly #reader: Reader
   readonly #ports: CopyPorts
-  /** The latest request of this process, with its time on the monotonic clock. */
+  /** The id of the latest request that this process has sent, and the time of sending on the monotonic clock. */
   #latest: { readonly id: string; readonly atMs: number } | undefined = undefined
 
   constructor(store: MergeStore, state: WorkspaceState, reader: Reader, ports: CopyPorts) {
@@ -50,8 +50,8 @@ export class Sender {
   }
 
   /**
-   * Merges the first link of each copy, all at one index. If all answers are `ok`, the copies have moved to
-   * their new bases and the transaction is complete. Otherwise nothing has changed.
+   * Sends the oldest unmerged edit of each copy in one atomic request. If all answers are `ok`, the copies adopt the
+   * merged values, and the transaction `txn`, if any, is complete. Otherwise nothing changes.
    */
   async send(outgoing: readonly Outgoing[], txn: string | undefined, call: CallOptions): Promise<Answers> {
     const id = this.#ports.randomId()
@@ -79,7 +79,7 @@ export class Sender {
     await this.#submit(request, await this.#state.partsOf(request.edits.map(({ key }) => key)), false, call)
   }
 
-  /** Continues as if the first link of each copy had been merged. */
+  /** Continues as if the store had merged the edit that each copy has sent. */
   async assumeMerged(all: readonly CopyEntry[], txn: string | undefined, call: CallOptions): Promise<void> {
     const settlements = all.map(async (entry): Promise<Settlement> => {
       const found = await this.#reader.read(entry, call)
@@ -92,7 +92,7 @@ export class Sender {
     this.#settle(all, txn, await Promise.all(settlements))
   }
 
-  /** Continues as if the first link of each copy had not been merged. */
+  /** Continues as if the store had not merged the edit that each copy has sent. */
   assumeLost(all: readonly CopyEntry[]): void {
     for (const entry of all) this.#state.set(entry, { ...entry.state, sent: undefined })
     this.#state.change({ request: undefined })
@@ -109,8 +109,8 @@ export class Sender {
       // This error means that another release sent the same request in a different encoding, and the store has already
       // answered it.
       if (codeOf(error) === 'IDEMPOTENCY_CONFLICT') return this.#investigate(all, call)
-      // Only the failure of a first attempt proves that nothing was merged. If this is a repetition, an earlier attempt
-      // may have been merged.
+      // Only the failure of a first attempt proves that nothing was merged. If this attempt is a retry, an earlier
+      // attempt may have been merged.
       if (isFirst && (error as { outcome?: unknown }).outcome === 'not-applied') this.assumeLost(all)
       throw error
     }
@@ -161,8 +161,8 @@ export class Sender {
   }
 
   /**
-   * Called when the store can no longer report whether the request was merged. The versions of the request's keys may
-   * still show that it was not.
+   * Handles a request for which the store can no longer report the outcome. Treats the request as not merged if the
+   * versions of its keys prove that, and otherwise marks its outcome as unknown.
    */
   async #investigate(all: readonly CopyEntry[], call: CallOptions): Promise<'unknown'> {
     if (await this.#isSurelyLost(all, call)) this.assumeLost(all)
@@ -175,8 +175,8 @@ export class Sender {
   }
 
   /**
-   * Whether the store still has the request's idempotency key. If the wall clock was set back, the age of
-   * a request is known only to the process that made it.
+   * Whether the request is recent enough that the store still remembers its idempotency key. If the wall clock was set
+   * back, only the process that sent the request can know its age, from the monotonic clock.
    */
   #canRepeat({ id, sentAtMs }: Request): boolean {
     const age = this.#ports.wallMs() - sentAtMs
@@ -184,7 +184,10 @@ export class Sender {
     return Math.max(age, this.#ports.monotonicMs() - this.#latest.atMs) < RETRY_WINDOW_MS
   }
 
-  /** A request is atomic. If even one of its edited keys still has its old version, none of its edits was merged. */
+  /**
+   * Whether the request was certainly not merged. A request is atomic, so one edited key that still has its old version
+   * proves that none of the edits was merged.
+   */
   async #isSurelyLost(all: readonly CopyEntry[], call: CallOptions): Promise<boolean> {
     for (const entry of all) {
       const { base, links } = entry.state
@@ -210,7 +213,7 @@ function editOf({ entry: { kind, type, state }, byValue }: Outgoing): MergeEdit 
     ...(isExact && { ifVersion: base.version }),
   }
   if (base.storedAs !== undefined) return { ...edit, migrates: true, incoming: { value: storedText(type, link.value) } }
-  // Only a store that issues stamps accepts patches.
+  // Only a store that reports history checksums (`stamp`) is new enough to accept patches.
   if (stamp !== undefined) {
     const patch = diff(type, base.value, link.value)
     if (patch.length < link.size || link.size < SHORT_CHARS) return { ...edit, incoming: { patch } }
@@ -225,7 +228,10 @@ function hasTypeOf({ type, typeVersion }: MergeEdit, { kind }: CopyEntry): boole
   return type === kind.type && typeVersion === kind.typeVersion
 }
 
-/** Gives the store's client the incoming value, to which it applies the delta in the answer. */
+/**
+ * Adds the full edited value to an edit that is sent as a delta. The store's client needs that value, because the store
+ * answers with a delta from it.
+ */
 function withValue(edit: MergeEdit, entry: CopyEntry | undefined): MergeEdit {
   const { delta } = edit.incoming
   if (delta === undefined || entry === undefined || !hasTypeOf(edit, entry)) return edit

@@ -1,5 +1,5 @@
-// The order in which a sync sends: the edits before a transaction, then the transaction, then the edits
-// after it. An edit whose base the store cannot use is rebased and sent again.
+// Determines the order in which a sync sends: first the edits before a transaction, then the transaction, then the
+// edits after it. If the store cannot use the ancestor on which an edit was made, the edit is rebased and sent again.
 import type { MergeAnswer } from '../operation.js'
 import { mergeYielding } from '../structure/reconcile.js'
 import { CopiesError } from './copies-error.js'
@@ -13,7 +13,10 @@ import type { Sender } from './sender.js'
 import type { PendingTxn, WorkspaceState } from './workspace-state.js'
 
 export type Outcomes = ReadonlyMap<CopyEntry, SyncOutcome>
-/** Rolls back a transaction that the store has rejected. Returns the outcomes that prevent this, if any. */
+/**
+ * Rolls back a transaction that the store has rejected. Returns undefined on success, and otherwise the outcomes that
+ * explain why the rollback is not possible.
+ */
 export type RollBack = (
   txn: PendingTxn,
   all: readonly CopyEntry[],
@@ -21,7 +24,10 @@ export type RollBack = (
   call: CallOptions,
 ) => Promise<Outcomes | undefined>
 
-/** The view of a larger value is built when the outcome's `merged` is first read, because that takes linear time. */
+/**
+ * For a value above this size, the view is not built until the application reads the outcome's `merged`, because
+ * building a view takes linear time.
+ */
 const EAGER_VIEW_CHARS = 32 * 1_024
 /**
  * After the store has answered this many times that it lacks the ancestor's version, the ancestor's value is sent
@@ -42,7 +48,10 @@ export class Syncing {
     this.#rollBack = rollBack
   }
 
-  /** Sends the edits of these copies. The last edits of all of them are merged at one index. */
+  /**
+   * Sends the pending transactions and edits of these copies. The edits that follow the last transaction are merged
+   * atomically across all the copies.
+   */
   async sync(given: readonly CopyEntry[], call: CallOptions): Promise<Outcomes> {
     await this.#sender.finish(call)
     const all = [...new Set(given)]
@@ -56,7 +65,10 @@ export class Syncing {
     return completed(entry, await this.#puller.pull(entry, call))
   }
 
-  /** Completes the outcomes of a sync for the application. Dropped edits count as reported from here on. */
+  /**
+   * Converts the outcomes of a sync to the form that the application receives. The superseded edits that they list are
+   * then removed from the copies, so that they are not reported again.
+   */
   report(outcomes: Outcomes): Outcomes {
     return new Map(
       [...outcomes].map(([entry, outcome]) => {
@@ -74,7 +86,8 @@ export class Syncing {
    * Continues after the outcome `unknown`. `belief` is the application's decision on whether the request was merged.
    */
   async settle({ kind, state: { sent } }: CopyEntry, belief: 'merged' | 'lost', call: CallOptions): Promise<void> {
-    // A copy can be marked as sent without a request, if the workspace's own record was removed.
+    // A copy can be marked as sent although no request is stored. That happens if the workspace's own record, which
+    // holds the request, was removed.
     const isInFlight = this.#state.request?.edits.some(({ key }) => key === kind.key) === true
     if (sent === undefined || isInFlight)
       throw new CopiesError('INVALID_ARGUMENT', `settle: ${kind.key} has no sync with an unknown outcome`)
@@ -83,7 +96,10 @@ export class Syncing {
     else this.#sender.assumeLost(all)
   }
 
-  /** Sends all transactions up to the last one that involves these copies. Returns the outcomes that stop them. */
+  /**
+   * Sends the pending transactions in order, up to the last one that involves these copies. Returns undefined on
+   * success, and otherwise the outcomes that stopped the sending.
+   */
   async #sendTxns(all: readonly CopyEntry[], call: CallOptions): Promise<Outcomes | undefined> {
     const wanted = new Set(all.map(({ kind }) => kind.key))
     // Check the list again on each iteration, because a failed transaction can append a compensating one.
@@ -108,7 +124,10 @@ export class Syncing {
     return undefined
   }
 
-  /** Sends the edits before the next transaction, at one index. With `withPulls`, copies without edits are pulled. */
+  /**
+   * Sends, in one atomic request, the edits that each copy has before its next transaction. If `withPulls` is true,
+   * copies without edits are pulled instead.
+   */
   async #sendEdits(all: readonly CopyEntry[], call: CallOptions, withPulls: boolean): Promise<Outcomes> {
     if (all.some(({ state }) => state.sent !== undefined)) return unknownOf(all)
     const pulled = new Map<CopyEntry, SyncOutcome>()
@@ -136,7 +155,10 @@ export class Syncing {
     return false
   }
 
-  /** Merges the first links of these copies atomically: the links of `txn`, or else their plain edits. */
+  /**
+   * Sends one step of each copy in one atomic request: the copy's part of the transaction `txn` or, without `txn`, the
+   * edits before its next transaction.
+   */
   async #deliver(all: readonly CopyEntry[], txn: string | undefined, call: CallOptions): Promise<Outcomes> {
     const failing = (failed: Iterable<readonly [CopyEntry, SyncOutcome]>): Outcomes =>
       new Map([...all.map((entry) => [entry, HELD] as const), ...failed])
@@ -169,7 +191,7 @@ export class Syncing {
     }
   }
 
-  /** Pulls copies before they are sent. Returns the outcomes of those that cannot be sent. */
+  /** Pulls each copy before its edits are sent. Returns the outcomes of the copies whose edits cannot be sent. */
   async #refresh(
     all: readonly CopyEntry[],
     byValue: Set<CopyEntry>,
@@ -185,7 +207,7 @@ export class Syncing {
   }
 }
 
-/** Whether a pull can remove the reason for this answer. */
+/** Whether pulling the copy and sending its edit again may succeed after this answer from the store. */
 function isOutdated({ state }: CopyEntry, answer: MergeAnswer, attempt: number): boolean {
   if (attempt >= MAX_ATTEMPTS) return false
   if ('typeMismatch' in answer) return attempt <= ATTEMPTS_BY_VERSION
@@ -193,8 +215,8 @@ function isOutdated({ state }: CopyEntry, answer: MergeAnswer, attempt: number):
 }
 
 /**
- * After a pull has found a conflict, returns whether the first link is free of conflicts. The conflict then lies only
- * in later links, which this request does not include.
+ * After a pull has found a conflict, returns whether the edit that is about to be sent is free of conflicts. In that
+ * case only later edits conflict, and this request does not include them.
  */
 function isFirstLinkClean(entry: CopyEntry): boolean {
   const { type, state, theirs } = entry
@@ -203,7 +225,7 @@ function isFirstLinkClean(entry: CopyEntry): boolean {
   return mergeYielding(type, state.base.value, baseOf(entry, theirs).value, first.value).contradictions.length === 0
 }
 
-/** Whether the value that the copy's first transaction has read is no longer the store's. */
+/** Whether the store's value has changed since the copy's oldest pending transaction read it. */
 function isStale({ state: { base, links } }: CopyEntry): boolean {
   return links[0]!.isRead === true && (links[0]!.isStale === true || base.version === undefined)
 }
@@ -216,7 +238,10 @@ function unknownOf(all: readonly CopyEntry[]): Outcomes {
   return new Map(all.map((entry) => [entry, entry.state.sent === undefined ? HELD : { unknown: true }]))
 }
 
-/** Replaces the placeholder MERGED with the view of the copy's base and its dropped edits. */
+/**
+ * Replaces the placeholder MERGED with the real outcome, which holds the view of the store's value and the copy's
+ * superseded edits.
+ */
 function completed({ type, state }: CopyEntry, outcome: SyncOutcome): SyncOutcome {
   if (outcome !== MERGED) return outcome
   const { value, size } = state.base

@@ -1,5 +1,5 @@
-// Offline transactions. The reads and edits of a transaction form one link in each of its copies. The
-// store accepts it atomically if nothing that it has read has changed. Otherwise it is rolled back, and
+// Offline transactions. A transaction adds one step to the edit chain of each copy that it reads or edits. The store
+// accepts the transaction atomically if nothing that it read has changed. Otherwise the transaction is rolled back, and
 // the application's `onConflict` compensates for it in another transaction.
 import type { Json } from '../elements/element.js'
 import type { MergeType } from '../merge-type.js'
@@ -19,7 +19,9 @@ import type { PendingTxn, WorkspaceState } from './workspace-state.js'
 
 /** The handle through which the function of a transaction reads and edits copies. */
 export interface Txn {
-  /** Returns the copy's view. The store accepts the transaction only if the key is unchanged by then. */
+  /**
+   * Returns the copy's view. The store later accepts the transaction only if this key has not changed in the meantime.
+   */
   read<View, Draft>(copy: Copy<View, Draft>): View
   /** Changes the copy. Unless the transaction has read the copy, the change merges like any other edit. */
   edit<View, Draft>(copy: Copy<View, Draft>, change: (draft: Draft) => void): void
@@ -28,7 +30,7 @@ export interface Txn {
 /** One key of a transaction that the store has rejected. */
 export interface FailedPart {
   readonly key: string
-  /** The reason for the rejection. It is `held` if another key caused it. */
+  /** The reason for the rejection, or `held` if another key of the transaction caused the rejection. */
   readonly outcome: SyncOutcome
   /** The view of the value that the transaction had produced. */
   readonly wanted: unknown
@@ -44,17 +46,20 @@ export interface FailedTxn {
 }
 
 /**
- * Compensates for a failed transaction in another transaction. It can run more than once. It can open
+ * Compensates for a failed transaction, using the new transaction `t`. The function can run more than once. It can open
  * copies, but must not sync them.
  */
 export type OnConflict = (failed: FailedTxn, t: Txn) => Promise<void> | void
 
 /** A copy that a transaction has read or edited. */
 interface Touched {
-  /** The copy's state at the first access. If it has changed since, the function runs again. */
+  /**
+   * The copy's state when the transaction first accessed it. If the state has changed when the transaction's function
+   * returns, the function runs again.
+   */
   readonly seen: CopyState
   readonly type: MergeType
-  /** The state to which the transaction's link is added. */
+  /** The state of the copy on top of which the transaction's changes are added. */
   readonly under: CopyState
   value: unknown
   isRead: boolean
@@ -96,8 +101,8 @@ export class Transactions {
   }
 
   /**
-   * Rolls a transaction back and runs the compensation, in one atomic write. If the store has lost data of
-   * one of the copies, nothing is rolled back, and the outcomes that say so are returned.
+   * Rolls a transaction back and runs `onConflict`, saving both in one atomic write. If a restore has removed data of
+   * one of the copies from the store, nothing is rolled back, and the outcome `restored` is returned for that copy.
    */
   async rollBack(
     txn: PendingTxn,
@@ -175,7 +180,10 @@ export class Transactions {
     )
   }
 
-  /** Changes all copies in one turn, so that they are saved atomically. A limit that is exceeded changes none. */
+  /**
+   * Changes all copies in one turn of the event loop, so that they are saved atomically. If any copy would exceed a
+   * limit, no copy is changed.
+   */
   #commit(touched: ReadonlyMap<CopyEntry, Touched>, note: Json, replaced: string | undefined): void {
     const id = this.#ports.randomId()
     const parts = [...touched].map(([entry, { under, value, isRead }]) => ({
@@ -183,7 +191,7 @@ export class Transactions {
       under,
       link: { ...derived(entry.type, latestOf(under), value), txn: id, isRead },
     }))
-    // A transaction that has only read needs no link.
+    // A transaction that has only read is not recorded, because there is nothing to send.
     const isWrite = parts.some(({ link }) => link.weight > 0)
     const members = new Set(parts.filter(({ link }) => isWrite && (link.weight > 0 || link.isRead)))
     const states = parts.map((part) => (members.has(part) ? appended(part.under, part.link) : part.under))

@@ -1,5 +1,5 @@
-// The durable state of a workspace: its copies, the transactions that wait for the store, and the
-// request in flight. All changes of one turn are saved atomically.
+// The durable state of a workspace: its copies, the transactions that wait for the store, and the request in flight.
+// All changes made in one turn of the event loop are saved atomically.
 import type { Json } from '../elements/element.js'
 import type { MergeType, Stamps } from '../merge-type.js'
 import type { MergeEdit } from '../operation.js'
@@ -19,7 +19,10 @@ import { type CopyState, missing } from './copy-state.js'
 import type { CopyStorage } from './ports.js'
 import { Saver } from './saver.js'
 
-/** A transaction that was made offline. Each of its copies has a link with its id. */
+/**
+ * A transaction that was made offline and waits for the store. In each of its copies, one step of the edit chain
+ * carries the transaction's id.
+ */
 export interface PendingTxn {
   readonly id: string
   readonly note: Json
@@ -41,15 +44,21 @@ interface WorkspaceRecord {
   readonly request?: Request | undefined
 }
 
-/** The way in which the application opens a copy. */
+/** The type and options with which the application opens a copy. */
 export interface Opening extends Schema {
   readonly accept: string | undefined
   readonly migrate: Migrate | undefined
 }
 
-/** The record keeps the name that it had in 0.2.0 and earlier. */
+/**
+ * The name of the workspace's own record in the storage. It is unchanged from 0.2.0 and earlier, where a workspace was
+ * called a shelf.
+ */
 const WORKSPACE = 'shelf'
-/** The keys of the copies that have unsent edits, or dropped edits that no sync has reported. */
+/**
+ * The name of the record that lists the keys of copies with unsent edits, or with superseded edits that no sync has
+ * reported.
+ */
 const UNSENT = 'unsent'
 
 export class WorkspaceState {
@@ -115,7 +124,10 @@ export class WorkspaceState {
     entry.kind = { ...entry.kind, type: to.type.name, typeVersion: to.typeVersion }
   }
 
-  /** Returns the copy of a key, which is empty if it is new. Throws TYPE_MISMATCH if it is stored with an incompatible type. */
+  /**
+   * Returns the copy of a key, and creates an empty copy if there is none. Throws TYPE_MISMATCH if the copy is stored
+   * with an incompatible type.
+   */
   async openCopy(key: string, opening: Opening): Promise<CopyEntry> {
     const { type, typeVersion, accept, migrate } = opening
     const entry = (await this.#load(key, opening))!
@@ -140,8 +152,8 @@ export class WorkspaceState {
   }
 
   /**
-   * Returns the copies that are part of the transaction `txn`, or else of the request in flight. A damaged
-   * copy that the user has removed is left out.
+   * Returns the copies of `keys` that are part of the transaction `txn` or, without `txn`, part of the request in
+   * flight. A corrupt copy that the user has removed is left out.
    */
   async partsOf(keys: readonly string[], txn?: string): Promise<readonly CopyEntry[]> {
     const found = await Promise.all(keys.map((key) => this.find(key)))
@@ -176,7 +188,7 @@ export class WorkspaceState {
     return file
   }
 
-  /** Without `opening`, a copy that is not stored is not created. */
+  /** Loads a copy from the storage. If none is stored, a new copy is created only when `opening` is given. */
   async #load(key: string, opening: Opening | undefined): Promise<CopyEntry | undefined> {
     let entry = this.#entries.get(key)
     // An earlier lookup without `opening` may have found no copy. Discard that cached result, so that the copy is
@@ -208,8 +220,8 @@ export class WorkspaceState {
     const record = JSON.parse(text) as CopyRecord
     const type = storedTypeOf(record.type, opening?.type, this.own)
     const state = await this.#fileOf(key).decode(type, record, this.#storage)
-    // If the workspace's own record was damaged and removed, its transactions are unknown, and their
-    // links merge like other edits.
+    // If the workspace's own record was corrupt and was removed, the list of pending transactions is lost. The edits of
+    // those transactions then merge like ordinary edits.
     const known = new Set(this.txns.map(({ id }) => id))
     const links = state.links.map((link) =>
       link.txn === undefined || known.has(link.txn)
@@ -226,7 +238,10 @@ function isUnsent({ links, superseded }: CopyRecord | CopyState): boolean {
   return links.length > 0 || superseded !== undefined
 }
 
-/** The list can be derived from the copies, so it is rebuilt if it is missing or damaged. */
+/**
+ * Reads the keys of the copies that have unsent edits. If the stored list is missing or corrupt, it is rebuilt from the
+ * copies.
+ */
 async function readUnsent(storage: CopyStorage): Promise<Set<string>> {
   const listed = await storage.read(UNSENT).catch((error: unknown) => {
     if (codeOf(error) !== 'DAMAGED') throw error

@@ -18,14 +18,20 @@ import { Syncing } from './syncing.js'
 import { type OnConflict, Transactions, type Txn } from './transactions.js'
 import { WorkspaceState } from './workspace-state.js'
 
-/** The length of the writer's name that a register stores. It only breaks ties between equal timestamps. */
+/**
+ * The length of the writer's name, which a register stores with each write. The name only breaks ties between equal
+ * timestamps, so it can be short.
+ */
 const WRITER_CHARS = 3
 
 /** Options of a workspace. */
 export interface WorkspaceOptions {
-  /** Compensates for a transaction that the store has rejected. `txn` needs it. */
+  /** Compensates for a transaction that the store has rejected. Required if the application calls `txn`. */
   readonly onConflict?: OnConflict | undefined
-  /** The custom types of copies that are synced without being opened, or that only other versions of the application use. */
+  /**
+   * Custom types that the workspace must know although the application does not pass them to `open`: the types of
+   * copies that are synced without being opened, and types that only other versions of the application use.
+   */
   readonly types?: readonly MergeType[] | undefined
 }
 
@@ -33,11 +39,14 @@ export interface WorkspaceOptions {
 export interface CopyOptions<Draft = unknown> {
   /** The name of a rule of the store's servers, which can reject the merged value. */
   readonly accept?: string | undefined
-  /** Increase it for any change of the type other than adding, removing or reordering fields. Default 1. */
+  /**
+   * The version of the type. Increase it for any change of the type other than adding, removing or reordering record
+   * fields. Default 1.
+   */
   readonly typeVersion?: number | undefined
   /**
-   * Converts values of lower type versions, both in the workspace and in the store. The store's value is
-   * replaced with the first edit that is synced; programs with a lower version then get `typeMismatch`.
+   * Converts values of lower type versions, both in the workspace and in the store. The store's value is converted when
+   * the first edit is synced. From then on, programs with a lower type version get the outcome `typeMismatch`.
    */
   readonly migrate?: Migrate<Draft> | undefined
 }
@@ -50,7 +59,7 @@ export class Workspace {
   readonly #txns: Transactions
   readonly #host: CopyHost
   readonly #copies = new Map<CopyEntry, Copy>()
-  /** Operations that use the store run one at a time. This is the last one in the queue. */
+  /** The promise of the last queued operation. Operations that use the store run one at a time. */
   #queue: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
@@ -85,8 +94,8 @@ export class Workspace {
   }
 
   /**
-   * Returns the copy of a key. A new copy is empty until its first sync or pull. The type can differ from
-   * the stored one in the fields of its records; fields that it lacks are kept but not shown.
+   * Returns the copy of a key. A new copy is empty until its first sync or pull. The record fields of `type` can differ
+   * from those of the stored type. Stored fields that `type` lacks are kept but not shown.
    */
   async open<V, View, Draft>(
     key: string,
@@ -116,10 +125,11 @@ export class Workspace {
   }
 
   /**
-   * Merges the edits of `copies` at one index, or none of them, and returns their outcomes in the same order.
+   * Merges the edits of all `copies` atomically, or merges none, and returns their outcomes in the same order.
    *
-   * Without a list it syncs all open copies in this way (in several requests if one cannot hold their edits),
-   * and then each other copy in `unsent` separately. The outcomes of those follow, and have a `key`.
+   * Without a list, it first syncs all open copies together, in several requests if their edits do not fit into one. It
+   * then syncs each remaining copy in `unsent` separately. The outcomes of these unopened copies come last, and each
+   * has a `key`.
    */
   sync(copies?: readonly Copy[], options: CallOptions = {}): Promise<readonly SyncOutcome[]> {
     if (copies === undefined) return this.#syncAll([...this.#copies.keys()], options)
@@ -130,9 +140,10 @@ export class Workspace {
   }
 
   /**
-   * Reads and edits several copies in one step, without a network, and resolves when that step is durable.
-   * `work` runs again if the copies change meanwhile. A sync merges the transaction atomically if nothing
-   * that it has read has changed in the store. Otherwise it is rolled back, and `onConflict` gets `note`.
+   * Runs a transaction that reads and edits several copies, without using the network. Resolves when the transaction is
+   * saved locally. `work` runs again if the copies change while it is running. A later sync merges the transaction
+   * atomically if nothing that it read has changed in the store. Otherwise the transaction is rolled back, and
+   * `onConflict` is called with `note`.
    */
   txn<T>(work: (t: Txn) => Promise<T> | T, { note = null }: { readonly note?: Json } = {}): Promise<T> {
     this.#checkOpen()
@@ -169,7 +180,8 @@ export class Workspace {
         })
         if (entry !== undefined) await sync([entry])
       }
-      // Dropped edits are marked as reported only now that every call has succeeded and the outcomes will be returned.
+      // Mark superseded edits as reported only now, when every call has succeeded and the application is certain to
+      // receive the outcomes.
       const reported = [...this.#syncing.report(outcomes)].map(
         ([
           {

@@ -2,7 +2,7 @@
 
 /** Returns a longest subsequence of `items` whose ranks strictly increase. */
 export function longestIncreasing<T>(items: readonly T[], rankOf: (item: T) => number): readonly T[] {
-  // ends[n] is the position of the lowest item that ends a subsequence of length n + 1.
+  // `ends[n]` is the position of the lowest-ranked item that ends an increasing subsequence of length n + 1.
   const ends: number[] = []
   const previous = items.map((item, i) => {
     const rank = rankOf(item)

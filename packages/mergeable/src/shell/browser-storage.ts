@@ -1,4 +1,4 @@
-// Stores records in IndexedDB. A Web Lock of the page's origin ensures that one tab at a time has them
+// Stores records in IndexedDB. A Web Lock of the page's origin ensures that only one tab at a time has the workspace
 // open.
 import { CopiesError } from '../client/copies-error.js'
 import type { CopyStorage } from '../client/ports.js'

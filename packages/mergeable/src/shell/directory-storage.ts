@@ -15,8 +15,8 @@ const JOURNAL = 'journal'
 const FORMAT = 'coppice-copies-1'
 
 /**
- * Creates the directory if needed, and locks it. Throws IN_USE, naming the process, if another one has
- * the lock.
+ * Creates the directory if needed, and locks it. If another process holds the lock, throws IN_USE with a message that
+ * identifies that process.
  */
 export async function directoryStorage(dir: string): Promise<CopyStorage> {
   const lock = await lockDataDir(dir, 'an application with a workspace').catch((error: unknown) => {
@@ -48,7 +48,10 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
   }
 }
 
-/** Skips a damaged file, whose record cannot be named. It is reported when its copy is opened. */
+/**
+ * Yields the content of every intact record whose name begins with `prefix`. A corrupt file is skipped, because the
+ * name of its record cannot be recovered; the corruption is reported when its copy is opened.
+ */
 async function* scan(dir: string, prefix: string): AsyncIterable<string> {
   for (const file of await readdir(dir)) {
     if (!file.startsWith(readable(prefix)) || !file.endsWith('.json')) continue
@@ -94,7 +97,7 @@ async function readRecord(dir: string, name: string): Promise<string | undefined
   )
 }
 
-/** The replacement is durable once the directory has been flushed. */
+/** Replaces a record's file atomically. The replacement is durable only after the caller has flushed the directory. */
 async function replace(dir: string, name: string, text: string): Promise<void> {
   const path = pathOf(dir, name)
   const file = await open(`${path}.new`, 'w')

@@ -8,8 +8,9 @@ import { recordOf, tuple } from '../types/products.js'
 import { type Container, type Step, traitsOf } from './traits.js'
 
 /**
- * Returns the type that has the record fields of both types, or undefined if they are not compatible.
- * The fields of `stored` come first. `shows` says whose fields the views and drafts of the result have.
+ * Returns the type that has the record fields of both types, or undefined if the types are not compatible. The fields
+ * of `stored` come first. `shows` selects the fields that the application can read and edit: those of `wanted` only, or
+ * those of both types.
  * @internal
  */
 export function unionOf(
@@ -21,8 +22,8 @@ export function unionOf(
 }
 
 /**
- * Returns the type to which `stored` migrates. It is `wanted`, plus the record fields that only `stored` has, which are
- * hidden.
+ * Returns the type to which a value of type `stored` migrates. That type is `wanted` plus, as hidden fields, the record
+ * fields that only `stored` has.
  */
 export function migratedType(stored: MergeType, wanted: MergeType): MergeType {
   return united(stored, wanted, 'migrated')!

@@ -2,7 +2,7 @@
 // The index is a cache: searches fill it, and their results do not depend on its content.
 import { type Delta, firstAbove } from '../delta.js'
 
-/** The least distance between two marks of one object, in characters. */
+/** The minimum distance between two indexed members of one object, in characters. */
 export const MARK_SPACING = 2_048
 
 /**
@@ -15,7 +15,10 @@ export class MemberIndex {
   /** The indexes of long members that are maps or records themselves. */
   readonly children = new Map<string, MemberIndex>()
 
-  /** Marks the key at `keyAt`, unless an earlier mark or the start of the object is near. */
+  /**
+   * Adds the member key at position `keyAt` to the index, unless it is within MARK_SPACING of the previous indexed key
+   * or of the object's start.
+   */
   note(keyAt: number, objectAt: number): void {
     const next = firstAbove(this.marks, keyAt)
     if (keyAt - (this.marks[next - 1] ?? objectAt) >= MARK_SPACING) this.marks.splice(next, 0, keyAt)

@@ -56,12 +56,16 @@ export function membersOf(object: StoredObject, keys: readonly string[]): readon
   })
 }
 
-/** Returns the start of the last marked member from `start` on whose key is at most `key`, or else `start`. */
+/**
+ * Uses the index to skip ahead. Returns the start of the last indexed member that lies after `start` and whose key is
+ * at most `key`. Returns `start` if there is no such member.
+ */
 function skipped({ text, index: { marks } }: StoredObject, start: number, key: string): number {
-  // A mark after `start` is never the first member, so a comma precedes it.
+  // An indexed key after `start` never belongs to the object's first member, so a comma precedes it.
   let low = firstAbove(marks, start)
   let high = marks.length
-  // The search doubles its step first, because the keys of a long patch are close to each other.
+  // Search with doubling steps before bisecting, because consecutive keys of a long patch are usually close to each
+  // other in the text.
   for (let step = 1; low < high; step *= 2) {
     const probe = high === marks.length ? Math.min(low + step, high) - 1 : (low + high) >>> 1
     if (compareTexts(keyAt(text, marks[probe]!).key, key) > 0) high = probe
@@ -73,7 +77,7 @@ function skipped({ text, index: { marks } }: StoredObject, start: number, key: s
   return start
 }
 
-/** Reads the key of the member that begins at `start`, and offers its position to the index. */
+/** Reads the key of the member that begins at `start`, and lets the index record the key's position. */
 function keyOfMember(object: StoredObject, start: number): ReturnType<typeof keyAt> {
   const at = object.text.charCodeAt(start) === COMMA ? start + 1 : start
   object.index.note(at, object.at)
@@ -103,7 +107,7 @@ function memberEnd({ text, container, index }: StoredObject, key: string, valueA
   return start + 1
 }
 
-/** The position after the value of an object's member that begins at `start`. */
+/** Returns the position just after the JSON value that begins at `start`. The value must be a member of an object. */
 function valueEnd(text: Chars, start: number): number {
   let depth = 0
   let at = start

@@ -1,4 +1,4 @@
-// The merge that a store performs from vkv/7 on. It parses and merges only the members that a patch
+// The merge that a store performs since state machine version vkv/7. It parses and merges only the members that a patch
 // touches, and splices the result into the stored text.
 import type { Delta } from '../delta.js'
 import { spend } from '../effort.js'
@@ -35,7 +35,7 @@ export interface PatchResult {
   readonly forward: string
   /** The delta from the merged text back to the store's text. */
   readonly reverse: Delta
-  /** The patch from the client's value to the merged one, in the members that the client has touched. */
+  /** The patch from the client's value to the merged value, limited to the members that the client has changed. */
   readonly correction: string
   /** Whether the client's value with `correction` applied is the whole merged value. */
   readonly isComplete: boolean

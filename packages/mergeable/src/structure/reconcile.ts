@@ -13,13 +13,16 @@ export interface Superseded {
   /** The location in the value: field names, keys and element ids, outermost first. */
   readonly path: readonly (string | number)[]
   /**
-   * `overwritten`: a concurrent write has won. `deleted`: the key, element or vertex was deleted
-   * concurrently. `reordered`: a concurrent move has won. `conflict`: `resolve` took the store's side.
-   * `restored`: `resolve` after a restore has kept data that only the store had. If this copy had removed that data, the
-   * removal is undone. `mine` is then `{ removed: data }`.
+   * Why the edit was dropped.
+   * - `overwritten`: a concurrent write has won.
+   * - `deleted`: the key, element or vertex was deleted concurrently.
+   * - `reordered`: a concurrent move has won.
+   * - `conflict`: `resolve` took the store's side.
+   * - `restored`: after a restore, `resolve` kept data that only the store had, which undoes any removal of that data
+   * by this copy. `mine` is then `{ removed: data }`.
    */
   readonly reason: 'overwritten' | 'deleted' | 'reordered' | 'conflict' | 'restored'
-  /** The view of this copy's value at that location as JSON, or the element that the edit was about. */
+  /** This copy's value at `path` as JSON, or the element that the edit affected. */
   readonly mine: Json
 }
 
@@ -40,7 +43,7 @@ export interface OneSided {
   /** The location in the value: field names, keys and element ids, outermost first. */
   readonly path: readonly (string | number)[]
   readonly onlyIn: 'store' | 'copy'
-  /** The view of the data as JSON. For a set, a list or a shared text, it has only the elements that the other side lacks. */
+  /** The data as JSON. For a set, a list or a shared text, it contains only the elements that the other side lacks. */
   readonly value: Json
 }
 
@@ -65,7 +68,10 @@ export function supersededEdits(type: MergeType, base: unknown, mine: unknown, m
   return found
 }
 
-/** The view of a custom type need not be JSON; its stored form is reported instead. */
+/**
+ * Returns a view as JSON. If the view of a custom type cannot be represented as JSON, returns the result of `stored()`
+ * instead.
+ */
 export function jsonOfView(view: unknown, stored: () => Json): Json {
   try {
     return jsonOf(elementOf(view ?? null))
@@ -76,8 +82,8 @@ export function jsonOfView(view: unknown, stored: () => Json): Json {
 }
 
 /**
- * Reports the moves that a merge has dropped. A move was dropped if its element is gone, or if the element is no longer
- * on the side of a new neighbour to which it was moved.
+ * Reports the moves of list elements that a merge has dropped. A move was dropped if the element is missing from
+ * `merged`, or if `merged` reverses the order that the move created between the element and its new neighbour.
  */
 function reportLostMoves(
   base: readonly Element[],
@@ -101,7 +107,10 @@ function reportLostMoves(
   }
 }
 
-/** Renumbers the register writes from `base` to `mine` so that they win against those in `theirs`. */
+/**
+ * Raises the timestamps of the register writes that lead from `base` to `mine`, so that these writes win against the
+ * writes in `theirs`.
+ */
 export function promoted(type: MergeType, base: unknown, theirs: unknown, mine: unknown): unknown {
   const { container, promote } = traitsOf(type)
   if (container === undefined) return promote === undefined || type.equals(base, mine) ? mine : promote(theirs, mine)
@@ -114,7 +123,9 @@ export function promoted(type: MergeType, base: unknown, theirs: unknown, mine: 
   return container.with(mine, changes)
 }
 
-/** Returns a value with the view of `wanted` whose shared texts use the character ids of `reference`. */
+/**
+ * Returns a value that has the same content as `wanted`, but whose shared texts reuse the character ids of `reference`.
+ */
 export function realigned(type: MergeType, reference: unknown, wanted: unknown, stamps: Stamps): unknown {
   const { container, realign } = traitsOf(type)
   if (container === undefined) return realign === undefined ? wanted : realign(reference, wanted, stamps)
@@ -150,8 +161,8 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
     if (!(result instanceof MergeError)) return result
     const { container, mergeRegions } = traitsOf(at)
     if (container !== undefined) {
-      // Merge the children one by one. Then merge the container with those children left unchanged, which decides which
-      // keys it has and in which order.
+      // First merge the children one by one. Then merge the container as if this side had not changed those children,
+      // to determine its keys and their order.
       const [children, unchanged] = [new Map<Step, unknown>(), new Map<Step, unknown>()]
       container.compare(ancestor, m, (step, a, b) => {
         const [child, other] = [container.typeAt(step)!, container.get(t, step)]
@@ -182,9 +193,9 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
 }
 
 /**
- * Merges two values whose common ancestor is unknown, as after a restore. The result has the keys,
- * elements and characters of both. It is idempotent, so several copies can contribute the same lost
- * data. A part that cannot be merged in this way, such as a counter, keeps the value of `theirs`.
+ * Merges two values whose common ancestor is unknown, as after a restore. The result has the keys, elements and
+ * characters of both values. The merge is idempotent, so several copies can contribute the same lost data. A part that
+ * cannot be merged in this way, such as a counter, keeps the value of `theirs`.
  */
 export function mergeWithoutAncestor(
   type: MergeType,

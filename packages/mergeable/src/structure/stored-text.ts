@@ -18,7 +18,7 @@ export interface IndexedText extends Chars {
   readonly index?: MemberIndex
 }
 
-/** Returns the JSON of a value with only those members of its maps and records that the patch names. */
+/** Parses a stored text partially. In maps and records, the result contains only the members that `patch` touches. */
 export function touchedJson(type: MergeType, text: IndexedText, patch: Json): Json {
   const read = (at: MergeType, part: Json, { start, end }: Range, index = new MemberIndex()): Json => {
     const container = keyedContainerOf(at)
@@ -63,7 +63,7 @@ class TextWriter {
 
   write(type: MergeType, patch: Json, range: Range, index = new MemberIndex()): void {
     if (!isNested(patch)) return this.#replace(range, this.#textOf(patch, range))
-    // Whether a member precedes the current position in the new object, and so a comma must.
+    // Whether the new object already has a member before the current position, so that the next member needs a comma.
     let isAfterMember = false
     let at = range.start + 1
     const separator = (): string => (isAfterMember ? ',' : '')

@@ -17,14 +17,22 @@ export interface Container<V = unknown> {
   readonly types: readonly MergeType[]
   /** All field names of a record, and those that its views and drafts show. */
   readonly fields?: { readonly all: readonly string[]; readonly visible: readonly string[] }
-  /** Returns undefined for a step that the type does not have. */
+  /**
+   * Returns the type of the child at `step` (a field name, key, id or position), or undefined if this type has no such
+   * child.
+   */
   typeAt(step: Step): MergeType | undefined
   get(value: V, step: Step): unknown
-  /** The steps of all children of a value. */
+  /** Returns the field names, keys, ids or positions of all children of a value. */
   steps(value: V): Iterable<Step>
-  /** Visits every step whose children are not identical. They may still be equal. */
+  /**
+   * Calls `visit` for every child that is not the identical object in `a` and `b`. The two children may still be equal.
+   */
   compare(a: V, b: V, visit: (step: Step, inA: unknown, inB: unknown) => void): void
-  /** Replaces or removes children. A listOf appends a child that it does not have. */
+  /**
+   * Returns `value` with children replaced, or removed where the change is undefined. In a `listOf`, a child with a new
+   * id is appended.
+   */
   with(value: V, changes: ReadonlyMap<Step, unknown>): V
 }
 
@@ -42,7 +50,7 @@ export interface Traits<V = unknown> {
   order?(value: V): readonly Element[]
   /** Reports the changes from `base` to `mine` that the type's rule has left out of `merged`. */
   losses?(base: V, mine: V, merged: V, report: ReportLoss): void
-  /** Returns `mine` renumbered so that it wins against `theirs`. */
+  /** Returns `mine` with its timestamp raised, so that it wins against `theirs`. */
   promote?(theirs: V, mine: V): V
   /** Merges, takes `theirs` in each conflicting region, and reports those regions. */
   mergeRegions?(base: V, theirs: V, mine: V, report: (region: Conflict) => void): V
@@ -51,13 +59,17 @@ export interface Traits<V = unknown> {
    * of the two values. Returns undefined if the common content cannot be determined.
    */
   intersect?(a: V, b: V): V | undefined
-  /** Returns the content of `value` that `other` lacks. A type with `intersect` must have it. */
+  /**
+   * Returns the content of `value` that `other` lacks. A type that implements `intersect` must also implement
+   * `subtract`.
+   */
   subtract?(value: V, other: V): V
-  /** Returns a value with the view of `wanted` that reuses the element ids of `value` where it can. */
+  /** Returns a value that has the same content as `wanted`, but reuses the element ids of `value` where possible. */
   realign?(value: V, wanted: V, stamps: Stamps): V
 }
 
-// The key is the type object, so that a type made by spreading another one inherits no traits.
+// The traits of each built-in type. They are keyed by the type object, so that a type made by spreading another one
+// inherits no traits.
 const TRAITS = new WeakMap<object, Traits>()
 const NONE: Traits = {}
 

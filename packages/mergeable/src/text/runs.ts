@@ -7,7 +7,10 @@ import { longestIncreasing } from '../elements/increasing.js'
 import { compareTexts } from '../elements/order.js'
 import { invalid } from '../errors.js'
 
-/** Consecutive characters of one writer. The id of a character is the writer and its own offset. */
+/**
+ * A run: consecutive characters from one writer. Each character is identified by the writer and by its offset among
+ * that writer's characters; `offset` is that of the first character.
+ */
 export type TextRun = readonly [writer: string, offset: number, text: string]
 
 type Runs = readonly TextRun[]
@@ -15,7 +18,10 @@ type Runs = readonly TextRun[]
 /** The cost of merging one segment, in the steps that `spend` counts. */
 const STEPS_PER_SEGMENT = 100
 
-/** Appends a run, and joins it with the last one if it continues it. Equal texts thus have equal runs. */
+/**
+ * Appends a run of characters, and joins it with the previous run if it continues that run's writer and offsets. Equal
+ * texts therefore consist of equal runs.
+ */
 export function appendRun(runs: TextRun[], run: TextRun): void {
   const last = runs.at(-1)
   if (last !== undefined && last[1] + last[2].length === run[1] && last[0] === run[0])
@@ -67,8 +73,9 @@ function filteredRuns(a: Runs, b: Runs, isInBoth: boolean): Runs {
 }
 
 /**
- * Compares a side with the ancestor. `inserted` has a block of segments for each gap of the ancestor.
- * Edits never move a segment, but one that is out of order is handled as an insertion.
+ * Compares one side of a merge with the ancestor. `inserted` maps each gap between the ancestor's segments to the
+ * segments that this side has inserted there. Edits never move a segment, but a segment that is out of order is treated
+ * as an insertion.
  */
 function changesOf(side: Runs, positions: ReadonlyMap<TextRun, number>) {
   const old = side.filter((segment) => positions.has(segment))
@@ -84,8 +91,8 @@ function changesOf(side: Runs, positions: ReadonlyMap<TextRun, number>) {
 }
 
 /**
- * Cuts the runs of several texts at every boundary that any of them has. Equal segments are the same
- * object, so that they can be compared by identity.
+ * Cuts several texts into segments, at every character id at which a run of any of the texts begins or ends. Equal
+ * segments are the same object, so that they can be compared by identity.
  */
 function segmentsOf(texts: readonly Runs[]): readonly Runs[] {
   const boundaries = new Map<string, Set<number>>()
@@ -99,7 +106,8 @@ function segmentsOf(texts: readonly Runs[]): readonly Runs[] {
       { cuts: [...offsets].sort((x, y) => x - y), segments: [] as (TextRun | undefined)[] },
     ]),
   )
-  // Segments that have the id of another segment but different characters. That can happen only if a token was reused.
+  // Segments that have the same id as another segment but different characters. That can happen only if a writer's id
+  // was reused.
   const reused = new Map<string, TextRun>()
   return texts.map((runs) =>
     runs.flatMap(([writer, offset, text]) => {

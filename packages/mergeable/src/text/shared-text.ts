@@ -60,7 +60,10 @@ function runFrom(json: unknown): TextRun {
   return [checkedText(writer), offset as number, checkedText(text)]
 }
 
-/** Each source of stamps numbers its characters consecutively, so that continuous typing forms one run. */
+/**
+ * The writer id and the next character offset for each `Stamps` object. A writer numbers its characters consecutively,
+ * so that continuous typing is stored as one run.
+ */
 const writers = new WeakMap<Stamps, { readonly id: string; next: number }>()
 
 class RunEditor implements Editing<Runs, TextDraft> {
@@ -99,7 +102,7 @@ class RunEditor implements Editing<Runs, TextDraft> {
     if (splices.length === 0) return
     const old = this.#runs
     const runs: TextRun[] = []
-    // The characters before `position` are done, and `old[i]` begins at `start`.
+    // The characters before `position` have been processed. `start` is the position at which the run `old[i]` begins.
     let position = 0
     let start = 0
     let i = 0

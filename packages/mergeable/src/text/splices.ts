@@ -30,20 +30,24 @@ function graphemeAround(text: string, at: number): readonly [from: number, to: n
   return start + index === at ? [at, at] : [start + index, start + index + segment.length]
 }
 
-/** Moves an insertion inside a grapheme to its end, and extends a deletion to whole graphemes. */
+/**
+ * Aligns a splice to graphemes. An insertion inside a grapheme moves to the end of that grapheme, and a deletion is
+ * extended to whole graphemes.
+ */
 export function snapped(value: string, { from, to, text }: Splice): Splice {
   const end = graphemeAround(value, to)[1]
   return { from: from === to ? end : graphemeAround(value, from)[0], to: end, text }
 }
 
 /**
- * Extends the ordered splices that turn `before` into `after` until their ends are grapheme boundaries
- * in both strings, and joins those that then touch. Adding a skin tone or an accent thus replaces the
- * whole grapheme, and cannot combine with a concurrent change of it.
+ * Extends the ordered splices that turn `before` into `after` until their ends are grapheme boundaries in both strings.
+ * Splices that then touch are joined. Adding a skin tone or an accent thus replaces the whole grapheme, so the addition
+ * cannot combine with a concurrent change of the same grapheme.
  */
 export function widened(before: string, splices: readonly Splice[], after: string): readonly Splice[] {
   const isBoundary = (text: string, at: number): boolean => graphemeAround(text, at)[0] === at
-  // A position in unchanged text is `shift` characters later in `after`.
+  // Whether `at` is a grapheme boundary in both strings. Position `at` in `before` corresponds to `at + shift` in
+  // `after`.
   const isCut = (at: number, shift: number): boolean => isBoundary(before, at) && isBoundary(after, at + shift)
   const result: Splice[] = []
   let shift = 0

@@ -17,7 +17,7 @@ export interface TextDraft {
   splice(at: number, length: number, text: string): void
 }
 
-/** The cost of looking for a cut, per token. */
+/** The cost per token of splitting a long text into separately merged parts, in the steps that `spend` counts. */
 const STEPS_PER_TOKEN = 1_000
 
 /** A text that merges by lines and words, and reports a conflict. For typing together, see `sharedText`. */
@@ -72,7 +72,10 @@ export function checkedText(value: unknown): string {
   return value
 }
 
-/** Calls `onConflict` for each conflicting region, and takes `current` there unless it throws. */
+/**
+ * Merges three texts. Calls `onConflict` for each conflicting region; if that call returns, the region keeps the text
+ * of `current`.
+ */
 function merge(
   base: string,
   current: string,
@@ -80,7 +83,8 @@ function merge(
   split: Split,
   onConflict: (region: Conflict) => void,
 ): string {
-  // node-diff3 uses tokens as keys of an object, where a string such as `__proto__` would fail.
+  // Encode tokens as numbers, because node-diff3 uses tokens as keys of an object, where a string such as `__proto__`
+  // would fail.
   const { encode, table } = tokenCodes()
   const decode = (codes: readonly number[]): string => codes.map((code) => table[code]!).join('')
   return regionsOf([encode(split(current)), encode(split(base)), encode(split(incoming))])

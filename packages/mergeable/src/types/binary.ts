@@ -8,13 +8,19 @@ import { MESSAGES } from '../messages.js'
 
 /** A binary tree. The empty tree is null. */
 export type Binary = null | { readonly l: Binary; readonly x: Element; readonly r: Binary }
-/** An ancestor, the side of it on which a descendant is, and that descendant. Heaps ignore the side. */
+/**
+ * A relation between two nodes: an ancestor, the subtree (left or right) of that ancestor that contains the descendant,
+ * and the descendant. Heaps ignore the side.
+ */
 export type Above = readonly [above: Element, side: 'L' | 'R', below: Element]
 
 /** The maximum depth of a tree. A deeper tree would need more stack than some platforms have. */
 const MAX_DEPTH = 1_000
 
-/** Checks the limits before one level of a tree is built from this many members and pairs. */
+/**
+ * Checks the depth limit and charges the merge budget before one level of a tree is built. `elements` is the number of
+ * members plus the number of ancestor-descendant pairs.
+ */
 export function checkBuild(depth: number, elements: number): void {
   if (depth > MAX_DEPTH)
     throw new MergeError('TOO_LARGE', `the merged value would be more than ${MAX_DEPTH} nodes deep`)

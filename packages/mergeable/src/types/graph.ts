@@ -1,4 +1,4 @@
-// A directed graph. Vertices and edges merge as sets, and an edge is dropped if one of its ends is.
+// A directed graph. Vertices and edges merge as sets, and an edge is dropped if one of its vertices is deleted.
 import { diamond } from '../elements/diamond.js'
 import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'

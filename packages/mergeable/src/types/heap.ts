@@ -1,4 +1,5 @@
-// A min-heap. A merge keeps every pair of ancestor and descendant that the merged relation has.
+// A mergeable min-heap. The pairs of ancestor and descendant merge as a set, and the merged heap preserves every
+// resulting pair.
 import { diamond } from '../elements/diamond.js'
 import { type Element, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'
@@ -63,9 +64,9 @@ function heapPairs(tree: Binary): readonly (readonly [Element, Element])[] {
 }
 
 /**
- * Builds the canonical heap with these members and these pairs of ancestor and descendant. The smallest
- * member is the root. The members that are connected to the next smallest one go left, and all others go
- * right.
+ * Builds the canonical heap with these members and these pairs of ancestor and descendant. The smallest member is the
+ * root. The left subtree holds the second smallest member and all members that the pairs connect to it. The right
+ * subtree holds the others.
  */
 function build(members: readonly Element[], pairs: readonly (readonly [Element, Element])[], depth = 1): Binary {
   const [root, ...rest] = members

@@ -133,7 +133,10 @@ export function option<V, View, Draft>(
   )
 }
 
-/** Applies the changes from `lca` to `incoming` to `current`, and visits no other entry. */
+/**
+ * Takes the changes that lead from `lca` to `incoming`, and applies them to `current`. Entries that `incoming` has not
+ * changed are not visited.
+ */
 function mergeEntries<V>(type: MergeType<V>, lca: Entries<V>, current: Entries<V>, incoming: Entries<V>): Entries<V> {
   if (isLegacy()) return mergeAllEntries(type, lca, current, incoming)
   const changes = new Map<string, V | undefined>()
@@ -199,7 +202,7 @@ class MapEditor<V, Draft> implements Editing<Entries<V>, MapDraft<Draft>> {
         const changes = new Map([...touched].map(([key, editing]) => [key, editing && type.empty]))
         return [...before.with(changes).keys()]
       },
-      // JavaScript callers pass numbers as keys too, as they would to an object.
+      // Convert the key to a string, because JavaScript callers may pass a number, as they would to an object.
       has(given) {
         const key = String(given)
         return touched.has(key) ? touched.get(key) !== undefined : before.has(key)

@@ -40,7 +40,8 @@ export function recordOf(
   const shown = visible.map((name) => names.indexOf(name))
   const sorted = all.toSorted((a, b) => compareTexts(names[a]!, names[b]!))
   const prefixes = sorted.map((i, n) => `${n === 0 ? '' : ','}${JSON.stringify(names[i])}:`)
-  // Copying a template defines the properties, so that assigning to one named `__proto__` is safe.
+  // Builds each object by copying a template that already has all properties as its own, so that assigning to a field
+  // named `__proto__` is safe.
   const objectWith = (positions: readonly number[]) => {
     const template = Object.fromEntries(positions.map((i) => [names[i]!, undefined as unknown]))
     return (each: (type: MergeType, i: number) => unknown): never => {

@@ -76,7 +76,8 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
       },
     },
     {
-      // For two different values, the empty ancestor is returned, so that the register's own rule decides between them.
+      // If the two values differ, return the empty value as their ancestor, so that the last-writer-wins rule decides
+      // between them.
       intersect: (a, b) => (order(a, b) === 0 ? a : null),
       subtract: (a, b) => (a !== null && b !== null && isSame(a.value, b.value) ? null : a),
       promote: (theirs, mine) =>
@@ -90,13 +91,19 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
   )
 }
 
-/** Returns an empty array, which is invalid, for an object with the wrong number of fields. */
+/**
+ * Converts `{ value, ts, by }` to the array form. For an object with the wrong number of fields it returns an empty
+ * array, which the caller rejects.
+ */
 function shortFormOf(json: unknown): readonly unknown[] {
   const fields = fieldsOf(json, 'an lww')
   return fields.size === 3 ? [fields.get('value'), fields.get('ts'), fields.get('by')] : []
 }
 
-/** Compares by timestamp, then by writer, then by value, because two writers can have the same short name. */
+/**
+ * Compares two writes by timestamp, then by writer, and then by value. The value is needed because two writers can have
+ * the same short name.
+ */
 function order(a: Stamped, b: Stamped): number {
   if (a === null || b === null) return Number(a !== null) - Number(b !== null)
   return a.ts - b.ts || compare(a.by, b.by) || compare(a.value, b.value)

@@ -101,7 +101,8 @@ function sortByPairs(unsorted: Sequence, three: Three): Sequence {
   // A comparison with NaN is false, so a side that lacks either element says nothing about their order.
   const isAgreed = (x: number, y: number): boolean => c[x]! < c[y]! && i[x]! < i[y]!
   const precedes = (x: number, y: number): boolean => (l[x]! < l[y]! ? isAgreed(x, y) : c[x]! < c[y]! || i[x]! < i[y]!)
-  // For each element, the number of remaining predecessors, and of those on which both sides agree.
+  // For each element, `before` counts its predecessors that are not placed yet, and `agreed` counts those among them on
+  // which both sides agree.
   const before = new Uint32Array(n)
   const agreed = new Uint32Array(n)
   const count = (x: number, y: number, by: number): void => {
@@ -110,7 +111,8 @@ function sortByPairs(unsorted: Sequence, three: Three): Sequence {
     if (isAgreed(x, y)) agreed[y]! += by
   }
   for (let x = 0; x < n; x++) for (let y = 0; y < n; y++) count(x, y, 1)
-  // In a cycle, vkv/4 to vkv/6 take the smallest element, even if that reverses an agreed pair.
+  // To break a cycle, the legacy rules (vkv/4 to vkv/6) pick the smallest element, even if that reverses an order on
+  // which both sides agree.
   const cost = isLegacy()
     ? (x: number): number => Math.min(before[x]!, 1)
     : (x: number): number => (agreed[x] === 0 ? before[x]! : Infinity)
@@ -133,7 +135,10 @@ function sortByPairs(unsorted: Sequence, three: Three): Sequence {
   return merged
 }
 
-/** An element that only one side has, and its constraints in terms of the merged order of shared elements. */
+/**
+ * An element that only one side has, with the constraints on its position among the merged elements that both sides
+ * share.
+ */
 interface Insertion {
   readonly element: Element
   /**
@@ -142,7 +147,7 @@ interface Insertion {
   readonly after: number
   /** Like `after`, but counting only the predecessors that the other side has not moved. */
   readonly afterUnmoved: number
-  /** The position of the first shared element that follows it on its side. */
+  /** The lowest merged position of any shared element that follows this element on the side that inserted it. */
   readonly before: number
 }
 

@@ -1,5 +1,5 @@
-// A binary tree whose shape the application chooses. A merge keeps every pair of ancestor and descendant
-// that the merged relation has, on the same side.
+// A binary tree whose shape the application chooses. The pairs of ancestor and descendant merge as a set. The merged
+// tree preserves every resulting pair, including whether the descendant is to the left or to the right.
 import { diamond } from '../elements/diamond.js'
 import { type Element, elementOf } from '../elements/element.js'
 import { compare, keyOf, sortedUnique } from '../elements/order.js'
@@ -11,7 +11,10 @@ import { type Above, type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFr
 export interface TreeDraft {
   /** The members in order: left subtree, node, right subtree. */
   readonly values: readonly Element[]
-  /** Adds an element as a missing child of `under`, or as the root of an empty tree. */
+  /**
+   * Adds an element as the left or right child of `under`, which must not have a child on that side. Without `under`,
+   * the element becomes the root of an empty tree.
+   */
   add(element: Element, under?: Element, side?: 'left' | 'right'): void
   /** Removes an element and its descendants. */
   delete(element: Element): void
@@ -83,9 +86,9 @@ function replaced(tree: Binary, element: Element, change: (node: Node) => Binary
 }
 
 /**
- * Builds the canonical tree with these members and at least these pairs. If several elements could be
- * the root of a subtree, the largest is, and the others go to its left. Throws if the pairs put an
- * element on both sides of another.
+ * Builds the canonical tree that has these members and preserves these pairs of ancestor and descendant. If several
+ * elements could be the root of a subtree, the largest becomes the root, and the other candidates go to its left.
+ * Throws if the pairs put an element on both sides of another.
  */
 function build(members: readonly Element[], pairs: readonly Above[], depth = 1): Binary {
   if (members.length === 0) return null
