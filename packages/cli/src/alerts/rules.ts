@@ -18,7 +18,7 @@ const MIN_S = 30
 const RESTART_S = 300
 /** The number of failovers per hour that indicates a persistent problem. */
 const MANY_FAILOVERS = 3
-/** Disk and memory usage is extrapolated this far, from the last HOURS_BACK hours. */
+/** The alert predicts disk and memory usage this many days ahead, from the usage in the last HOURS_BACK hours. */
 const DAYS_AHEAD = 3
 const HOURS_BACK = 6
 /**
@@ -28,8 +28,8 @@ const HOURS_BACK = 6
 const SETTLED_S = (HOURS_BACK + 1) * 3_600
 const MIN_HEADROOM = 1.2
 /**
- * An alert fires when less than this part of a certificate's lifetime is left. Renewal should already have happened at
- * a third.
+ * An alert fires when less than this fraction of a certificate's lifetime is left. A certificate is normally renewed
+ * when a third is left.
  */
 const CERTIFICATE_PART = 1 / 4
 /** The maximum age of the newest backup: a day between backups, plus two hours to take one. */

@@ -24,8 +24,8 @@ export function describe(heads: readonly BackupHead[], manifest: BackupManifest 
 }
 
 /**
- * Returns warnings about what the file lacks or cannot guarantee. An operator must know these before relying on the
- * file.
+ * Returns warnings about what the backup file lacks or cannot guarantee, which an operator must know before relying on
+ * the file.
  */
 export function warningsOf(heads: readonly BackupHead[], manifest: BackupManifest | undefined): string[] {
   const uncommitted = heads

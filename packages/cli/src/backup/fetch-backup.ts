@@ -28,7 +28,10 @@ export interface Fetched {
   readonly bytes: number
 }
 
-/** A replica failed after a part of its group had been written, so the file must be started again. */
+/**
+ * Thrown when a replica fails after part of its group's data has been written to the backup file. The file must then be
+ * written again from the start.
+ */
 class Interrupted extends ExitError {}
 
 export async function fetchBackup(
@@ -70,7 +73,10 @@ export async function fetchBackup(
   }
 }
 
-/** Removes each replica that fails from `addresses`, and appends the group's header to `heads`. */
+/**
+ * Streams one group's data from the first replica in `addresses` that responds. Removes each replica that fails from
+ * `addresses`, and appends the group's header to `heads`.
+ */
 async function* readGroup(
   settings: Settings,
   group: GroupName,
@@ -104,7 +110,8 @@ async function openFirst(settings: Settings, addresses: string[], signal: AbortS
     try {
       const response = await openHttp(addresses[0]!, '/backup', way, signal)
       const silence = new ExitError(EXIT.error, `the replica has sent nothing for ${SILENCE_MS / 1_000} s`)
-      // Unread data means that the target is slow, not the replica.
+      // Do not time out while received data is still unread: in that case the backup's destination is slow, not the
+      // replica.
       response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
       if (response.statusCode === 200) return response
       if (response.statusCode === 401 || response.statusCode === 403) exitCode = EXIT.auth

@@ -9,8 +9,8 @@ import type { Settings } from '../base/settings.js'
 export const ASK_TIMEOUT_MS = 10_000
 
 /**
- * Returns the addresses whose replicas have data of the group, best first. `prefer` goes first if it is a current
- * member.
+ * Returns the addresses of the replicas that have data of the group, best first. The replica at `prefer` comes first if
+ * it is a current member.
  */
 export function rankReplicas(
   settings: Settings,

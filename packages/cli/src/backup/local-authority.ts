@@ -7,7 +7,10 @@ import type { Settings } from '../base/settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
 import { credentialsIn } from '../host/own-credentials.js'
 
-/** `ca` is empty for a cluster without TLS. `authority` is absent if this host does not have the current CA. */
+/**
+ * Returns the cluster's CA for the backup's manifest. `ca` is empty for a cluster without TLS. `authority`, which
+ * includes the private key, is absent if this host does not have the current CA.
+ */
 export async function localAuthority(settings: Settings): Promise<Pick<BackupManifest, 'ca' | 'authority'>> {
   const data = resolve(settings.data)
   // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.

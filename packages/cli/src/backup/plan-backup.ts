@@ -113,7 +113,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
   return { manifest, sources, unavailable }
 }
 
-/** Undefined if the config service has no quorum. */
+/** Returns the group's state from the config service, or undefined if the config service has no quorum. */
 function viewOf(settings: Settings): Promise<GroupView | undefined> {
   return withAdmin(settings, ASK_TIMEOUT_MS, (admin) =>
     admin.getGroup().catch((error: unknown) => (exitCodeOf(error) === EXIT.auth ? Promise.reject(error) : undefined)),
@@ -129,7 +129,10 @@ function noListing(error: unknown): readonly GroupHere[] {
   return []
 }
 
-/** Asks one replica after the other, and removes from `addresses` those that would refuse the backup. */
+/**
+ * Fetches the code of the group's state machine, trying the replicas in order. Removes from `addresses` each replica
+ * that fails or refuses the request.
+ */
 async function fetchCode(settings: Settings, addresses: string[]): Promise<MachineCode | undefined> {
   const way = await httpWayTo(settings)
   const problems: string[] = []
@@ -138,7 +141,7 @@ async function fetchCode(settings: Settings, addresses: string[]): Promise<Machi
     const { status, body } = await askHttp(addresses[0]!, '/backup/code', way, { withinMs: ASK_TIMEOUT_MS }).catch(
       (error: Error) => ({ status: 0, body: error.message }),
     )
-    // Older releases do not have this path.
+    // Older releases do not serve /backup/code, and answer with status 426.
     if (status === 426) return undefined
     if (status === 200) return machineCodeSchema.parse(JSON.parse(body))
     if (status === 401 || status === 403) exitCode = EXIT.auth

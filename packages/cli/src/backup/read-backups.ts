@@ -66,8 +66,9 @@ async function open({ identity }: Settings, path: string, onRead: () => void): P
 }
 
 /**
- * Each replica writes into its own subdirectory. A partitioned replica keeps writing files with new names and old
- * content, so the files are compared by their index and not by their time.
+ * Returns the path of the most up-to-date backup below `dir`, where each replica writes into its own subdirectory.
+ * Files are compared by their log index and not by their time, because a partitioned replica keeps writing new files
+ * with old content.
  */
 async function newestIn(settings: Settings, dir: string): Promise<string> {
   const paths = await newestBackupsBelow(dir, settings.group)

@@ -1,4 +1,5 @@
-// `coppice init --restore`: creates the stores, the register and the CA of a new cluster's first host from backup files.
+// `coppice init --restore`: uses backup files to create the replica's data, the config server's data and the CA on a
+// new cluster's first host.
 import { join } from 'node:path'
 import { writeAuthority } from '@coppice/authority'
 import { DEFAULT_GROUP, successorId, type BackupManifest } from '@coppice/protocol'
@@ -38,7 +39,8 @@ export function restoreHost(
       formerConfigServers: manifest?.configServers ?? [],
     })
     if (manifest?.authority !== undefined) {
-      // The servers of this host must be able to renew their certificates, even if their ids were once excluded.
+      // Remove this host's servers from the list of excluded ids, so that they can renew their certificates even if the
+      // old cluster had excluded the same ids.
       const leftOut = manifest.authority.leftOut.filter((id) => id !== configServer.id && id !== replica.id)
       writeAuthority(configDir, { ...manifest.authority, leftOut })
     }
@@ -55,8 +57,8 @@ function urlNotice(manifest: BackupManifest | undefined): string {
 }
 
 /**
- * Refuses to restore at an address of the old cluster while that cluster still has a quorum. Its servers would find
- * their successor at this address and fence themselves, although they are healthy.
+ * Refuses to restore at an address of the old cluster while that cluster still has a quorum. The old servers would find
+ * the new cluster at that address and permanently stop serving, although they are healthy.
  */
 async function refuseLiveCluster({ addresses }: BackupManifest, own: readonly { address: string }[]): Promise<void> {
   const { configServers, replicas } = addresses

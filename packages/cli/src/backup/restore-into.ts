@@ -22,7 +22,9 @@ export function restoreInto(settings: Settings, path: string, target: RestoreTar
   return withBackups(settings, [path], (files) => restoreFiles(settings, files, target))
 }
 
-/** The first file must start with the group of `target`. */
+/**
+ * Restores the groups of all files. If the target names a group, that group must be the first one in the first file.
+ */
 export async function restoreFiles(
   settings: Settings,
   files: readonly OpenedBackup[],

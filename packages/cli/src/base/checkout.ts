@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 /**
- * The checkout's root relative to this module, in the two places where the module can be: in packages/cli/dist/base,
- * and in the single package that is built into dist.
+ * The path from this module to the checkout's root. There are two candidates, because the module can be in
+ * packages/cli/dist/base or in the single package that is built into dist.
  */
 const ROOTS = ['../../../..', '../../../../..']
 

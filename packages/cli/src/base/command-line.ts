@@ -8,8 +8,9 @@ export function shellWord(text: string): string {
 }
 
 /**
- * The options with which `command` selected its cluster. Settings from the environment or coppice.json apply to the next
- * command anyway, and `--token` is left out because it is a secret.
+ * Returns the command-line options with which `command` selected its cluster, for use in a suggested command. Settings
+ * from the environment or coppice.json are omitted, because they still apply. `--token` is omitted because it is a
+ * secret.
  */
 export function clusterOptionsOf(command: Command): string {
   const { config, data, tokenFile } = command.optsWithGlobals<{ config?: string; data?: string; tokenFile?: string }>()

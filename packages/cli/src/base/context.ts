@@ -40,8 +40,8 @@ interface Way {
 }
 
 /**
- * Access to a server's data directory grants that server's rights: without a token, the command presents the
- * certificate that is stored there.
+ * Returns the options for connecting to the cluster. Without a token, the command authenticates with the certificate in
+ * a local server's data directory, so access to that directory grants the server's rights.
  */
 export async function wayTo(settings: Settings): Promise<Way> {
   const { group, token, ca, addressMap, proxy } = settings

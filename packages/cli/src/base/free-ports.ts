@@ -20,7 +20,7 @@ export async function refuseTaken(addresses: readonly string[], advice: string):
   }
 }
 
-/** All ports are held open at the same time, which makes them distinct. */
+/** Returns `count` free ports. They are all held open at the same time, which ensures that they are distinct. */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const servers = await Promise.all(Array.from({ length: count }, () => listen(host, 0)))
   const ports = servers.map((server) => (server.address() as AddressInfo).port)

@@ -1,11 +1,14 @@
-// Finds a connection for an HTTP request to a server whose advertised address may not be reachable from here. Protocol
-// links find their routes with the help of the servers' hello messages (runtime/src/link/routes.ts), but HTTP has no
-// such message.
+// Finds a route for an HTTP request to a server whose advertised address may not be reachable from this host.
+// Connections that use the Coppice protocol find their routes from the servers' handshake messages
+// (runtime/src/link/routes.ts), but HTTP has no such handshake.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { askHttp, relayPath, type Connect } from '@coppice/runtime'
 import type { Settings } from './settings.js'
 
-/** A firewall that drops packets gives no error, so a relay is tried after this long. */
+/**
+ * How long to wait for a direct connection before asking another server to relay the request. A timeout is needed
+ * because a firewall that drops packets causes no error.
+ */
 const RELAY_AFTER_MS = 1_000
 const PROBE_TIMEOUT_MS = 2_000
 const LOOPBACK = /^(127\.|localhost:|\[::1\])/
@@ -18,7 +21,10 @@ export interface HttpRoute {
   readonly connect: Connect
 }
 
-/** Returns how to request `path` of the server that advertises `address`. Rejects when nothing leads there. */
+/**
+ * Returns the connection and the path with which to request `path` from the server that advertises `address`. Rejects
+ * if the server must be reached through a relay and no server relays to it.
+ */
 export async function routeTo(address: string, path: string, reach: Reach, connect: Connect): Promise<HttpRoute> {
   const { config = [], addressMap = {}, proxy = false } = reach
   const entries = config.map((entry) => entry.slice(entry.indexOf('=') + 1)).map((entry) => addressMap[entry] ?? entry)
@@ -35,9 +41,9 @@ export async function routeTo(address: string, path: string, reach: Reach, conne
     })
     return Promise.any(relays).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
   }
-  // If the cluster is reached through a forwarded port, a loopback address that it advertises could lead to another
-  // cluster on this host. An entry address counts as a forwarded port if the server that answers there does not know
-  // the address.
+  // Detects whether the user reaches the cluster through a forwarded port. In that case, a loopback address that the
+  // cluster advertises could lead to another cluster on this host. An address that the user gave counts as forwarded if
+  // the server that answers there does not know that address.
   const isForwarded = (): Promise<boolean> =>
     Promise.any(entries.map(async (entry) => (await ask(entry, entry)) === 404)).catch(() => false)
   if (proxy || (LOOPBACK.test(address) && (await isForwarded()))) return relayed()

@@ -94,13 +94,16 @@ export interface Settings {
   readonly ca: readonly string[] | undefined
   /** From the cluster's URL: maps an advertised address to the address to dial instead. */
   readonly addressMap?: Readonly<Record<string, string>> | undefined
-  /** From the cluster's URL: its addresses are those of proxies that terminate TLS. */
+  /** Set by the cluster's URL: true if the URL's addresses belong to proxies that terminate TLS. */
   readonly proxy?: boolean | undefined
   readonly data: string
   /** Whether `data` was given, rather than the default. */
   readonly dataGiven: boolean
   readonly group: string
-  /** The zone of this process. A client reads from a replica in it, and a replica registers in it. */
+  /**
+   * The zone of this process. A client prefers to read from a replica in this zone, and a replica registers itself in
+   * this zone.
+   */
   readonly zone: string | undefined
   readonly token: string | undefined
   /** The maximum error of this host's clock that a replica guarantees, in ms. */
@@ -190,7 +193,10 @@ function inUrl(url: string): Cluster {
   return { addresses: configServers, ...rest }
 }
 
-/** Returns the token of the last source that has one. A token file is read only if its source wins. */
+/**
+ * Returns the token from the highest-priority source that sets a token or a token file. Token files of other sources
+ * are not read.
+ */
 function tokenOf(sources: readonly z.infer<typeof settingsSchema>[]): string | undefined {
   const { token, tokenFile } =
     sources.findLast((each) => each.token !== undefined || each.tokenFile !== undefined) ?? {}

@@ -50,7 +50,8 @@ export function parseJsonText(text: string, name: string): unknown {
   }
 }
 
-// In UTF-32, two bytes of the first character are zero, whether or not it is a byte-order mark.
+// Detects UTF-32 from the first four bytes. In UTF-32, two bytes of the first character are zero, whether or not that
+// character is a byte-order mark.
 function isUtf32([a, b, c, d]: Uint8Array): boolean {
   return (a === 0 && b === 0) || (c === 0 && d === 0)
 }
@@ -122,10 +123,13 @@ export function jsonProblem(text: string): string | undefined {
   return undefined
 }
 
-/** Matches the messages of Node that quote the text instead of giving a position. The text may contain a token. */
+/**
+ * Matches Node's JSON errors that quote the input instead of giving a position. Such a message must not be shown,
+ * because the input may contain a token.
+ */
 const QUOTING = /is not valid JSON$/
 
-// Some versions of Node report only the offset.
+// Returns the message of a JSON error with a line and column. Some versions of Node report only the offset.
 function messageWithPlace({ message }: Error, text: string): string {
   const offset = /at position (\d+)/.exec(message)?.[1]
   if (!QUOTING.test(message)) return offset === undefined ? message : `${placeOf(text, Number(offset))}: ${message}`

@@ -13,9 +13,9 @@ export interface BackupTarget {
   readonly canRepeat: boolean
 }
 
-/** The name of stdin or stdout. */
+/** The file name that stands for stdin or stdout. */
 export const PIPE = '-'
-/** The suffix of a local file until it is complete. */
+/** The suffix that a local file has while it is still being written. */
 const UNFINISHED = '.unfinished'
 
 export const isS3 = (path: string): boolean => path.startsWith('s3://')
@@ -79,7 +79,10 @@ export async function removeFile(path: string): Promise<void> {
   await (isS3(path) ? (await s3At(path)).delete() : rm(path, { force: true }))
 }
 
-/** Removes the remains of interrupted writes in `dir`. `isStale` receives the name that the file would have had. */
+/**
+ * Removes the remains of interrupted writes in `dir`, but only those for which `isStale` returns true. `isStale`
+ * receives the name that the complete file would have had.
+ */
 export async function removeUnfinished(dir: string, isStale: (name: string) => boolean): Promise<void> {
   if (isS3(dir)) {
     const prefix = await s3At(pathBelow(dir, ''))
@@ -101,7 +104,7 @@ const STDOUT: BackupTarget = {
   },
 }
 
-/** The reader of the pipe may never read, so the signal must be able to end the wait. */
+/** Writes to stdout. The signal can abort the wait, because the process at the other end of the pipe may never read. */
 function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
   return new Promise((resolve, reject) => {
@@ -141,7 +144,7 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
   }
 }
 
-/** Makes the names in a directory durable. */
+/** Flushes a directory to disk, so that newly created or renamed entries survive a crash. */
 export async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const directory = await open(path, 'r')

@@ -80,7 +80,7 @@ async function decrypterFor(name: string, identities: string | undefined) {
     if (keys.length === 0) throw new Error('no key')
     for (const key of keys) decrypter.addIdentity(key.trim())
   } catch {
-    // The library's message may quote the key.
+    // Do not pass on the library's message, which may quote the private key.
     throw new ExitError(EXIT.usage, '--identity: the file does not hold a valid age private key (AGE-SECRET-KEY-1…)')
   }
   return decrypter

@@ -5,15 +5,19 @@ import { askHttp, plainConnect } from '@coppice/runtime'
 const PROBE_TIMEOUT_MS = 2_000
 
 /**
- * The ids that the new cluster must never accept as config servers. They include standby config servers, which no
- * register names: a host that joined as replica rN has the standby config server cN.
+ * Returns the ids of the old cluster's config servers, which the new cluster must never accept. The list includes
+ * standby config servers, which the cluster's configuration does not record: a host that joined as replica rN has the
+ * standby config server cN.
  */
 export function retiredConfigServers({ configServers, formerConfigServers, servers }: ConfigState): NodeId[] {
   const reserves = servers.flatMap(({ id }) => (/^r\d+$/.test(id) ? [`c${id.slice(1)}`] : []))
   return [...new Set([...configServers.map(({ id }) => id), ...formerConfigServers, ...reserves])]
 }
 
-/** The addresses at which a server answers HTTP. Any status counts, because a secured server refuses this probe. */
+/**
+ * Returns the addresses at which a server answers an HTTP request. Any HTTP status counts as an answer, because a
+ * secured server refuses this probe.
+ */
 export async function answering(addresses: readonly string[]): Promise<string[]> {
   const probes = addresses.map((address) => askHttp(address, '/livez', plainConnect, { withinMs: PROBE_TIMEOUT_MS }))
   const results = await Promise.allSettled(probes)

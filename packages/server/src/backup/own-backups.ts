@@ -31,7 +31,7 @@ export interface BackupOptions {
  */
 const FORMATION_MS = 60_000
 
-/** The replica whose schedule it is. */
+/** The replica that takes the scheduled backups. */
 interface Owner {
   readonly id: NodeId
   readonly dataDir: string

@@ -1,6 +1,7 @@
-// Carries out a recovery plan (PROTOCOL P8). The new stores are built beside the old ones, and a journal file commits
-// them. An interruption before the journal exists changes nothing; after it, the servers refuse to start until
-// `finishRecovery` has completed the exchange. The old stores are kept.
+// Carries out a recovery plan (PROTOCOL P8). The new data files are built beside the old ones, and writing a journal
+// file commits the recovery. An interruption before that point changes nothing. After an interruption beyond that
+// point, the servers refuse to start until `finishRecovery` has replaced the old data files. The old data files are
+// kept.
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { foundRegister } from '@coppice/configsvc/server'
@@ -29,7 +30,10 @@ export interface Recovered {
   readonly oldDataDir: string
 }
 
-/** Builds the new stores and commits them. `finishRecovery` must follow. */
+/**
+ * Builds the new data files in staging directories, and commits the recovery by writing the journal. The caller must
+ * call `finishRecovery` next.
+ */
 export async function prepareRecovery(plan: RecoveryPlan, options: Pick<RestoreOptions, 'mergeables'>): Promise<void> {
   const { configDir, replicaDir, configServer, replica, zone, lossless, removedGroups } = plan
   const clusterId = successorId(plan.clusterId, Date.now(), Math.random())
@@ -63,8 +67,8 @@ export function hasPendingRecovery({ replicaDir }: Survivor): boolean {
 }
 
 /**
- * Replaces the old stores with the new ones. Every step may be repeated. `beforeStart` runs while the directories are
- * still fenced, so before any server can start.
+ * Replaces the old data files with the new ones. It is safe to call again after an interruption. `beforeStart` runs
+ * while a fence file in each directory still prevents the servers from starting.
  */
 export async function finishRecovery(survivor: Survivor, beforeStart: () => Promise<void>): Promise<Recovered> {
   const journal = join(survivor.replicaDir, JOURNAL_FILE)

@@ -11,14 +11,17 @@ import { ExitError, EXIT } from '../base/exit.js'
 import type { MachineServer } from '../host/machine-file.js'
 import { answering, retiredConfigServers } from './old-cluster.js'
 
-/** The surviving host. Servers that are not named here are looked up in its register. */
+/**
+ * The surviving host. If `configServer` or `replica` is omitted, it is looked up in the register (the cluster
+ * configuration that the host's config server has stored).
+ */
 export interface Survivor {
   readonly configDir: string
   readonly replicaDir: string
   readonly configServer?: MachineServer | undefined
   readonly replica?: MachineServer | undefined
   readonly zone?: string | undefined
-  /** The config servers of the old cluster, for a host that has no register. */
+  /** The config servers of the old cluster, for a host that has no stored copy of the cluster configuration. */
   readonly configServers?: readonly MachineServer[] | undefined
 }
 
@@ -34,17 +37,20 @@ export interface RecoveryPlan extends Survivor {
   readonly configServer: MachineServer
   readonly replica: MachineServer
   readonly clusterId: ClusterId
-  /** `main` is first. */
+  /** The groups to recover, starting with `main`. */
   readonly groups: readonly GroupPlan[]
   /** Groups of which this host has no usable data. Their names stay free for `group create --restore`. */
   readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
-  /** This host has learned that another restore or recovery has replaced its cluster. */
+  /** True if this host has learned that another restore or recovery has replaced its cluster. */
   readonly fenced: boolean
   /** Whether no acknowledged write is missing, as far as this host can know. */
   readonly lossless: boolean
-  /** The other config servers that answer now, if they form a quorum together with this host. */
+  /**
+   * The addresses of the other config servers that currently answer. Undefined unless those servers form a quorum
+   * together with this host.
+   */
   readonly quorum: readonly string[] | undefined
 }
 
@@ -103,7 +109,10 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
 
 const NO_DATA = 'this host has no data of the group'
 
-/** Returns a reason if the group cannot be recovered. Damage to one group must not block the others. */
+/**
+ * Returns the recovery plan for one additional group, or the reason why the group cannot be recovered. Corrupt data is
+ * not thrown as an error, because one group must not block the others.
+ */
 async function readHosted(
   replicaDir: string,
   group: GroupName,

@@ -17,7 +17,10 @@ import { fileIn } from '../machines/make-group.js'
 import { loadMachine } from '../machines/own-machine.js'
 import { syncDirectory } from './backup-file.js'
 
-/** A restore writes here first, so that a damaged file leaves the data directory as it was. */
+/**
+ * The subdirectory into which a restore writes first, so that a corrupt backup file leaves the data directory
+ * unchanged.
+ */
 const STAGING_DIR = 'restore-staging'
 
 /** A group's state with its settings. `epoch` is the highest epoch that the old cluster is known to have reserved. */
@@ -35,9 +38,11 @@ export interface RestoreOptions {
   readonly acceptedChanges?: readonly string[] | undefined
   readonly mergeables?: readonly Mergeable[] | undefined
   readonly above?: Index | undefined
-  /** The id of a cluster whose register is created together with these stores (P8). */
+  /**
+   * The id of the new cluster, if the config service's initial state is created together with the replica's data (P8).
+   */
   readonly clusterId?: ClusterId | undefined
-  /** No acknowledged write is missing in any group. */
+  /** True if no acknowledged write is missing in any group. */
   readonly lossless?: boolean | undefined
 }
 
@@ -50,7 +55,7 @@ export interface RestoredGroup {
   readonly meta: ReplicaMeta
 }
 
-/** Restores into a directory without a store. Either all groups arrive there, or none. */
+/** Restores groups into a directory that holds no replica data yet. Either all groups are restored, or none. */
 export async function restoreDirectory(
   groups: AsyncIterable<GroupSource>,
   options: RestoreOptions,
@@ -61,8 +66,8 @@ export async function restoreDirectory(
   rmSync(staging, { recursive: true, force: true })
   makeDirectory(staging)
   try {
-    // Keep the bundles that are already in the directory. Backup files of format 1 have no code, so the operator may
-    // have copied the bundles of older versions here.
+    // Keep the compiled state machines that are already in the directory. Backup files of format 1 contain no code, so
+    // the operator may have copied the compiled older versions here.
     const bundles = join(directory, 'machine')
     if (existsSync(bundles)) cpSync(bundles, join(staging, 'machine'), { recursive: true })
     const restored = await restoreGroups(groups, { ...options, directory: staging })
@@ -75,7 +80,10 @@ export async function restoreDirectory(
   }
 }
 
-/** Moves the entries of `staging` into `directory`, where they replace those of the same name. It may be repeated. */
+/**
+ * Moves the entries of `staging` into `directory`, replacing entries of the same name. It is safe to call again after
+ * an interruption.
+ */
 export async function moveStaged(staging: string, directory: string): Promise<void> {
   for (const name of readdirSync(staging).filter((each) => !each.startsWith('LOCK'))) {
     rmSync(join(directory, name), { recursive: true, force: true })
@@ -84,7 +92,10 @@ export async function moveStaged(staging: string, directory: string): Promise<vo
   await syncDirectory(directory)
 }
 
-/** The first group becomes the one that the replica is started for, and the others its additional groups. */
+/**
+ * Restores the groups in order. The first becomes the replica's first group, and the others become its additional
+ * groups.
+ */
 export async function restoreGroups(
   groups: AsyncIterable<GroupSource>,
   options: RestoreOptions,
@@ -121,7 +132,7 @@ export async function restoreGroups(
   return restored
 }
 
-/** The register entries of groups that were restored with a `clusterId`. */
+/** Builds the config service's initial entries for groups that were restored with a `clusterId`. */
 export function foundedGroups(
   groups: readonly RestoredGroup[],
   replica: { readonly address: string; readonly zone?: string | undefined },
@@ -134,8 +145,8 @@ export function foundedGroups(
     epoch,
     checkpointId,
     start,
-    // If the backup has no settings, the first group starts with one member and grows like that of a new cluster. The
-    // other groups want three members.
+    // If the backup has no settings, the first group starts with one member and grows as in a new cluster. The other
+    // groups get a target size of three members.
     wanted: settings.wanted ?? (group === groups[0]!.group ? 1 : 3),
     params: settings.params ?? paramsOfNewGroup(),
     detail,

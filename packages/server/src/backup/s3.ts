@@ -159,7 +159,7 @@ export class S3Location {
   async #sendOnce({ method, key, query = {}, body, signal }: Request): Promise<Response> {
     const path = key === undefined ? '' : `/${key.split('/').map(encodeURIComponent).join('/')}`
     const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-    // With a signed digest the server rejects a part that was damaged on the way.
+    // Sign a digest of the body, so that the server rejects a part that was corrupted in transit.
     const digest = createHash('sha256')
       .update(body ?? '')
       .digest('hex')

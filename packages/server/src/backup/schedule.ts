@@ -6,7 +6,7 @@ import { filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './bac
 export interface Schedule {
   /** A directory or an S3 prefix. */
   readonly dir: string
-  /** The first group in each file. File names start with it. */
+  /** The name of the first group in each backup file. The file names start with this name. */
   readonly group: string
   readonly everyMs: number
   /** The number of files to keep. */
@@ -20,7 +20,7 @@ export interface ScheduledFile {
   readonly atMs: number
 }
 
-/** The wait after a failure doubles from the first value to the second. */
+/** The delay before a failed backup is retried. It starts at FIRST_RETRY_MS and doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 5_000
 const MAX_RETRY_MS = 5 * 60_000
 /** The longest delay that Node's timers accept. */
@@ -55,7 +55,10 @@ export async function runSchedule(
   }
 }
 
-/** Runs only after a successful backup, so a series of failures never removes a good file. */
+/**
+ * Removes all but the newest `keep` files. It runs only after a successful backup, so a series of failures never
+ * removes a good file.
+ */
 async function removeOld(schedule: Schedule): Promise<void> {
   const { dir, group, keep } = schedule
   const files = await backupsIn(schedule)
@@ -98,7 +101,9 @@ function scheduledFiles(names: readonly string[], group: string): ScheduledFile[
     .sort((a, b) => a.atMs - b.atMs)
 }
 
-/** The name has no colons, which some file systems do not allow. */
+/**
+ * Returns the name of a backup file. The time in the name has no colons, because some file systems do not allow them.
+ */
 function nameOf(group: string, ms: number): string {
   return `${group}-${new Date(ms).toISOString().slice(0, 19).replaceAll(':', '-')}Z.backup`
 }

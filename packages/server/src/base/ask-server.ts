@@ -4,7 +4,10 @@ import type { AdminClient } from '@coppice/clerk'
 import type { ProcessStatus } from '@coppice/protocol'
 import { messageOf } from './exit.js'
 
-/** A running server responds within this time, even with TLS on a busy host. A dead one fails immediately. */
+/**
+ * The timeout of a status request. A running server responds within this time, even with TLS on a busy host, and a
+ * request to a dead server fails immediately.
+ */
 export const ASK_MS = 3_000
 
 /** A server's status, or the reason why it did not respond. */

@@ -8,7 +8,10 @@ import { MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-f
 /** Every server that has ever run has this file in its directory. */
 const LOCK_FILE = 'LOCK'
 
-/** Runs `work` with the directory locked. `what` names this command to others. */
+/**
+ * Runs `work` with the directory locked. `what` describes this command to any other process that finds the directory
+ * locked.
+ */
 export async function withDirectory(dataDir: string, what: string, work: () => Promise<void>): Promise<void> {
   const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, what)
@@ -19,12 +22,15 @@ export async function withDirectory(dataDir: string, what: string, work: () => P
   }
 }
 
-/** The reason why the servers of a host may not start, or undefined. */
+/**
+ * Returns the reason why a fence, such as one from a restore or recovery, forbids the host's servers to start. Returns
+ * undefined if there is no fence.
+ */
 export function fenceOfHost(dataDir: string, machine: Machine): string | undefined {
   return serverDirs(dataDir, machine).map(fenceOf).find(Boolean)
 }
 
-/** A host can be set up only once. */
+/** Throws if the host is already set up. */
 export function refuseSecondSetup(dataDir: string): void {
   const machine = readMachine(dataDir)
   if (machine === undefined) return

@@ -1,18 +1,25 @@
-// Decides from the newest register how a host should grow its cluster: to three config servers when there are enough
-// hosts, and from one member to three when the third host has joined. The count goes directly from one to three,
-// because two config servers or two members would stop working when one of them fails.
+// Decides, from the config service's latest state, how a host should grow its cluster. The cluster grows to three
+// config servers when there are enough hosts, and from one member to three when the third host has joined. Growth
+// starts only once three are possible, because two config servers or two members would stop working when one of them
+// fails.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import type { Machine } from './machine-file.js'
 
-/** The number of config servers, and of members, that survives the loss of one. */
+/** The number of config servers, and of members, that a cluster needs to survive the loss of one host. */
 export const SURVIVING = 3
 
-/** A change to request. `adminId` is the same on all hosts that see the same state. */
+/**
+ * A change to request from the config service. `adminId` is the request's idempotency key, and is the same on all hosts
+ * that see the same state.
+ */
 export type GrowthStep =
   | { readonly do: 'addConfigServer'; readonly adminId: string }
   | { readonly do: 'addMembers'; readonly adminId: string; readonly to: readonly NodeId[] }
 
-/** Whether this host's config server should run: it is a voter, or there are too few and it may be added. */
+/**
+ * Whether this host's config server should run: either it is already one of the cluster's config servers, or the
+ * cluster has too few and this one may be added.
+ */
 export function needsConfigServer({ configServer }: Machine, state: ConfigState): boolean {
   const { configServers, formerConfigServers, servers } = state
   if (configServers.some(({ id }) => id === configServer.id)) return true
@@ -20,7 +27,10 @@ export function needsConfigServer({ configServer }: Machine, state: ConfigState)
   return configServers.length < SURVIVING && servers.length >= SURVIVING
 }
 
-/** `answering` lists the healthy replicas. Returns undefined if nothing needs to change, or more hosts are needed. */
+/**
+ * Returns the next change that grows the cluster. Returns undefined if nothing needs to change, or if more hosts must
+ * join first. `answering` lists the healthy replicas.
+ */
 export function nextStep(machine: Machine, state: ConfigState, answering: readonly NodeId[]): GrowthStep | undefined {
   const { configServers, formerConfigServers, members, epoch } = state
   const votes = configServers.some(({ id }) => id === machine.configServer.id)
@@ -37,12 +47,13 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
   return to.length < SURVIVING ? undefined : { do: 'addMembers', adminId: nextName(state, `members-${epoch}`), to }
 }
 
-// When several hosts request the same change, only the first succeeds, because an id is used once. A failed change is
-// retried under the next id.
+// Returns the request id for a change. Hosts that request the same change compute the same id, so the change is applied
+// only once. After a failure, the change is retried under the next id.
 function nextName({ adminResults }: ConfigState, seen: string): string {
   const begin = `grow-${seen}-`
   const failed = adminResults.filter(({ requestId, ok }) => !ok && requestId.startsWith(begin))
-  // Use the highest number instead of counting the failures, because the register may have dropped the oldest results.
+  // Use the highest number instead of counting the failures, because the config service may have dropped its oldest
+  // results.
   const last = Math.max(-1, ...failed.map(({ requestId }) => Number(requestId.slice(begin.length))))
   return `${begin}${last + 1}`
 }

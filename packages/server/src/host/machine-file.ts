@@ -9,8 +9,8 @@ const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })
 const machineSchema = z.strictObject({
   format: z.literal(1),
   /**
-   * The host's config server. It runs while it is one of the cluster's three config servers, and is on standby
-   * otherwise.
+   * The host's config server. It runs only while it is one of the cluster's three active config servers, and is on
+   * standby otherwise.
    */
   configServer: serverSchema,
   replica: serverSchema,
@@ -24,8 +24,8 @@ const machineSchema = z.strictObject({
   /** The config servers that this host knows. */
   configServers: z.array(serverSchema).min(1),
   /**
-   * Whether the group has had three members since this host joined. Until then the host grows the group; afterwards an
-   * operator decides.
+   * Whether the group has had three members at any time since this host joined. While this is false, the host adds
+   * members automatically. Afterwards only an operator changes the group's size.
    */
   settled: z.boolean(),
 })

@@ -1,5 +1,5 @@
-// Reconciles a host with its cluster: reads the register periodically, starts or stops the host's config server, and
-// requests the servers that the cluster lacks.
+// Reconciles a host with its cluster. It periodically reads the config service's state, starts or stops the host's
+// config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
 import { askServer } from '../base/ask-server.js'
@@ -73,15 +73,15 @@ export class HostReconciler {
             step.adminId,
             options,
           )
-    // Config servers are added one at a time. If another host's request came first, this one fails and is retried
-    // later.
+    // Config servers are added one at a time. If another host's request came first, this host's request fails and is
+    // retried later.
     if (!result.ok) this.#say(result.message)
   }
 
   /**
-   * Chooses between a config server's address in the register and the address that this host has recorded. After a
-   * server has moved, an operator may enter its new address on a host before the register has it. The register's
-   * address is therefore used only if the server answers there.
+   * Chooses between two addresses of a config server: the one that the config service reports, and the one that this
+   * host has recorded. After a server has moved, an operator may enter its new address on a host before the config
+   * service knows that address. The reported address is therefore used only if the server answers there.
    */
   async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
     const before = this.#machine.configServers.find((each) => each.id === id)

@@ -16,15 +16,18 @@ export interface RunOptions {
   /** The servers' log level. Default: `info`, or `warn` on a terminal. */
   readonly logLevel: string | undefined
   /**
-   * Whether the host has just been set up, in which case the command fails if a server cannot start. Later, a failing
-   * server is restarted repeatedly and does not stop the other one.
+   * Whether the host has just been set up. If true, the command fails when a server cannot start. If false, a failing
+   * server is restarted repeatedly while the host's other server keeps running.
    */
   readonly isNew: boolean
   /** Called once the servers are running. */
   readonly whenReady: (admin: AdminClient) => Promise<void> | void
 }
 
-/** Resolves after a signal, when both servers have stopped. The directory must be locked. */
+/**
+ * Runs the host's servers, and resolves when both have stopped after a signal. The caller must have locked the
+ * directory.
+ */
 export async function runMachine(dataDir: string, machine: Machine, options: RunOptions): Promise<void> {
   refuseFencedHost(dataDir, machine)
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
@@ -37,8 +40,8 @@ export async function runMachine(dataDir: string, machine: Machine, options: Run
     admin.close()
     await servers.stop(signal === 'SIGTERM' ? 'SIGTERM' : 'SIGINT')
   }
-  // Stop the whole host if a server is fenced. That server would otherwise be restarted forever, and the host's other
-  // server belongs to the same replaced cluster.
+  // Stop the whole host if a server is fenced, which means that a restore or recovery has replaced its cluster. That
+  // server would otherwise be restarted forever, and the host's other server belongs to the same replaced cluster.
   servers.onDeath = () => {
     if (fenceOfHost(dataDir, machine) !== undefined) void ending.stop()
   }

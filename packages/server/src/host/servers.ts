@@ -49,8 +49,8 @@ export class MachineServers {
   }
 
   /**
-   * `signal` is SIGTERM when this host stops and the others continue. The replica stops first, because it needs the
-   * config servers in order to leave its group.
+   * Stops both servers. `signal` is SIGTERM if only this host stops and the other hosts continue. The replica stops
+   * first, because it needs the config servers in order to leave its group.
    */
   async stop(signal: 'SIGTERM' | 'SIGINT'): Promise<void> {
     await this.#replica?.stop(signal)

@@ -1,5 +1,5 @@
-// The code of a user's state machine as it comes out of a backup file: the stored bundles of all its versions, in one
-// file named GROUP.machine. A server uses the archive when it does not have the machine's source.
+// An archive holds the code of a user's state machine that was extracted from a backup file: the compiled bundles of
+// all versions, in one file named GROUP.machine. A server uses the archive when it does not have the machine's source.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { machineCodeSchema, type GroupName, type MachineCode } from '@coppice/protocol'
@@ -33,7 +33,10 @@ export function readArchive(file: string): MachineCode {
   return archiveSchema.parse(JSON.parse(readFileSync(file, 'utf8').replace(/^\uFEFF/, ''))).files
 }
 
-/** Adds bundles to a group's data directory. A bundle that the server has already run stays as it is. */
+/**
+ * Adds compiled versions of a state machine to a group's data directory. A version that the directory already has is
+ * left unchanged.
+ */
 export function storeCode(dataDir: string, code: MachineCode): void {
   const directory = join(dataDir, 'machine')
   makeDirectory(directory)
@@ -50,8 +53,9 @@ export function bundlesIn(code: MachineCode): string[] {
 }
 
 /**
- * The files of the machine that a group uses, by the group's version string (`seats/2…`). A data directory can also
- * hold bundles of a machine that an operator named by mistake. Undefined means that there are none.
+ * Selects from `code` the files of the state machine that the group uses, as named in the group's version string
+ * (`seats/2…`). The selection is needed because a data directory can also hold bundles of a machine that an operator
+ * once started by mistake. Returns undefined if no file matches.
  */
 export function codeInUse(code: MachineCode | undefined, version: string | undefined): MachineCode | undefined {
   const isUsed = (file: string): boolean => version?.startsWith(`${file.replace(/-\d+\.\w+$/, '')}/`) ?? true

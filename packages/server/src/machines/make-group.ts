@@ -1,5 +1,6 @@
 // Creates the state machine of an additional group: the key-value store, or a user-defined machine. Anyone who may
-// create groups can name the file, so it must be in the one directory that the server's operator has designated.
+// create groups can choose the machine's file, so the file must be inside the directory that the server's operator has
+// designated.
 import { existsSync, realpathSync } from 'node:fs'
 import { isAbsolute, relative, resolve } from 'node:path'
 import type { GroupName } from '@coppice/protocol'

@@ -54,7 +54,7 @@ async function loadNewest(file: string, directory: string, options: LoadMachineO
     storeCode(dirname(directory), code)
     return definitionIn(join(directory, bundlesIn(code).at(-1)!))
   }
-  // Node caches modules by their path, so each load needs its own.
+  // Node caches modules by their path, so each load needs a new file name.
   const temporary = join(directory, `loading-${process.pid}.${++loads}.mjs`)
   const bundle = await compile(file, temporary)
   // With source maps, stack traces name the files and lines of the user's source code.
@@ -68,7 +68,11 @@ async function loadNewest(file: string, directory: string, options: LoadMachineO
   return definition
 }
 
-/** Replicas that run different code under one version can diverge, so a change needs the operator's consent. */
+/**
+ * Checks whether the machine's code has changed although its version has not. Replicas that run different code under
+ * one version can diverge. Unless the operator has accepted the change, this throws for the user's own code and warns
+ * for dependencies.
+ */
 async function checkUnchanged(
   label: string,
   stored: string,
@@ -77,8 +81,8 @@ async function checkUnchanged(
 ): Promise<void> {
   const { ownCode, dependencies } = await changesSince(stored, bundle)
   if (!ownCode && dependencies.length === 0) return
-  // The id identifies this particular change. If the flag is left in a systemd unit file, it does not accept later
-  // changes.
+  // The id identifies this particular change, so that an `--accept-machine-change` flag that is left in a systemd unit
+  // file does not accept later changes.
   const id = `${label}@${digestOf(JSON.stringify([bundle.sources, bundle.dependencies])).slice(0, 12)}`
   const accept = `If the change cannot alter any result, start once with --accept-machine-change ${id}`
   if (acceptedChanges.includes(id)) {

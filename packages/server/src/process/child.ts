@@ -1,5 +1,5 @@
-// One server process of a dev cluster or a host. An IPC channel lets it detect the exit of its parent. It is restarted
-// when it dies, unless `chaos kill --no-restart` keeps it down.
+// One server process of a dev cluster or a host. The server detects the exit of its parent through an IPC channel. A
+// server that dies is restarted, unless `chaos kill --no-restart` keeps it down.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
@@ -10,13 +10,16 @@ import { answerChild, FROM_DEV, type FromChild } from './parent.js'
 
 export interface ChildOptions {
   readonly id: string
-  /** The supervisor that started the server, and carries out the admin actions of its dashboard. */
+  /**
+   * The supervisor that starts the server. The supervisor also carries out the admin actions that users request on the
+   * server's dashboard.
+   */
   readonly supervisor: ServerSupervisor
   /** The file that runs the coppice command. */
   readonly commandFile: string
   /** Arguments of the coppice command. */
   readonly args: readonly string[]
-  /** The file to which its logs are appended. Default: the output of this process. */
+  /** The file to which the server's logs are appended. Default: the output of this process. */
   readonly logFile?: string
   /**
    * The delay before a dead server is restarted, in ms. A server that stopped gracefully (SIGTERM) is restarted
@@ -95,8 +98,8 @@ export class Child {
   }
 
   /**
-   * Stops the server, gracefully at first: with SIGINT when the whole cluster stops, with SIGTERM when its group
-   * continues without it.
+   * Stops the server with `signal`, and kills it if it does not exit in time. Use SIGINT when the whole cluster stops,
+   * and SIGTERM when the server's group continues without this server.
    */
   async stop(signal: 'SIGINT' | 'SIGTERM' = 'SIGINT'): Promise<void> {
     this.#stopping = true

@@ -3,7 +3,10 @@ import { EXIT } from '../base/exit.js'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** The first signal stops everything in order; a second one does not wait. */
+/**
+ * Handles termination signals. The first signal stops all servers in order, and a second signal makes this process exit
+ * at once.
+ */
 export class Ending {
   onStop: (signal: (typeof SIGNALS)[number]) => Promise<void> = () => Promise.resolve()
   begun = false

@@ -1,5 +1,6 @@
-// The IPC channel between `coppice dev` or `coppice run` and its children. A child reports when it is ready, stops when
-// the channel closes, and forwards the admin actions of its dashboard.
+// The IPC channel between `coppice dev` or `coppice run` and the servers that it starts. A server reports when it is
+// ready, stops when the channel closes, and forwards to its parent the admin actions that users request on its
+// dashboard.
 import type { DashboardAction, ServerSupervisor } from '@coppice/lookout'
 
 /** The environment variable that tells a child which command has started it. */

@@ -37,7 +37,7 @@ function fromPs(pid: number): string | undefined {
   }
 }
 
-/** Whether exactly this process runs. */
+/** Whether a process with this pid and this start time is running. */
 export function isRunning({ pid, startTime }: { readonly pid: number; readonly startTime: string }): boolean {
   return pid > 0 && startTime !== '' && startTimeOf(pid) === startTime
 }
@@ -50,7 +50,7 @@ export function stateOf(pid: number): string | undefined {
   return process.platform === 'linux' ? statOf(pid)?.[0] : undefined
 }
 
-/** Whether it was stopped by SIGSTOP. */
+/** Whether the process was stopped by SIGSTOP. */
 export function isPaused(pid: number): boolean {
   return stateOf(pid) === 'T'
 }
@@ -89,15 +89,16 @@ export function allProcesses(): ProcessLine[] {
 }
 
 /**
- * The maximum number of listings, so that a host that starts processes continuously cannot keep the caller in the loop
- * forever.
+ * The maximum number of times that /proc is listed in one call, so that a host that starts processes continuously
+ * cannot keep the caller in the loop forever.
  */
 const MAX_LISTINGS = 100
 
 function allFromProc(): ProcessLine[] {
   const lines: ProcessLine[] = []
   const seen = new Set<number>()
-  // A process that has exited since it was listed may have started another one, which the next listing has.
+  // If a listed process has already exited, it may have started another process first. List /proc again to find that
+  // process.
   for (let listings = 0, someEnded = true; someEnded && listings < MAX_LISTINGS; listings++) {
     someEnded = false
     for (const pid of readdirSync('/proc').map(Number)) {

@@ -10,7 +10,10 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
   // Each step of a CA rotation asks every server to renew its certificate.
   ['/renew-now', 'ca.rotate'],
 ])
-/** Servers use these paths routinely, so only refusals are recorded. The primary records a successful join. */
+/**
+ * Servers request these paths routinely, so only refused requests are recorded here. A successful join is recorded by
+ * the primary.
+ */
 const ROUTINE: ReadonlyMap<string, string> = new Map([
   ['/join', 'host.join'],
   ['/renew', 'certificate.renew'],
@@ -19,7 +22,10 @@ const ROUTINE: ReadonlyMap<string, string> = new Map([
 
 type Audit = (request: IncomingMessage, response: ServerResponse, peer: CertificateName | undefined) => void
 
-/** `trustedCas` returns the fingerprints of the CAs that the server trusts now. */
+/**
+ * Returns a function that records certificate requests in the audit log. `trustedCas` returns the fingerprints of the
+ * CAs that the server currently trusts.
+ */
 export function certificateAudit(
   id: string,
   dataDir: string,
@@ -28,7 +34,7 @@ export function certificateAudit(
 ): Audit {
   const log = new AuditLog(id, dataDir, () => logger)
   return ({ url, socket }, response, peer) => {
-    // The router also ignores the query.
+    // Ignore the URL's query string, as the router does.
     const path = urlOf(url)?.pathname ?? ''
     const action = ACTIONS.get(path) ?? ROUTINE.get(path)
     if (action === undefined) return

@@ -1,5 +1,5 @@
-// The transport of a server that may get certificates while it runs. It uses plain connections until then, and those
-// stay open afterwards.
+// The transport of a server that may receive certificates while it runs. Until the certificates arrive, the server uses
+// plain connections, and those connections stay open after the switch to TLS.
 import { plainConnect, type Doorkeeper, type Listener, type Transport } from '@coppice/runtime'
 
 type Accept = Tail<Parameters<Transport['listen']>>
@@ -37,10 +37,10 @@ export class ChangingTransport implements Transport {
 
   readonly dial: Transport['dial'] = (address) => this.#now.dial(address)
 
-  /** Both underlying transports support this. */
+  /** Both the plain and the secure transport implement `dialForCallers`. */
   readonly dialForCallers: Transport['dial'] = (address) => this.#now.dialForCallers!(address)
 
-  /** Both underlying transports support this. */
+  /** Both the plain and the secure transport implement `knock`. */
   readonly knock: NonNullable<Transport['knock']> = (address) => this.#now.knock!(address)
 
   readonly connect = (address: string): ReturnType<typeof plainConnect> => (this.#now.connect ?? plainConnect)(address)

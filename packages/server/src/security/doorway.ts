@@ -65,14 +65,16 @@ export class Doorway {
     const doorway = new Doorway(options)
     const { certificates, dataDir } = options
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
-    // A certificate with the mode `open` means that the server crashed after storing its first certificate and before
-    // storing the new mode.
+    // If a certificate exists but authentication is still disabled (`open`), the server crashed after storing its first
+    // certificate and before storing the new mode. Complete that change.
     if (credentials?.door === 'open') credentials.setDoor('both')
     if (credentials !== undefined) await doorway.#use(credentials)
     return doorway
   }
 
-  /** Starts a server with this transport, and manages its certificates until it has stopped. */
+  /**
+   * Starts a server with this object's transport, and manages the server's certificates until the server has stopped.
+   */
   async through<T extends Running>(start: (transport: Transport) => Promise<T>): Promise<T> {
     const running = await start(this.#transport)
     // The server has locked its data directory by now.
@@ -154,10 +156,11 @@ export class Doorway {
       ...endpoint,
       handle: async (exchange) => {
         await endpoint.handle(exchange)
-        // Switch the transport only after the response has been sent, because its connection belongs to the old
-        // listener.
+        // Switch the transport only after the response has been sent, because the request's connection belongs to the
+        // old listener.
         await finished(exchange.response).catch(() => undefined)
-        // The caller has its response, so a failure to switch the listener is left to end the process.
+        // A failure to switch the listener can no longer be reported to the client. It is left unhandled, so that it
+        // ends the process.
         if (installed !== undefined) void this.#use(installed)
       },
     }

@@ -9,7 +9,10 @@ import { ExitError, EXIT } from '../base/exit.js'
 const pathsSchema = z.object({ ca: z.string(), cert: z.string(), key: z.string() })
 const fileIn = (dataDir: string): string => join(dataDir, 'tls', 'external.json')
 
-/** Without `paths`, an earlier record is removed. */
+/**
+ * Records the paths of the external certificates in the data directory. If `paths` is undefined, removes any earlier
+ * record.
+ */
 export function recordExternalCertificates(dataDir: string, paths: z.infer<typeof pathsSchema> | undefined): void {
   const file = fileIn(dataDir)
   if (paths === undefined) return rmSync(file, { force: true })

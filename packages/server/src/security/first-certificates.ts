@@ -10,7 +10,9 @@ export interface FirstServer {
   readonly dataDir: string
 }
 
-/** The first of the servers is the config server that keeps the CA. */
+/**
+ * Creates the CA and issues a certificate for each server. `servers[0]` must be the config server that stores the CA.
+ */
 export async function certify(servers: readonly FirstServer[], door: Door): Promise<Credentials[]> {
   const { Authority, newRequest } = await import('@coppice/authority')
   const authority = await Authority.create(servers[0]!.dataDir, randomBytes(8).toString('hex'))

@@ -1,4 +1,5 @@
-// The first secrets of a secured cluster. Their holder can create all others.
+// Creates the first access tokens and join secrets of a secured cluster. The holder of the admin token can create all
+// further tokens.
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError } from '@coppice/protocol'
 import type { Duration } from '@coppice/protocol'
@@ -12,7 +13,10 @@ const JOIN_USES = 8
 const READY_MS = 60_000
 const AGAIN_MS = 500
 
-/** Creates a token with all rights. Returns undefined if one exists, because its secret cannot be shown again. */
+/**
+ * Creates a token with all rights, and returns its secret. Returns undefined if an admin token already exists, because
+ * a token's secret cannot be shown again.
+ */
 export async function firstToken(admin: AdminClient): Promise<string | undefined> {
   const known = await whenReady(admin, () => admin.tokens.list())
   if (known.some(({ scopes, revoked }) => scopes.includes('admin') && !revoked)) return undefined
@@ -35,7 +39,7 @@ export interface JoinUses {
   readonly expiresIn?: Duration | undefined
 }
 
-/** Creates the secret of a join line. */
+/** Creates the secret that new hosts present in `coppice join`. */
 export async function joinSecret(admin: AdminClient, uses: JoinUses = {}): Promise<string> {
   const { machines = JOIN_USES, expiresIn = JOIN_LIFE } = uses
   const wanted = { scopes: ['join'] as const, expiresIn, uses: machines }

@@ -11,7 +11,7 @@ const pem = z.string().max(20_000)
 export const doorSchema = z.object({
   id: nodeIdSchema,
   door: z.enum(['open', 'both', 'closed']),
-  /** Fingerprints of the CAs that it trusts; none while it is open. */
+  /** The fingerprints of the CAs that the server trusts. The list is empty while the server has no certificate. */
   ca: z.array(z.string()),
 })
 /** A server's authentication mode and trusted CAs. */
@@ -29,8 +29,14 @@ export function authModeOf(door: DoorAnswer['door']): AuthMode {
 /** /request returns the certificate signing request of an unsecured server. */
 export const requestSchema = z.object({ request: pem })
 
-/** /certificate installs that server's certificate, after which it accepts TLS too. The response is that of /door. */
+/**
+ * /certificate installs the certificate of an unsecured server, which then accepts TLS as well as plain connections.
+ * The response has the same form as that of /door.
+ */
 export const certificateSchema = z.strictObject({ chain: pem, roots: pem })
 
-/** /close, from a server of the same cluster, makes TLS mandatory. The response is that of /door. */
+/**
+ * /close makes TLS mandatory. Only a server of the same cluster may request it. The response has the same form as that
+ * of /door.
+ */
 export const closeSchema = z.strictObject({})

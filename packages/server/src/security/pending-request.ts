@@ -1,5 +1,5 @@
-// The certificate signing request of an unsecured server. A copy is written to its data directory, so that an operator
-// can tell which server it belongs to. The key stays in memory until the certificate arrives.
+// The certificate signing request of an unsecured server. A copy is written to the server's data directory, so that an
+// operator can tell which server made the request. The private key stays in memory until the certificate arrives.
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Credentials, makeDirectory } from '@coppice/runtime'
@@ -34,7 +34,9 @@ export class PendingRequest {
     return new PendingRequest(dataDir, key, request)
   }
 
-  /** Throws for a certificate of another key. */
+  /**
+   * Stores the issued certificate together with the private key. Throws if the certificate was issued for another key.
+   */
   certified({ chain, roots }: { readonly chain: string; readonly roots: string }): Credentials {
     const credentials = Credentials.write(this.#dataDir, { key: this.#key, chain, roots, door: 'both' })
     rmSync(pathIn(this.#dataDir), { force: true })

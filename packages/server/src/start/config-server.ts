@@ -15,9 +15,15 @@ export interface ServeConfigOptions extends ServerOptions {
   readonly join?: readonly ConfigServerAddress[] | undefined
   /** The number of members of a group that is formed while this server is the leader. Default: 3. */
   readonly wanted?: number | undefined
-  /** Whether the primaries of such groups move to the zone of their writers. Default: `off`. */
+  /**
+   * Whether, in groups that are formed while this server is the leader, the primary moves to the zone from which most
+   * writes come. Default: `off`.
+   */
   readonly affinity?: 'off' | 'auto' | undefined
-  /** The id of the cluster that a restored replica came from. A new cluster then keeps its name in metrics. */
+  /**
+   * The id of the cluster from which a replica's data was restored. The new cluster then keeps that cluster's name in
+   * its metrics.
+   */
   readonly restoredFrom?: string | undefined
 }
 
@@ -29,7 +35,7 @@ export async function serveConfig(options: ServeConfigOptions): Promise<RunningC
       'peers: exactly one of the options "peers" (for a new cluster) and "join" (for a running cluster) is required',
     )
   const logger = options.logger ?? createLogger({ id, role: 'config', level: 'info' })
-  // A process loads the code of its own role only.
+  // Import lazily, so that a process that runs only a replica does not load the config server's code.
   const { startConfigServer } = await import('@coppice/configsvc/server')
   const peers = options.peers ?? (await findConfigServers(join!, group, dataDir, credentialsOf(options)))
   const optional = {

@@ -1,5 +1,5 @@
-// Finds the ids of config servers that are given only by address. Those that respond report their own ids and the other
-// config servers. Some addresses may belong to config servers that have since been replaced.
+// Finds the ids of config servers that are given only by address. Each config server that responds reports its own id
+// and the other config servers. Some of the given addresses may belong to config servers that have since been replaced.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
@@ -20,14 +20,14 @@ export interface NamedServer {
 }
 
 /**
- * The stores of a replica and of a config server. Other files, such as the lost+found of a new volume, hold no
- * addresses.
+ * The files that show that a data directory holds a replica's or a config server's data, which includes the config
+ * servers' addresses. Other files, such as the lost+found of a new volume, do not count.
  */
 const STORES = ['replica.lmdb', 'register']
 const FIND_TIMEOUT_MS = 60_000
 /**
- * How long a server with an existing store searches for config servers. The time is short, because the store already
- * lists them and the server can start without an answer.
+ * How long a server that already has data searches for config servers. The time is short, because the data already
+ * lists the config servers and the server can start without an answer.
  */
 const FIND_WITH_STORE_MS = 3_000
 /** The delay before the server reports which addresses it is waiting for. */
@@ -37,9 +37,9 @@ const PAUSE_MS = 300
 const ASK_MS = 1_000
 
 /**
- * Returns the config servers with their ids. Waits until one of them knows the others or all have responded, because in
- * a new cluster they may still be starting. A server with a store in `dataDir` starts even without a response.
- * `credentials` are the server's own, if it has any.
+ * Returns the config servers with their ids. In a new cluster they may still be starting, so it waits until all have
+ * responded or one of them reports the full list. If `dataDir` already holds data, it returns even without a response.
+ * `credentials` are those of the calling server, if it has any.
  */
 export async function findConfigServers(
   given: readonly ConfigServerAddress[],
@@ -82,7 +82,10 @@ async function idOf(admin: AdminClient, address: string): Promise<NamedServer> {
   return { id: (await admin.status(address, 'config', { timeout: ASK_MS })).id, address }
 }
 
-/** The config servers in the register; none if no value has been chosen yet. */
+/**
+ * Returns the config servers that the config service has agreed on, or an empty list if it has not agreed on any state
+ * yet.
+ */
 async function chosenServers(admin: AdminClient): Promise<readonly NamedServer[]> {
   const configuration = await admin.getConfig().catch(() => undefined)
   return (configuration?.configServers ?? []).map(({ id, address }) => ({ id, address }))

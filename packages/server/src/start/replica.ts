@@ -55,7 +55,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   const backups = options.backups && (await OwnBackups.open({ id, dataDir, group }, options.backups))
   const loggerOf = options.groupLogger ?? ((of) => createLogger({ id, role: 'replica', level: 'info', group: of }))
   const logger = options.logger ?? loggerOf(group)
-  // A process loads the code of its own role only.
+  // Import lazily, so that a process that runs only a config server does not load the replica's code.
   const { startReplica } = await import('@coppice/replica/server')
   const { storeParts } = await import('./store.js')
   const store = (): ReturnType<typeof storeParts> => storeParts(options)
@@ -90,7 +90,8 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       },
       adoptGroups: options.adoptGroups ?? true,
       createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
-      // Take the config servers from the data directory too, because they may have replaced those on the command line.
+      // Also use the config servers that the data directory records, because they may have replaced the ones given on
+      // the command line.
       storage: (opened) => {
         learned = () => opened.meta.configServers ?? []
         return opened

@@ -1,5 +1,6 @@
-// Compares parts of two bundles. The text of a part depends on the rest of its bundle: esbuild writes paths
-// relative to the working directory, and numbers every name that collides with another (`guard2`).
+// Compares selected source files in two esbuild bundles. Comparing their text is not enough, because the text depends
+// on the rest of the bundle: esbuild writes paths relative to the working directory, and numbers every name that
+// collides with another (`guard2`).
 import { transform } from 'esbuild'
 import { installedPackageOf } from './compile.js'
 
@@ -7,7 +8,7 @@ import { installedPackageOf } from './compile.js'
 const FILE_COMMENT = /\n\n\/\/ (.+\.(?:[cm]?[jt]sx?|json|txt))(?=\n)/
 const DECLARATION = /^(?:var|let|const|class|(?:async )?function\*?) ([\w$]+)/gm
 const IMPORT = /^import (?:([^;"]+) from )?("[^"]+")(?: with \{[^}]*\})?;$/gm
-/** The packages that a bundle without a manifest can contain. */
+/** Matches the paths of Coppice's own packages in a bundle that was stored without a manifest. */
 const COPPICE_PACKAGE =
   /^(?:authority|clerk|configsvc|embedded|lookout|machine|mergeable|protocol|replica|runtime|sim|simulate|vkv)\/dist\//
 
@@ -41,7 +42,10 @@ export function inferOwnFiles(bundle: string): string[] {
   return paths.filter((path) => !isCoppice(path) && (installedPackageOf(path)?.directory ?? home) === home)
 }
 
-/** Whether two parts are the same program, apart from layout, comments, paths and the names of variables. */
+/**
+ * Whether the selected files of two bundles are the same program, apart from layout, comments, paths and the names of
+ * variables.
+ */
 export async function isSameCode(a: Part, b: Part): Promise<boolean> {
   const [first, second] = await Promise.all([asFunction(a), asFunction(b)])
   // Minified together, two functions that differ only in the names of their variables become the same text.
@@ -52,20 +56,21 @@ export async function isSameCode(a: Part, b: Part): Promise<boolean> {
 }
 
 /**
- * Rewrites the part as one function that is passed to a call. Names that refer to the rest of the bundle lose the
- * numbers that esbuild has appended to them.
+ * Rewrites the selected files of a bundle as one function, in the form `part(async function () {…})`. Names that refer
+ * to the rest of the bundle lose the numbers that esbuild has appended to them.
  */
 async function asFunction({ bundle, includes }: Part): Promise<string> {
   const sections = sectionsOf(bundle)
   const body = sections
     .filter(({ path }) => includes(path))
-    // The wrapper of a CommonJS module is a method that is named after the file.
+    // esbuild wraps a CommonJS module in a method that is named after the file's path. Replace that name, so that the
+    // path does not affect the comparison.
     .map(({ path, code }) => code.replace(`${JSON.stringify(path)}(`, 'file('))
     .join('\n')
     .replace(IMPORT, (_, names: string | undefined, from: string) => importAsVariables(names, from))
     .replace(/^export default /m, 'return ')
   const declared = new Set([...bundle.matchAll(DECLARATION)].map(([, name]) => name!))
-  // `define` replaces only those names that the part does not declare itself.
+  // esbuild's `define` option replaces only the names that the selected files do not declare themselves.
   const define = Object.fromEntries([...declared].map((name) => [name, `__outer_${unnumbered(name, declared)}`]))
   const { code } = await transform(`part(async function () {${body}\n});`, { define, minifyWhitespace: true })
   return code

@@ -34,7 +34,7 @@ export async function withCompiler<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Compiles `file` for being loaded from the path `into`. */
+/** Compiles `file` into a bundle that will be loaded from the path `into`. */
 export async function compile(file: string, into: string): Promise<Bundle> {
   const entry = realpathSync(file)
   const base = dirname(entry)
@@ -73,7 +73,10 @@ export function installedPackageOf(path: string): { name: string; directory: str
   return directory === undefined || name === undefined ? undefined : { name, directory }
 }
 
-/** Follows the imports from the entry point, in source order, and stops at Coppice. */
+/**
+ * Lists the user's own files and the files of third-party packages. It follows the imports from the entry point in
+ * source order, and does not follow imports of Coppice.
+ */
 function inputsOf({ inputs, outputs }: Metafile, base: string): { own: string[]; packages: Map<string, string[]> } {
   const entry = Object.values(outputs).find((each) => each.entryPoint !== undefined)!.entryPoint!
   const packageOf = (path: string) => installedPackageOf(resolve(base, path).replaceAll(sep, '/'))

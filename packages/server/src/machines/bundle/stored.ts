@@ -1,6 +1,6 @@
 // The stored bundle of one version of a state machine (NAME-VERSION.mjs) and its manifest (NAME-VERSION.json). A bundle
-// is replaced only when an operator accepts a change. After a downgrade, the earlier release therefore still finds the
-// bytes that it wrote.
+// is replaced only when an operator accepts a change. After a downgrade of Coppice, the earlier release therefore still
+// finds the bundle exactly as it wrote it.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
 import { inferOwnFiles, isSameCode } from './compare.js'
@@ -11,7 +11,7 @@ const manifestSchema = z.object({
   /** The digest of the bundle that this manifest describes. */
   bundle: z.string(),
   ownFiles: z.array(z.string()),
-  /** As in `Bundle`. An empty digest stands for sources that are not known. */
+  /** The digest of the user's source files (see `Bundle.sources`), or an empty string if the sources are not known. */
   sources: z.string(),
   dependencies: z.record(z.string(), z.string()),
 })
@@ -30,7 +30,10 @@ export function storeBundle(file: string, { code, ownFiles, sources, dependencie
   replace(file, code)
 }
 
-/** Compares a fresh bundle with the one in `file`, and records sources that turn out to be equivalent. */
+/**
+ * Compares a freshly compiled bundle with the stored bundle in `file`. If the sources differ but the code is
+ * equivalent, the manifest is updated with the new sources' digest.
+ */
 export async function changesSince(file: string, fresh: Bundle): Promise<Changes> {
   const bundle = readFileSync(file, 'utf8')
   const stored = readManifest(file, bundle) ?? (await inferManifest(bundle, fresh))
