@@ -6,7 +6,7 @@ import { paint } from './base/output.js'
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
 
-/** Subcommands inherit the settings that are made here. */
+/** Creates the root command. Subcommands inherit its help, output and exit settings. */
 export function rootCommand(): Command {
   return (
     new Command('coppice')

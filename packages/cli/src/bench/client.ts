@@ -13,7 +13,7 @@ const CLOSE_MS = 3_000
 type Told<K extends FromClient['kind']> = Extract<FromClient, { kind: K }>
 
 export class Client {
-  /** The number of operations completed in the window so far. */
+  /** The number of operations completed so far in the measurement window. */
   operations = 0
   readonly #process: ChildProcess
   readonly #told = new Map<FromClient['kind'], FromClient>()
@@ -55,7 +55,10 @@ export class Client {
     }
   }
 
-  /** Resolves when the process has also closed its connections, for which it gets CLOSE_MS. */
+  /**
+   * Returns the process's measurements. It first waits until the process has closed its connections, and kills the
+   * process if that takes longer than CLOSE_MS.
+   */
   async result(): Promise<RecordedData> {
     const { data } = await this.heard('result')
     const timer = setTimeout(() => this.stop(), CLOSE_MS)

@@ -7,7 +7,7 @@ import type { Store } from './store.js'
 /** The pause after a failure, which keeps a store that fails immediately from starving the event loop. */
 const PAUSE_MS = 1
 
-/** Resolves when every caller has received its first response after the end of the window. */
+/** Runs the callers until the measurement window ends. Resolves when each caller's last operation has completed. */
 export async function closedLoop(bench: Bench, callers: number): Promise<void> {
   const { stores } = bench
   await Promise.all(Array.from({ length: callers }, (_, n) => caller(bench, stores[n % stores.length]!)))

@@ -7,7 +7,10 @@ export interface CoppiceOptions {
   /** Config servers. */
   readonly addresses: readonly string[]
   readonly connect: Pick<Vkv.DbOptions, 'group' | 'token' | 'ca' | 'timeout' | 'maxInFlight' | 'zone'>
-  /** Zones, assigned to the clerks round-robin. If there are none, all clerks use the zone in `connect`. */
+  /**
+   * Zones that are assigned to the connections round-robin. If there are none, all connections use the zone in
+   * `connect`.
+   */
   readonly zones?: readonly string[] | undefined
   /** The module URL of the SDK to measure. Default: the SDK of this checkout. */
   readonly sdk?: string | undefined

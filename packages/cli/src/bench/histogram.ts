@@ -90,7 +90,8 @@ export class Histogram {
   }
 }
 
-// Above LINEAR, the highest 11 bits of the value select the bucket.
+// Returns the bucket for a value. Each value below LINEAR has its own bucket; for larger values, the highest 11 bits
+// select the bucket.
 function bucketOf(units: number): number {
   if (units < LINEAR) return units
   const shift = 21 - Math.clz32(units)

@@ -18,7 +18,10 @@ const WORD = 0x100000000
 /** Returns the number of a key. Inserted keys come after the loaded ones. */
 export type ChooseKey = () => number
 
-/** `present` returns the number of keys that exist now, counted from the first. That number never decreases. */
+/**
+ * Returns a function that chooses keys with the given distribution. `present` returns how many keys currently exist,
+ * numbered from 0; that count never decreases.
+ */
 export function keyChooser(
   distribution: Distribution,
   keys: number,

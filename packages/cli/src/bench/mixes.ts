@@ -4,8 +4,8 @@ import type { Distribution } from './key-chooser.js'
 
 export const KINDS = ['get', 'put', 'insert', 'readModifyWrite'] as const
 /**
- * `readModifyWrite` is a get and then a put of the same key, as in YCSB; its latency is that of
- * both.
+ * A kind of operation. `readModifyWrite` is a get followed by a put of the same key, as in YCSB; its latency covers
+ * both calls.
  */
 export type Kind = (typeof KINDS)[number]
 /** An index into KINDS, which the hot path uses instead of the name. */

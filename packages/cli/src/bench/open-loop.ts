@@ -17,7 +17,10 @@ export interface OpenLoopOptions {
   readonly rate: number
   /** If given, the gaps between operations are exponential, as with independent users. Otherwise they are equal. */
   readonly poisson?: Random | undefined
-  /** The maximum number of operations in flight. Operations that are due beyond it are counted but not sent. */
+  /**
+   * The maximum number of operations in flight. An operation that becomes due while this limit is reached is counted
+   * but not sent.
+   */
   readonly maxOutstanding: number
   readonly after: (ms: number, then: () => void) => void
 }

@@ -46,7 +46,7 @@ export class Random {
 }
 
 /**
- * Every bit of the result depends on every bit of `x`, and different numbers have different
+ * A 32-bit integer hash. Every bit of the result depends on every bit of `x`, and different inputs give different
  * results.
  */
 export function mix32(x: number): number {

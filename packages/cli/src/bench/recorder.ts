@@ -12,9 +12,15 @@ export interface Window {
 }
 
 export interface RecordedData {
-  /** Latencies by kind, of all operations that completed in the window or were in flight at its end. */
+  /**
+   * The latencies for each kind of operation. They cover all operations that completed in the measurement window or
+   * were in flight at its end.
+   */
   readonly kinds: readonly HistogramData[]
-  /** Operations that ended in the window, by second. Throughput counts these. */
+  /**
+   * The number of operations that completed in each second of the measurement window. Throughput is computed from these
+   * counts.
+   */
   readonly perSecond: readonly number[]
   readonly failures: Readonly<Record<string, number>>
   /** Reads that found nothing. */
@@ -29,7 +35,7 @@ export interface RecordedData {
 
 export class Recorder {
   readonly window: Window
-  /** Operations that ended in the window so far. */
+  /** The number of operations that have completed so far in the measurement window. */
   operations = 0
   notSent = 0
   readonly lateness = new Histogram()

@@ -16,7 +16,7 @@ export interface Watched {
 
 export interface BenchResult {
   readonly spec: BenchSpec
-  /** Operations that ended in the window, and their rate. */
+  /** The number of operations that completed in the measurement window, and their rate. */
   readonly operations: number
   readonly opsPerSecond: number
   readonly perSecond: readonly number[]

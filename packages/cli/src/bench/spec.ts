@@ -22,7 +22,7 @@ export interface BenchSpec {
   /** The total load of all client processes. */
   readonly arrival: Arrival
   readonly clients: number
-  /** Connections of each client process, each with a clerk of its own. */
+  /** The number of independent connections that each client process opens. */
   readonly clerks: number
   readonly keys: number
   readonly valueBytes: number
@@ -45,7 +45,9 @@ export type FromClient =
   | { readonly kind: 'ready'; readonly loaded: number; readonly loadMs: number }
   /** The measured window begins. */
   | { readonly kind: 'begun' }
-  /** Every second of the window: operations that ended since it began. */
+  /**
+   * Sent every second during the measurement window, with the number of operations completed since the window began.
+   */
   | { readonly kind: 'progress'; readonly operations: number }
   /**
    * The window has ended, but some operations may still be in flight. `cpuMs` is this process's CPU time in the window.

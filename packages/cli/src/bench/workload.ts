@@ -9,7 +9,7 @@ import { Random } from './random.js'
 export interface WorkloadOptions {
   readonly mix: Mix
   readonly distribution: Distribution
-  /** Keys that were loaded before. */
+  /** The number of keys that were loaded before the run. */
   readonly keys: number
   readonly seed: number
   /** The index of this client process among `clients`. */
@@ -18,7 +18,10 @@ export interface WorkloadOptions {
 }
 
 export class Workload {
-  /** The key that `next` chose: its position among this client's keys, and its number. */
+  /**
+   * The key that `next` last chose. `place` is its position among the keys that this client can read, and `key` is its
+   * number across all clients.
+   */
   place = 0
   key = 0
   readonly #random: Random

@@ -12,7 +12,10 @@ export class Zipfian {
   #zeta: number
   #eta: number
 
-  /** Pass `zeta` if it is known, because the sum over many items is slow to compute. */
+  /**
+   * `zeta` is the sum of 1 / k^theta over all items. Pass it if it is known, because the sum over many items is slow to
+   * compute.
+   */
   constructor(items: number, zeta: number = sum(0, items)) {
     this.#items = items
     this.#zeta = zeta

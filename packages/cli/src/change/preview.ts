@@ -22,8 +22,8 @@ export interface Preview {
   readonly joining: readonly Joining[]
   readonly leaving: readonly NodeId[]
   /**
-   * After the change: the minimum number of members that an automatic change keeps, and the number of failures that the
-   * group survives.
+   * `minReplicas` is the smallest size to which a failover may shrink the group after this change. `toleratedFailures`
+   * is the number of failures that the group then survives.
    */
   readonly minReplicas: number
   readonly toleratedFailures: number
@@ -51,7 +51,7 @@ export function previewOf(state: ConfigState, after: readonly NodeId[], answers:
     const answer = answers.get(id)
     return answer === undefined || 'silence' in answer ? undefined : answer
   }
-  // New members copy from a backup if possible, because it is less busy than the primary.
+  // New members copy the state from a backup replica if possible, because a backup is less busy than the primary.
   const source = before.map(said).findLast((status) => status !== undefined)
   const joining = after
     .filter((id) => !before.includes(id))

@@ -1,4 +1,5 @@
-// Recognizes, by their names, the arguments that take ids which only the cluster knows.
+// Recognizes the command arguments that take the id of a server or a session. Completion must fetch such ids from the
+// cluster.
 
 export const LIVE_IDS = ['servers', 'sessions'] as const
 export type LiveIds = (typeof LIVE_IDS)[number]

@@ -14,7 +14,7 @@ export interface Place {
   readonly options: readonly Word[]
   /** Whether the command takes file names. */
   readonly files: boolean
-  /** The kind of cluster ids that the command takes. */
+  /** The kind of id (of a server or a session) that the command takes as an argument, if any. */
   readonly ids: LiveIds | undefined
 }
 /** An option that is followed by a value. */

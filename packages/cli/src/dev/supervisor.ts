@@ -9,8 +9,8 @@ import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 
 /**
- * The clock error of a dev cluster's servers. It can be small, because they use the same clock as all clients on this
- * host, and read it ten times a second.
+ * The clock error bound of a dev cluster's servers. It can be small, because the servers share this host's clock with
+ * all their clients, and read that clock ten times a second.
  */
 const ONE_CLOCK_ERROR = '10ms'
 
@@ -64,7 +64,7 @@ export class Supervisor {
     )
   }
 
-  /** Resolves when all are ready; rejects when one cannot start. */
+  /** Starts all servers. Resolves when all are ready, and rejects if one cannot start. */
   async start(): Promise<void> {
     const first = this.#restored
     const others = this.#replicas.filter((child) => child !== first)
@@ -76,8 +76,8 @@ export class Supervisor {
   }
 
   /**
-   * The only replica with data, into which a backup was restored. This replica must start first, or the others would
-   * form an empty group.
+   * The replica into which a backup was restored, recognized as the only replica with data. This replica must start
+   * first, or the other replicas would form an empty group.
    */
   get #restored(): Child | undefined {
     const filled = this.#replicas.filter(({ id }) => existsSync(join(this.#dataDir, id)))
@@ -85,7 +85,8 @@ export class Supervisor {
   }
 
   /**
-   * Stops the config servers first, because they would otherwise start an epoch without the replicas that have stopped.
+   * Stops all servers, the config servers first. Running config servers would start a new epoch whenever a replica
+   * stops.
    */
   async stop(): Promise<void> {
     await Promise.all(this.#configServers.map((child) => child.stop()))

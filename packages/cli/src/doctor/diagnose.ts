@@ -8,7 +8,10 @@ import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './here.js'
 
 const PROBE_MS = 700
-/** A process counts as busy if it uses the CPU for at least BUSY_PART of WATCH_MS. */
+/**
+ * How long a process's CPU use is sampled. The process counts as busy if it uses the CPU for at least BUSY_PART of this
+ * time.
+ */
 const WATCH_MS = 200
 const BUSY_PART = 0.7
 const MiB = 1024 * 1024
@@ -123,7 +126,7 @@ function ofDead(
   return { name: 'ended', words: 'its process is not running', ...(startWith === undefined ? {} : { startWith }) }
 }
 
-/** Returns the start of a sentence of advice, which the caller completes. */
+/** Returns the first half of a sentence of advice about a crash. The caller appends how to start the server again. */
 function whatToMend({ code }: CrashReason, address: string): string {
   if (code === 'STORE_UNUSABLE') return 'Once that is done'
   if (code !== 'PORT_TAKEN') return 'When that is fixed'

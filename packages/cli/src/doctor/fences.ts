@@ -5,6 +5,6 @@ import type { ServerHere } from './here.js'
 
 export function fenceFindings(here: readonly ServerHere[]): Finding[] {
   const fence = here.map(({ dir }) => fenceOf(dir)).find(Boolean)
-  // The text of a fence ends with the next step.
+  // `next` is empty, because the fence's message already ends with the next step.
   return fence === undefined ? [] : [{ name: 'fenced', cause: fence, effect: '', next: '' }]
 }

@@ -15,11 +15,14 @@ import { HELD_DIR } from '../dev/breaking.js'
 
 const lockSchema = z.object({ pid: z.number().int().positive(), what: z.string() })
 const UNIT_FILES = ['/etc/systemd/system/coppice.service', '/lib/systemd/system/coppice.service']
-/** The length of a clock tick in /proc, and the tolerance for comparing the times of a file and a process, in ms. */
+/**
+ * MS_PER_TICK is the length of a clock tick in /proc. GRAIN_MS is the tolerance for comparing a file's modification
+ * time with a process's start time.
+ */
 const MS_PER_TICK = 10
 const GRAIN_MS = 2_000
 
-/** A server that has its data here. */
+/** A server whose data directory is on this host. */
 export interface ServerHere {
   readonly id: string
   readonly dir: string
@@ -33,11 +36,14 @@ export interface ServerHere {
   readonly crashReason: CrashReason | undefined
   /** Whether a running supervisor restarts the server automatically. */
   readonly isKept: boolean
-  /** The command that starts it again. */
+  /** The command that starts the server again. */
   readonly startWith: string | undefined
 }
 
-/** Returns the servers of the dev cluster, host or single server whose directory `--data` names. */
+/**
+ * Returns the servers that have their data in the `--data` directory, which may belong to a dev cluster, a host or a
+ * single server.
+ */
 export async function serversHere(settings: Settings): Promise<readonly ServerHere[]> {
   // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
   if (settings.config !== undefined && !settings.dataGiven) return []
@@ -94,7 +100,7 @@ function ownerOf(dir: string): { readonly id: string; readonly pid: number | und
       pid: isOlderThan(pid, statSync(file).mtimeMs) ? pid : undefined,
     }
   } catch {
-    // No server has ever run there, or it has not written its name yet.
+    // No server has ever run in this directory, or the server has not written its name into the LOCK file yet.
     return undefined
   }
 }

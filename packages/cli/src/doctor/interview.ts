@@ -60,14 +60,14 @@ export class Interview {
     return said
   }
 
-  /** The status of a replica in another group; undefined when it does not respond for that group. */
+  /** Returns a replica's status in `group`, or undefined if the replica does not respond for that group. */
   statusIn(group: string, address: string): Promise<ProcessStatus | undefined> {
     return this.#clientOf(address, group)
       .status(address, 'replica')
       .catch(() => undefined)
   }
 
-  /** The counters of a replica in another group; undefined when it does not respond. */
+  /** Returns a replica's counters in `group`, or undefined if the replica does not respond. */
   vitalsIn(group: string, address: string): Promise<Vitals | undefined> {
     return this.#json<Vitals>(address, '/process', { ...this.way, group })
   }
@@ -101,7 +101,10 @@ export class Interview {
     }
   }
 
-  /** Returns undefined if the server's version lacks the path, or if it does not respond. */
+  /**
+   * Fetches JSON from a server. Returns undefined if the server's version does not serve `path`, or if the server does
+   * not respond.
+   */
   async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
     const answer = await askHttp(address, path, way, { withinMs: this.#timeoutMs }).catch(() => undefined)
     return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined

@@ -1,4 +1,5 @@
-// Lists the servers to query: those in the register, and those that only this host's files know.
+// Lists the servers to query: those that the config service has registered, and those that are recorded only in this
+// host's files.
 import type { StartedBy } from '@coppice/lookout/words'
 import type { ConfigState, ServerEntry } from '@coppice/protocol'
 import { readMachine } from '@coppice/server/internal/host'
@@ -8,7 +9,7 @@ import type { Settings } from '../base/settings.js'
 /** The placeholder id of a server that is known only by its address. */
 export const UNKNOWN = '?'
 
-/** A server as the register or a local file describes it. */
+/** A server as the config service or a local file describes it. */
 export interface KnownServer {
   readonly id: string
   readonly address: string
@@ -28,7 +29,10 @@ function isDev(settings: Settings): boolean {
   return settings.config === undefined && devCluster(settings) !== undefined
 }
 
-/** Config servers first, each address once. A dev cluster's file knows replicas that have not registered yet. */
+/**
+ * Returns the known servers, config servers first and each address once. For a dev cluster, the list includes replicas
+ * from cluster.json that have not registered yet.
+ */
 export function knownServers(settings: Settings, state: ConfigState | undefined): KnownServer[] {
   const byAddress = new Map<string, KnownServer>()
   const add = (kind: KnownServer['kind'], servers: readonly Placed[]): void => {
@@ -38,7 +42,8 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
   const dev = isDev(settings) ? devCluster(settings) : undefined
   add('config', state?.configServers ?? [])
   add('config', dev?.configServers ?? [])
-  // Without the register, only the host's file can name the config servers, and so relate them to local processes.
+  // If the config service did not answer, take the config servers' ids from the host's machine.json. The ids are needed
+  // to match those servers with local processes.
   if (state === undefined && settings.config === undefined)
     add('config', readMachine(settings.data)?.configServers ?? [])
   add(
@@ -51,8 +56,8 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
 }
 
 /**
- * Removes answers that came from an address which the cluster does not know, when the same process has also answered
- * at its registered address. The first address is then a forwarded port or a load balancer.
+ * Removes duplicate answers. If one process has answered both at its registered address and at an address that the
+ * cluster does not know, the unknown address is a forwarded port or a load balancer, and its answer is dropped.
  */
 export function withoutAliases<T>(
   answers: readonly T[],

@@ -15,7 +15,10 @@ export interface Probed {
   readonly role: string
 }
 
-/** Asks the leader, or another server that can reach it. Undefined when there is no leader, or its version is too old. */
+/**
+ * Asks the config leader which servers are up, either directly or through another server. Returns undefined if there is
+ * no leader, or if the leader's version is too old.
+ */
 export async function askLiveness(servers: readonly Probed[], way: HttpWay): Promise<Liveness | undefined> {
   const ask = async ({ address }: Probed): Promise<Liveness> => {
     const { status, body } = await askHttp(address, '/liveness', way, { withinMs: TIMEOUT_MS })
@@ -27,7 +30,10 @@ export async function askLiveness(servers: readonly Probed[], way: HttpWay): Pro
   return Promise.any((leaders.length > 0 ? leaders : responding).map(ask)).catch(() => undefined)
 }
 
-/** Like `askLiveness`, but if the leader disagrees with this client, it first gets time to notice a recent change. */
+/**
+ * Like `askLiveness`, but if the leader and this client disagree about which servers are up, it waits for the leader to
+ * notice a recent change and asks again.
+ */
 export async function settledLiveness(
   servers: readonly Probed[],
   way: HttpWay,

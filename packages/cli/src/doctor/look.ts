@@ -50,8 +50,8 @@ async function lookOnce(settings: Settings): Promise<View> {
   const all = await Promise.all(
     knownServers(settings, state).map(async (server) => ({ server, said: await interview.of(server) })),
   )
-  // An unresponsive address in --config that is not in the register belongs to a removed config server, or to no server
-  // at all.
+  // Drop duplicate answers, and unresponsive addresses in --config that the config service does not know. Such an
+  // address belongs to a removed config server, or to no server at all.
   const distinct = withoutAliases(all, state, ({ server, said }) => ({
     ...('status' in said && said.status),
     address: server.address,
@@ -70,7 +70,7 @@ async function lookOnce(settings: Settings): Promise<View> {
   return { state, servers, otherGroups, liveness, unseen: [...unseen(servers), ...partly], here }
 }
 
-/** Returns the newest state of the cluster to which most of the responses belong. */
+/** Picks the cluster that most of the responses come from, and returns the newest state reported for that cluster. */
 function stateOf(states: readonly ConfigState[]): ConfigState | undefined {
   const count = ({ clusterId }: ConfigState): number => states.filter((each) => each.clusterId === clusterId).length
   return [...states].sort((x, y) => count(y) - count(x) || y.version - x.version)[0]

@@ -1,18 +1,22 @@
-// Inspects the groups other than the selected one: their registers, and the status of each replica in them.
+// Inspects all groups other than the selected one: each group's state in the config service, and the status of each of
+// its replicas.
 import type { Diagnosis, InspectedServer, InspectedCluster } from '@coppice/lookout/words'
 import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
 import type { Interview } from './interview.js'
 
 /**
- * Groups beyond this limit are checked only through the config leader. That reveals which replicas have failed, but not
- * the notes in their status.
+ * The maximum number of groups that are inspected in full. Further groups are checked only through the config leader,
+ * which knows the failed replicas but not the problems that replicas report themselves.
  */
 const MAX_GROUPS = 64
 const CONCURRENCY = 8
 
 type OtherGroup = NonNullable<InspectedCluster['otherGroups']>[number]
 
-/** `skipped` names the groups that this client may not inspect, or that exceed the limit. */
+/**
+ * Inspects the groups other than `selected`. `skipped` lists the groups that this client may not inspect, and those
+ * beyond MAX_GROUPS.
+ */
 export async function lookAtOtherGroups(
   interview: Interview,
   selected: string,

@@ -5,7 +5,10 @@ import type { HttpWay } from '../base/ask-http.js'
 import type { KnownServer } from '../doctor/known-servers.js'
 import { ServerEvents, type SeenEvent } from './server-events.js'
 
-/** How long an event is held back for earlier events from other servers, in ms. */
+/**
+ * How long an event is buffered before it is shown, in ms, so that earlier events from other servers can still be
+ * sorted before it.
+ */
 const HOLD_MS = 250
 const AGAIN_MS = 1_000
 /** The interval at which the list of servers is refreshed. */

@@ -34,11 +34,14 @@ export interface SeenEvent {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** Reads a server's events from the oldest that it keeps, each once, through its restarts. */
+/**
+ * Reads a server's events, starting with the oldest that the server still keeps. Each event is returned once, even if
+ * the server restarts.
+ */
 export class ServerEvents {
   readonly #server: KnownServer
   readonly #way: HttpWay
-  /** The number of the newest event that was read, and the run of the server that it came from. */
+  /** The number of the newest event that was read, and the id of the server process (`run`) that it came from. */
   #newest = { run: '', number: 0 }
   /** The estimated one-way network delay, in ms. */
   #travelMs = Infinity

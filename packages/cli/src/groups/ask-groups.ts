@@ -9,7 +9,7 @@ import type { Settings } from '../base/settings.js'
 const TIMEOUT_MS = 5_000
 /** The timeout of a request to host a group, which is long enough to compile a state machine and load its state. */
 const HOST_MS = 60_000
-/** The server loads the whole state and writes it to its disk. */
+/** The timeout of a restore request. It is long, because the server loads the whole state and writes it to its disk. */
 const RESTORE_TIMEOUT_MS = 3_600_000
 
 /** The error for a server whose version cannot host several groups in one process. */
@@ -62,7 +62,7 @@ export async function host(settings: Settings, place: Place, group: GroupToHost)
   await asked(settings, place, '/groups/host', group, HOST_MS)
 }
 
-/** Sends one piece of the backup that `restore` will use. */
+/** Uploads one piece of the backup from which `restore` will start the group. */
 export async function uploadPiece(
   settings: Settings,
   place: Place,
@@ -83,7 +83,10 @@ export async function drop(settings: Settings, place: Place, group: GroupName): 
   return ((await asked(settings, place, '/groups/drop', { group })) as { data: string }).data
 }
 
-/** Rejects with an error that names the server. */
+/**
+ * Sends an HTTP request to a server and returns the parsed response. On failure, rejects with an error that names the
+ * server.
+ */
 async function asked(
   settings: Settings,
   { id, address }: Place,

@@ -61,8 +61,8 @@ export function extendGroup(settings: Settings, group: string): Promise<readonly
     const hosted = await answering(settings, view.state.servers, 1)
     const known = hosted.flatMap(({ groups }) => groups.filter((each) => each.group === group))
     if (known.length === 0) throw new ExitError(EXIT.notFound, await unknownWords(settings, view, group))
-    // Copy the group's description from a server that runs it. A server that cannot start the group may not know its
-    // state machine.
+    // Copy the group's description from a server that runs the group. A server that cannot start the group may not know
+    // which state machine the group uses.
     const spec = known.find(({ problem }) => problem === undefined)
     if (spec === undefined)
       throw new ExitError(EXIT.conditionNotMet, `no server runs group ${group} now: ${known[0]!.problem}`)
@@ -122,15 +122,18 @@ async function answering(settings: Settings, servers: readonly Place[], least: n
   return found
 }
 
-/** Checks all servers first, so that a state machine that one of them lacks is detected before any starts the group. */
+/**
+ * Makes the servers host a group. All servers are checked first, so that if one of them lacks the state machine, no
+ * server starts the group.
+ */
 async function hostAt(settings: Settings, places: readonly Place[], group: GroupToHost): Promise<void> {
   await each(places, (place) => host(settings, place, { ...group, check: true }))
   await each(places, (place) => host(settings, place, group))
 }
 
 /**
- * Restores the group on the first server only. No other server may host the group until the register records that the
- * group starts from a backup file (PROTOCOL P7).
+ * Restores the group on the first server only. No other server may host the group until the config service has recorded
+ * that the group starts from a backup file (PROTOCOL P7).
  */
 async function restoreAtFirst(
   settings: Settings,

@@ -6,7 +6,7 @@ import type { Groups } from './ask-groups.js'
 export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' | 'ended'>): string | undefined {
   if (here.has(group))
     return `group ${group} already exists; to host it on replicas that were added later, run: coppice group extend ${group}`
-  // Clients of the removed group would mistake the new group for it.
+  // The name cannot be reused, because clients of the removed group would mistake the new group for the old one.
   if (ended.includes(group))
     return `the name ${group} belonged to a group that was removed, and cannot be reused; choose another name`
   if (here.size + ended.length < MAX_GROUPS) return undefined

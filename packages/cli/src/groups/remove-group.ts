@@ -44,7 +44,10 @@ export function removeGroup(settings: Settings, group: string): Promise<readonly
   })
 }
 
-/** The servers that may host the group: those in its own register, and those in the register of the selected group. */
+/**
+ * Returns the servers that may host `group`: those registered in that group, and those registered in the group that
+ * this command is connected to.
+ */
 async function places(settings: Settings, { state }: GroupView, group: string | undefined): Promise<readonly Place[]> {
   if (group === undefined) return state.servers
   const own = await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())

@@ -17,7 +17,7 @@ const SETTLE_MS = 5_000
 const RETRY_MS = 250
 const REPEAT = advising('Run the command again: it continues where it stopped')
 
-/** The roles that the lost hosts have. */
+/** The config servers and replicas that ran on the lost hosts. */
 export interface HostRemoval {
   readonly configServers: readonly string[]
   readonly replicas: readonly string[]
@@ -29,7 +29,10 @@ interface Role extends Server {
   readonly kind: 'config' | 'replica'
 }
 
-/** `names`: ids of servers, or host names. Rejects, before anything is changed, if one of them is running. */
+/**
+ * Plans the removal of lost hosts. `names` are server ids or host names. Rejects, before anything is changed, if a
+ * named server is still running.
+ */
 export function planHostRemoval(settings: Settings, names: readonly string[]): Promise<HostRemoval> {
   return withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
     const { state } = await admin.getGroup()
@@ -47,8 +50,8 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
     for (const name of names) {
       const named = roles.filter(({ id, address }) => id === name || parseHostPort(address)?.host === name)
       if (named.length > 0) for (const id of await lostAmong(admin, named, roles)) lost.add(id)
-      // Look in the other groups too, because a replica that was started for another group is not in the first group's
-      // register.
+      // Look in the other groups too, because a replica that was started for another group is not registered in the
+      // first group.
       else if (groups.some(({ ids }) => ids.includes(name))) lost.add(name)
       else if (!state.formerConfigServers.includes(name))
         throw new ExitError(
@@ -65,8 +68,8 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
     const configServers = state.configServers.map(({ id }) => id).filter((id) => lost.has(id))
     const replicas = [...lost].filter((id) => !configServers.includes(id))
     const affected = groups.filter(({ ids }) => ids.some((id) => lost.has(id))).map(({ group }) => group)
-    // The first group comes last. If the command is interrupted and repeated, it must still find the host in that
-    // group's register.
+    // Handle the cluster's first group last. If the command is interrupted and repeated, it must still find the host's
+    // servers registered in that group.
     const others = affected.filter((group) => group !== DEFAULT_GROUP).sort()
     return { configServers, replicas, groups: replicas.length === 0 ? [] : [...others, DEFAULT_GROUP] }
   })
@@ -117,7 +120,10 @@ function shareHost(configServer: Role, replica: Role): boolean {
   return placeAt(at.host, at.port).replica === replica.address
 }
 
-/** Rejects quickly without a quorum, where a request for a change would wait until its timeout. */
+/**
+ * Asks the config leader which servers are up. Without a quorum this rejects quickly, whereas a request for a change
+ * would wait until its timeout.
+ */
 async function livenessOf(settings: Settings, { configServers }: ConfigState): Promise<Liveness> {
   const way = { ...(await httpWayTo(settings)), group: DEFAULT_GROUP }
   for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
@@ -139,7 +145,10 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
   }
 }
 
-/** Removing a member takes two requests: the first starts an epoch without it, and the second unregisters it. */
+/**
+ * Unregisters replicas from a group. A member needs two requests: the first starts an epoch without the member, and the
+ * second unregisters it.
+ */
 async function unregister(admin: AdminClient, replicas: readonly string[]): Promise<void> {
   for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
     const { ok, message } = await admin.unregister(replicas, requestName()).catch(REPEAT)

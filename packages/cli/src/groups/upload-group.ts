@@ -19,13 +19,18 @@ const PIECE_BYTES = 1024 * 1024
 
 /** The group that a backup file offers for a restore. */
 export interface GroupInFile {
-  /** The state machine's module and the number of members, as they were. */
+  /**
+   * The module of the group's state machine and the group's target number of members, as recorded in the backup file.
+   */
   readonly machine: string | undefined
   readonly wanted: number | undefined
   upload(place: Place): Promise<void>
 }
 
-/** Finds `source` in the file, or by default the only group or the one called `name`. */
+/**
+ * Runs `work` with one group of a backup file: the group `source` if given, otherwise the file's only group, and
+ * otherwise the group called `name`.
+ */
 export function withGroupInFile<T>(
   settings: Settings,
   path: string,

@@ -1,5 +1,5 @@
-// The guard process that guard.ts starts for a command under a lock. The guard kills the command at its deadline, and
-// sends it SIGTERM when the lock's holder process has died.
+// The guard process that guard.ts starts for a command under a lock. The guard kills the command when the lock may have
+// expired. It also sends the command SIGTERM if the process that holds the lock has died.
 import { ProcessTree } from './process-tree.js'
 import { guardClock, type GuardOrder } from './guard.js'
 
@@ -13,7 +13,8 @@ process.on('message', (told: GuardOrder) => {
   look()
 })
 process.once('disconnect', holderIsGone)
-// Ignore Ctrl-Z. It suspends the holder, but the guard must keep running to enforce the deadline.
+// Ignore Ctrl-Z. It suspends the process that holds the lock, but the guard must keep running to stop the command
+// before the lock expires.
 process.on('SIGTSTP', () => undefined)
 
 if (process.connected) look()
@@ -28,7 +29,7 @@ function look(): void {
   clearTimeout(timer)
   const leftMs = order.killAt - guardClock()
   if (leftMs <= 0) family.signal('SIGKILL')
-  // While the holder is alive, it decides when the guard exits.
+  // Exit only after the lock's holder has died and the command is gone. A living holder ends the guard itself.
   if (!process.connected && family.running().length === 0) process.exit(0)
   timer = setTimeout(look, leftMs <= 0 || !process.connected ? POLL_MS : leftMs)
 }

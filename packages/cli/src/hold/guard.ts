@@ -1,5 +1,6 @@
-// A second process that stops a command when the lock's holder cannot, because the holder was killed with SIGKILL, is
-// suspended or is too busy. The guard knows the command's deadline, and receives a new one as the lock is renewed.
+// The guard is a second process that stops a command when the process that holds the lock cannot do so, because that
+// process was killed with SIGKILL, is suspended or is too busy. The guard knows when the lock expires, and receives a
+// new deadline whenever the lock is renewed.
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { ProcessTree, type FamilyMark } from './process-tree.js'
@@ -7,7 +8,10 @@ import { ProcessTree, type FamilyMark } from './process-tree.js'
 /** The message that the holder sends to the guard. */
 export interface GuardOrder {
   readonly mark: FamilyMark
-  /** The time on `guardClock` from which another process may hold the lock. */
+  /**
+   * The time, on `guardClock`, at which the guard kills the command, because another process may hold the lock from
+   * then on.
+   */
   readonly killAt: number
 }
 
@@ -21,8 +25,9 @@ export function guardClock(): number {
 }
 
 /**
- * Guards a command that is about to start, until a guard that knows its pid takes over. Only Linux can find processes
- * by their tag.
+ * Starts a temporary guard for a command that is about to start, to cover the time until a guard that knows the
+ * command's pid takes over. The temporary guard finds the command by `tag` in its environment, which is possible only
+ * on Linux.
  */
 export function guardAhead(tag: string, leftMs: number): Guard | undefined {
   if (process.platform !== 'linux') return undefined
@@ -56,9 +61,9 @@ export class Guard {
   }
 
   /**
-   * Whether the guard died of this signal at about the time when this process received it. If so, the signal went to
-   * the whole process group, as signals from a terminal's keys do. The command has then received it too, and it must
-   * not be forwarded.
+   * Whether the guard process died of the signal `name` at about the time when this process received the same signal.
+   * If so, the signal went to the whole process group, as Ctrl-C does. The command has then received the signal too, so
+   * this process must not forward it.
    */
   diedOf(name: NodeJS.Signals, withinMs: number): Promise<boolean> {
     const isOf = (): boolean =>
@@ -85,7 +90,8 @@ export class Guard {
   }
 
   #start(): ChildProcess {
-    // The first order is passed as an argument, because this process may die before the guard can receive messages.
+    // Pass the first deadline and the command's identity as an argument, because this process may die before the guard
+    // can receive messages.
     const guard = fork(PROGRAM, [JSON.stringify(this.#order)], {
       detached: this.#isOwnSession,
       execArgv: SMALL,

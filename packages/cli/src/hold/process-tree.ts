@@ -3,16 +3,16 @@
 import { execFileSync } from 'node:child_process'
 import { allProcesses, hasInEnvironment, type ProcessLine } from '@coppice/server/internal/process'
 
-/** Identifies a command's processes. The mark is plain data, so that it can be sent to the guard. */
+/** Identifies the processes of a command. It is plain data, so that it can be sent to the guard process. */
 export interface FamilyMark {
   /** The pid of the command. Undefined before it has started, when only the tag identifies it. */
   readonly pid: number | undefined
   /** A unique string in the command's environment, which its descendants inherit. */
   readonly tag?: string
   /**
-   * Undefined if the command has its own session, in which case all processes of that session belong to the command.
-   * Otherwise the command shares the terminal's foreground process group with its parent (`starter`) and with the
-   * processes that were in that process group before (`others`).
+   * Set if the command shares the terminal's foreground process group. `starter` is the command's parent, and `others`
+   * are the processes that were in that process group before the command started. Undefined if the command has its own
+   * session; all processes of that session then belong to the command.
    */
   readonly shared: { readonly group: number; readonly starter: number; readonly others: readonly number[] } | undefined
 }
@@ -33,8 +33,8 @@ export class ProcessTree {
   readonly excluded = new Set<number>()
   readonly #mark: FamilyMark
   /**
-   * The process groups that the command's processes have created outside the shared one, as `timeout` does. An orphaned
-   * process is recognized as the command's if it is in one of these process groups.
+   * The process groups that the command's processes have created, as `timeout` does, apart from the terminal's
+   * foreground group. An orphaned process counts as part of the command if it is in one of these process groups.
    */
   #groups: ReadonlySet<number>
 
@@ -79,8 +79,8 @@ export class ProcessTree {
   }
 
   /**
-   * Sends a signal to all processes of the command. A stopped process must be continued before the signal can terminate
-   * it.
+   * Sends a signal to all processes of the command. SIGTERM, SIGHUP and SIGINT are followed by SIGCONT, because a
+   * stopped process cannot act on them until it continues.
    */
   signal(name: NodeJS.Signals): void {
     const { pid: command = 0 } = this.#mark

@@ -17,9 +17,12 @@ const EXIT_SIGNAL = 128
  * the command can exit gracefully.
  */
 const MAX_WARNING_MS = 1_000
-/** A terminal's signal reaches the guard and this process within this time of each other. */
+/**
+ * The maximum time between the arrival of a terminal's signal, such as Ctrl-C, at the guard process and at this
+ * process.
+ */
 const ECHO_MS = 150
-/** The delay before the remaining processes are reported. */
+/** How long to wait after the command has exited before reporting its child processes that are still running. */
 const QUIET_MS = 1_000
 
 /** Signals that are forwarded to the command. Without a handler, they would affect only this process. */
@@ -56,7 +59,10 @@ export interface Ended {
   readonly interrupted: boolean
 }
 
-/** Resolves with undefined if the lock was lost before the command could start, which can happen on a busy host. */
+/**
+ * Runs a command while the lock is held. Resolves with undefined if the lock was lost before the command could start,
+ * which can happen on a busy host.
+ */
 export async function runUnder(held: Held, argv: readonly string[], options: RunOptions): Promise<Ended | undefined> {
   if (held.leftMs <= 0) return undefined
   const running = new Running(held, argv, options)
@@ -172,7 +178,8 @@ class Running {
     return { mark: this.#mark, killAt: guardClock() + this.#held.leftMs }
   }
 
-  // Repeats the kill, because a process may have started another one just before it died.
+  // Kills the command's processes, and repeats that every 50 ms, because a process may have started another one just
+  // before it died.
   #kill(): void {
     clearTimeout(this.#graceTimer)
     this.#family.signal('SIGKILL')
@@ -184,8 +191,8 @@ class Running {
     if (isEnding || (name === 'SIGHUP' && this.#lost)) this.#interrupted = true
     const wentToGroup = !this.#isOwnSession && (await this.#guard?.diedOf(name, ECHO_MS)) === true
     if (this.#closed) return
-    // A signal from a terminal's key has already reached the command, which decides what it means. SIGTERM is the
-    // exception, because no key sends it.
+    // A signal from the terminal, such as Ctrl-C, has already reached the command, and the command decides how to
+    // react. SIGTERM still starts the grace period, because no key sends SIGTERM.
     if (wentToGroup && name !== 'SIGTERM') return
     if (!wentToGroup) this.#family.signal(name)
     if (isEnding) this.#graceTimer ??= setTimeout(() => this.#kill(), this.#options.graceMs)

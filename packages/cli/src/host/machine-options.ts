@@ -1,4 +1,5 @@
-// The options with which `init`, `join`, `run` and `recover` name the user's state machines. They are kept in machine.json.
+// The options with which `init`, `join`, `run` and `recover` specify the user's state machines. The options' values are
+// saved in machine.json.
 import { resolve } from 'node:path'
 import type { Machine } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
@@ -14,7 +15,10 @@ export function addMachineOptions(command: Command): Command {
     .option('--machines <dir>', 'the directory with the state machines of additional groups')
 }
 
-/** Only flags are stored. The servers read the environment and coppice.json themselves, at every start. */
+/**
+ * Returns the host's description with the values of --machine and --machines. Values from the environment and
+ * coppice.json are not stored, because the servers read those sources at every start.
+ */
 export function withMachines(host: Machine, { machine, machines }: MachineFlags): Machine {
   if (machine === undefined && machines === undefined) return host
   return {

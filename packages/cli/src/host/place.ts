@@ -3,7 +3,10 @@ import { dialProblem, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 
 const CONFIG_PORT = 7101
-/** The config server's port on all interfaces. The address to advertise is then detected. */
+/**
+ * The address that listens on the config server's port on all interfaces. With this address, the address to advertise
+ * is detected automatically.
+ */
 export const EVERYWHERE = `0.0.0.0:${CONFIG_PORT}`
 /** The replica's port minus the config server's port. */
 const REPLICA_OFFSET = 10

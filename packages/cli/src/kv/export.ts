@@ -17,10 +17,13 @@ export interface ExportOptions {
 
 const SLASH = 0x2f
 
-/** Files are written for this long without yielding; then the event loop serves the connection. */
+/**
+ * How long files are written synchronously before the export yields to the event loop, which serves the connection to
+ * the cluster.
+ */
 const TURN_MS = 20
 
-/** Resolves with the exit code. At most two pages of keys are in memory. */
+/** Exports the keys, and resolves with the exit code. At most two pages of keys are in memory at a time. */
 export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): Promise<number> {
   const { makeDirectory } = await import('@coppice/runtime')
   try {
@@ -87,7 +90,10 @@ export function pathProblem(path: Uint8Array): string | undefined {
   return undefined
 }
 
-/** The maximum number of cached directory checks. Keys arrive in order, so the keys of one directory are adjacent. */
+/**
+ * The maximum number of directories whose check is cached. Clearing the cache costs little, because keys arrive in
+ * order, so the keys of one directory are adjacent.
+ */
 const MAX_CHECKED = 10_000
 // Without O_NOFOLLOW, a symbolic link at the file's path could lead outside the directory.
 const WRITE_NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW
@@ -124,7 +130,8 @@ class Folders {
     }
   }
 
-  // `folder` is in latin1, with one character per byte.
+  // Creates `folder` and its parents, and returns an error message on failure. The name is a latin1 string, with one
+  // character per byte.
   #folder(folder: string): string | undefined {
     if (folder === '.') return undefined
     if (this.#checked.has(folder)) return this.#checked.get(folder)

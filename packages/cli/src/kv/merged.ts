@@ -19,7 +19,7 @@ export function shownView({ type, value }: StoredValue): { readonly view: unknow
     const known = parseType(type)
     view = known.view(known.fromJson(JSON.parse(value)))
   } catch (error) {
-    // The type is a custom one that only the servers have.
+    // The value has a custom type that only the servers know, so show its stored JSON.
     if (!(error instanceof MergeError)) throw error
     view = JSON.parse(value)
   }
@@ -33,7 +33,8 @@ export async function mergeableOf(db: Db, key: string, options: object): Promise
   try {
     return await db.kv.getMergeable(key, options)
   } catch (error) {
-    // An older server does not support this request.
+    // CONFLICT means that the value is not mergeable. INVALID_ARGUMENT comes from an older server that does not support
+    // this request.
     const isOrdinary = error instanceof CoppiceError && (error.code === 'CONFLICT' || error.code === 'INVALID_ARGUMENT')
     if (isOrdinary) return undefined
     throw error

@@ -1,4 +1,4 @@
-// A past point of the store on the command line: the index of an entry, or a time ago.
+// A point in the store's history, as given on the command line: the index of a log entry, or a duration before now.
 import { positiveDuration, type Index, type Millis } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'

@@ -1,6 +1,5 @@
-// One digest for a tree of files: of every relative path and the digest of its content, in the
-// order of the paths' bytes. Two trees with equal digests have the same regular files with the same
-// content.
+// Computes one digest for a tree of files. The digest covers each file's relative path and the digest of its content,
+// in the byte order of the paths. Two trees with equal digests have the same regular files with the same content.
 import { createHash } from 'node:crypto'
 
 export class TreeDigest {
@@ -13,7 +12,10 @@ export class TreeDigest {
     this.#entries.push({ path: Buffer.from(path), digest: digestOf(content) })
   }
 
-  /** Adds the next file in the byte order of the paths, without keeping it. Do not combine this with `add`. */
+  /**
+   * Adds a file without keeping it in memory. Files must be added in the byte order of their paths. Do not combine this
+   * method with `add`.
+   */
   next(path: Uint8Array, content: Uint8Array): void {
     this.#update(path, digestOf(content))
   }

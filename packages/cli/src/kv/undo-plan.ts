@@ -11,7 +11,7 @@ export type UndoStep = {
 } & (
   | { readonly kind: 'delete' }
   | {
-      /** `restore` means that the key is missing now. */
+      /** `restore` if the key is missing now, and `change` if it exists and must be overwritten. */
       readonly kind: 'restore' | 'change'
       readonly value: Uint8Array
       /** The time from the creation of the plan until the key expires, or undefined if it has no ttl. */

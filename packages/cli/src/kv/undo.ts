@@ -50,7 +50,8 @@ async function carryOut(db: Db, batch: UndoStep[], plannedAt: number, left: Left
       if (changed.length === 1) left.push({ key: changed[0]!.key, why: CHANGED })
       else for (const step of changed) await carryOut(db, [step], plannedAt, left)
     } catch (error) {
-      // A key with a session always has its own transaction, so this error can concern only the first key.
+      // A key that belongs to a session always gets its own transaction, so SESSION_ENDED can concern only the batch's
+      // single key.
       if (!(error instanceof CoppiceError) || error.code !== 'SESSION_ENDED') throw error
       left.push({ key: first!.key, why: 'the key belonged to a session that has ended' })
       return

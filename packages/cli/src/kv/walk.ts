@@ -16,10 +16,14 @@ export function under(root: string, path: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(root), SLASH, path])
 }
 
-/** Depth first, each directory in the order of the file system. */
+/**
+ * Yields all entries below `root`, depth first. Within a directory, entries come in the order in which the file system
+ * lists them.
+ */
 export async function* walk(root: string, below: Buffer = Buffer.alloc(0)): AsyncGenerator<Found> {
   const path = below.length === 0 ? Buffer.from(root) : under(root, below)
-  // Node's type declarations allow names as bytes only for readdir.
+  // The cast is needed because Node's type declarations allow the encoding 'buffer' only for `readdir`, not for
+  // `opendir`.
   const options = { encoding: 'buffer' as BufferEncoding }
   for await (const entry of await opendir(path as unknown as string, options)) {
     const name = (entry as unknown as Dirent<Buffer>).name

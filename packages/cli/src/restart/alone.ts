@@ -10,9 +10,9 @@ const LOCK = 'coppice/restart'
 const TTL_MS = 30_000
 
 /**
- * Runs `work` unless another restart is in progress (exit code 4). The signal is aborted when the lock is lost, after
- * which no further step may start. A group with a custom state machine has no locks, but each step still waits until
- * the cluster is healthy.
+ * Runs `work` under the restart lock, or fails with exit code 4 if another restart holds that lock. The signal is
+ * aborted when the lock is lost, and `work` must then start no further step. A group with a custom state machine has no
+ * locks, so `work` then runs without one; each step still waits until the cluster is healthy.
  */
 export async function alone<T>(db: Db, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const lock = await db.lock(LOCK, { ttl: TTL_MS, wait: 0 }).catch((error: unknown) => {

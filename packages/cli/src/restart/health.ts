@@ -1,7 +1,7 @@
-// Checks whether a cluster is healthy ("whole"): every config server and member responds, there is a config leader, and
-// the group has its target number of members in one epoch, each with a lease and with the committed entries on its
-// disk. The other groups, whose members run in the same processes, must have all their members too. Each problem is
-// described with its remedy.
+// Checks whether a cluster is healthy ("whole"). In a healthy cluster, every config server and member responds, and
+// there is a config leader. The group has its target number of members in one epoch, each with a lease and with the
+// committed entries on its disk. The other groups, whose members run in the same processes, also have all their
+// members. Each problem is described with its remedy.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import {
   conditionsOf,
@@ -15,8 +15,8 @@ import { askServer, messageOf } from '@coppice/server/internal/base'
 import { KnowsOneGroup } from '../groups/ask-groups.js'
 
 /**
- * The tolerated difference between two members, in operations. They answer at different times, and operations are
- * committed in between.
+ * The number of log entries by which a member may appear to lag the primary. Some lag is normal, because members answer
+ * at different times while entries are being committed.
  */
 const LAG = 10_000
 

@@ -14,8 +14,8 @@ const POLL_MS = 200
 /** After this time, the command reports what it is waiting for. */
 const SILENT_MS = 10_000
 /**
- * How long to wait for the cluster to become healthy, in ms. It may only be between two leases or in the middle of a
- * change.
+ * How long to wait for an unhealthy cluster to become healthy, in ms. The cluster may merely be renewing its leases or
+ * finishing a change.
  */
 const SETTLE_MS = 5_000
 
@@ -35,7 +35,8 @@ export interface DoneStep {
   /** The time until the cluster was healthy again, in ms. */
   readonly tookMs: number
   /**
-   * The longest write pause of an epoch change during the step, on the config leader's clock, or 0 if there was none.
+   * The longest write pause caused by an epoch change during this step, measured on the config leader's clock. It is 0
+   * if the epoch did not change.
    */
   readonly writePauseMs: number
 }

@@ -13,12 +13,15 @@ const FORBIDDEN = 403
 const NO_PAGE = 426
 
 /**
- * `released`: a version without support for certificates, which is therefore unsecured. `silent`: the server does not
- * respond.
+ * A server's authentication mode and trusted CAs, or one of two special states. `released`: the server runs an older
+ * version without support for certificates, and is therefore unsecured. `silent`: the server does not respond.
  */
 export type DoorState = Pick<DoorAnswer, 'door' | 'ca'> | 'released' | 'silent'
 
-/** Pass `trust` for a cluster that may be secured, because such a cluster rejects and logs requests without TLS. */
+/**
+ * Asks a server for its authentication mode. Pass `trust` if the cluster may be secured, because a secured cluster
+ * rejects and logs requests without TLS.
+ */
 export async function askDoor(address: string, trust?: Trust, reach?: Reach): Promise<DoorState> {
   const asked = { question: {}, withinMs: ASK_MS }
   const plainly = (): Promise<HttpAnswer> =>

@@ -41,7 +41,10 @@ export function endingSoon(seen: readonly Seen[], nowMs: number): Finding[] {
     }))
 }
 
-/** Between the two steps of a rotation, servers present two CAs, the old one first. */
+/**
+ * Reports the progress of a CA rotation. Between the two steps of a rotation, servers present two CAs, the old one
+ * first.
+ */
 export function replacementOf(seen: readonly Seen[]): Finding[] {
   const between = seen.find(({ cas }) => cas.length > 1)
   if (between === undefined) return []

@@ -26,8 +26,8 @@ export function fingerprintsIn(settings: Settings, group: string): Promise<reado
 }
 
 /**
- * The other groups in which the token `name` of the selected group has one of the same secrets. A group that cannot be
- * checked is reported on stderr, because it must not keep a token from being revoked elsewhere.
+ * Returns the other groups that have a token `name` with one of the same secrets as in the selected group. A group that
+ * cannot be checked causes only a warning on stderr, so that the token can still be revoked in the remaining groups.
  */
 export async function groupsSharing(settings: Settings, name: string): Promise<string[]> {
   const secretsIn = async (group: string): Promise<readonly string[]> =>
@@ -53,7 +53,7 @@ export async function groupsSharing(settings: Settings, name: string): Promise<s
   return shared
 }
 
-/** The last use of each of the group's tokens on any server, in ms since 1970, in the order of `fingerprintsIn`. */
+/** Returns, for each of `tokens`, the time of its last use on any server, in ms since 1970. */
 export async function lastUsesOf(
   settings: Settings,
   tokens: readonly TokenFingerprints[],
@@ -69,7 +69,10 @@ export async function lastUsesOf(
   })
 }
 
-/** Maps "GROUP FINGERPRINT" to the name of the token, for those of the groups whose tokens this client may list now. */
+/**
+ * Returns a map from "GROUP FINGERPRINT" to the token's name. A group is left out if this client cannot list its
+ * tokens.
+ */
 export async function tokenNamesIn(settings: Settings, groups: Iterable<string>): Promise<ReadonlyMap<string, string>> {
   const names = new Map<string, string>()
   const known = await groupsNow(settings, TIMEOUT_MS).catch(() => new Map<string, unknown>())

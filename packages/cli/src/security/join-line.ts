@@ -27,7 +27,10 @@ export async function newJoinLine(admin: AdminClient, url: string, uses?: JoinUs
   return `${url}#${await joinSecret(admin, uses)}`
 }
 
-/** `file` is the value of --from. A usage error describes what is missing, and never quotes the line. */
+/**
+ * Reads the join line from `file` (the value of --from), or else from the environment or stdin. A usage error describes
+ * what is missing, and never quotes the line, which contains a secret.
+ */
 export async function joinLineFrom(file: string | undefined): Promise<JoinLine> {
   const fromEnv = process.env[VARIABLE]
   if (file !== undefined) return parsed(readText(file), file)

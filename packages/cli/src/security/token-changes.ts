@@ -66,7 +66,10 @@ export async function createToken(
   return { secret, token, groups }
 }
 
-/** `failures` describes the groups in which the new secret is not valid. The previous secret is valid everywhere. */
+/**
+ * Gives the token a new secret in all its groups. `failures` describes the groups in which the new secret could not be
+ * set. The previous secret stays valid in all groups.
+ */
 export async function rotateToken(
   settings: Settings,
   name: string,
@@ -77,7 +80,7 @@ export async function rotateToken(
   return { ...rotated, groups: [settings.group, ...done], failures }
 }
 
-/** `failures` describes the groups in which the token is still valid. */
+/** Revokes the token in all its groups. `failures` describes the groups in which the token may still be valid. */
 export async function revokeToken(
   settings: Settings,
   name: string,

@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { durationSchema } from '../base/settings.js'
 import { parseJsonText } from '../base/text-file.js'
 
-// A string with a lone surrogate would be stored as a different string.
+// A string without lone surrogates. A lone surrogate cannot be encoded in UTF-8, so a different string would be stored.
 const words = z.string().refine((text) => problemOfText(text) === undefined, {
   error: ({ input }) => problemOfText(String(input)) ?? 'is not a valid string',
 })

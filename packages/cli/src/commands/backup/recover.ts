@@ -155,7 +155,10 @@ async function recover(
   return { ...summary, clusterId, oldData }
 }
 
-/** A host whose config server was in reserve has no CA, and a former config server may have an outdated one. */
+/**
+ * Whether this host's config server has the cluster's current CA. A standby config server has no CA, and a former
+ * config server may have an outdated one.
+ */
 async function hasCurrentCa({ configDir, replicaDir }: Survivor): Promise<boolean> {
   const { Authority } = await import('@coppice/authority')
   const authority = await Authority.open(configDir)

@@ -1,6 +1,6 @@
-// coppice reset-cluster-id: gives restored copies of data directories a new cluster id. Indexes, epochs and client ids
-// that were used after the backup will be reused, so a peer that knew the newer data must not mistake the two clusters
-// for one.
+// coppice reset-cluster-id: gives restored copies of data directories a new cluster id. The restored cluster will reuse
+// the indexes, epochs and client ids that were issued after the copies were taken. A client or server that has seen the
+// newer data must therefore not mistake the restored cluster for the original.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoredCluster } from '@coppice/runtime/server'
@@ -56,11 +56,11 @@ async function renameAll(directories: readonly string[], to: string): Promise<vo
   const stores: StoredCluster[] = []
   try {
     for (const directory of directories) stores.push(await openStore(directory))
-    // An interrupted earlier run may have renamed some of them already.
+    // An interrupted earlier run may already have given some of the directories the new id.
     const old = new Set(stores.map(({ clusterId }) => clusterId).filter((id) => id !== '' && id !== to))
     if (old.size > 1)
       throw new ExitError(EXIT.conditionNotMet, `the directories belong to different clusters: ${[...old].join(', ')}`)
-    // A store without a cluster id will receive it from its config servers.
+    // Skip a directory that has no cluster id yet. Its server will receive the id from the config servers.
     for (const store of stores) if (store.clusterId !== '') await store.rename(to)
   } finally {
     for (const store of stores) await store.close()

@@ -60,7 +60,7 @@ Examples:
       const settings = settingsFor(command)
       const { exec, dryRun, within } = command.opts<RestartFlags>()
       const isJson = settings.output === 'json'
-      // The restart method is validated before the cluster is contacted. A dry run needs none.
+      // Validate the restart method before contacting the cluster. A dry run does not need a restart method.
       const restart: Restart | undefined =
         exec !== undefined ? restartByCommand(exec) : dryRun === true ? undefined : restartByDev(settings)
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {

@@ -46,8 +46,8 @@ interface ServerFlags {
 }
 
 /**
- * How long a replica waits after SIGTERM for its group to continue without it. This is part of the deadline for a
- * graceful shutdown.
+ * How long a replica waits after SIGTERM for its group to start an epoch without it. This time counts towards the
+ * deadline for a graceful shutdown.
  */
 const LEAVE_MS = 5_000
 

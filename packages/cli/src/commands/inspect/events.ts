@@ -50,15 +50,17 @@ Examples:
     })
 }
 
-/** Lists the servers. If no config server responds, the list has only those that this host knows. */
+/**
+ * Lists the cluster's servers. If no config server responds, the list contains only the servers that this host knows.
+ */
 async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
   const view = await withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup()).catch((error: unknown) => {
     if (exitCodeOf(error) === EXIT.auth) throw error
     return undefined
   })
   const servers = knownServers(settings, view?.state)
-  // If none of the given addresses is registered, they are forwarded ports of servers that are already in the list, so
-  // leave them out.
+  // If the cluster knows none of the addresses that the user gave, those addresses are forwarded ports of servers that
+  // are already in the list. Leave them out.
   const isForwarded =
     view !== undefined && servers.filter(({ id }) => id === UNKNOWN).length === settings.config?.length
   return isForwarded ? servers.filter(({ id }) => id !== UNKNOWN) : servers

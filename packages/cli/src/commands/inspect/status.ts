@@ -31,11 +31,14 @@ const DEFAULT_TIMEOUT_MS = 5_000
 const WATCH_MS = 1_000
 const NO_GROUPS: ReadonlyMap<string, GroupFigures> = new Map()
 
-/** One row of the output. For a server that does not respond, the row has only what others know about it. */
+/**
+ * One row of the output. For a server that does not respond, the row contains only what the config service or local
+ * files record about that server.
+ */
 type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'conditions'> & {
   readonly kind: KnownServer['kind']
   readonly role: ProcessStatus['role'] | 'unreachable'
-  /** The replica's zone according to the register, or null if it has none. */
+  /** The replica's zone according to the config service, or null if the replica has no zone. */
   readonly zone: string | null
   readonly pid: number | null
   readonly uptimeMs: number | null
@@ -56,7 +59,10 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   readonly authMode: AuthMode | null
   /** The deprecated form of `authMode`. */
   readonly door: DoorAnswer['door'] | null
-  /** The number of the server's clients that a secured cluster would reject. */
+  /**
+   * The number of this server's client connections that lack TLS or a token, and that a secured cluster would therefore
+   * reject.
+   */
   readonly lacking: number
 }
 interface Status {
@@ -140,8 +146,8 @@ async function statusOf(settings: Settings, options: string): Promise<{ status: 
       view === undefined ? NO_GROUPS : allGroups(settings, view).catch(() => NO_GROUPS),
       ...knownServers(settings, view?.state).map((known) => ask(admin, settings.group, known, own)),
     ])
-    // An address in --config that is not in the register belongs to a config server that was removed or waits to be
-    // added, or to no server at all.
+    // Omit an unreachable address in --config that the config service does not know. Such an address belongs to a
+    // config server that was removed or is waiting to be added, or to no server at all.
     const lines = withoutAliases(asked, view?.state, (line) => line).filter(
       ({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable',
     )
@@ -184,8 +190,8 @@ interface Own {
   readonly trust: Trust | undefined
   readonly reach: Reach
   /**
-   * 1 if a secured cluster would reject this command's own connection, and otherwise 0. Each server includes that
-   * connection in its count of such clients.
+   * 1 if this command's own connection lacks TLS or a token, and otherwise 0. It is subtracted from each server's count
+   * of such connections.
    */
   readonly lacking: 0 | 1
 }
@@ -247,7 +253,10 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
   }
 }
 
-/** The state machine version that the primary reports, or another server if the primary does not respond. */
+/**
+ * Returns the state machine version that the primary reports. If the primary does not respond, returns the version that
+ * another server reports.
+ */
 function machineOf(lines: readonly Line[], primary: string | undefined): string | null {
   const told = lines.filter(({ machine }) => machine !== null)
   return (told.find(({ id }) => id === primary) ?? told[0])?.machine ?? null

@@ -10,8 +10,8 @@ import { print, printJson, table } from '../../base/output.js'
 /** The default timeout, which is long enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000
 /**
- * The number of attempts, each at a new index. A member may restart, or the primary may change, while hashes are
- * computed.
+ * The maximum number of attempts, each at a new index. An attempt can fail because a member restarts or the primary
+ * changes while the hashes are computed.
  */
 const TRIES = 5
 const PAUSE_MS = 100

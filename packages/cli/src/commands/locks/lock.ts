@@ -98,8 +98,8 @@ async function holding(
 }
 
 /**
- * Releases the lock, or abandons it so that the next holder knows that work may be incomplete. The lock is abandoned if
- * it was lost while the command ran, or if no command ran and the previous holder had not released it.
+ * Releases the lock, or abandons it to tell the next holder that work may be incomplete. The lock is abandoned in two
+ * cases: it was lost while the command ran, or no command ran and the previous holder had let the lock expire.
  */
 export async function giveBack(
   lock: Pick<Lock, 'taken' | 'abandon' | 'release'>,

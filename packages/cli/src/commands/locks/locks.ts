@@ -50,8 +50,8 @@ Example:
   coppice unlock nightly --token 4711`,
     )
     .action(async (name: string, _flags, command: Command) => {
-      // The value of --token is parsed as the global option of that name. A number is taken as a fencing token, because
-      // an access token is never a number.
+      // Commander parses --token as the global access token option. If the value is a number, treat it as this
+      // command's fencing token, because an access token is never a number.
       const flags = command.optsWithGlobals<{ token?: string }>()
       const isFencingToken = flags.token !== undefined && !flags.token.startsWith('cop_')
       if (isFencingToken && !/^[1-9]\d{0,15}$/.test(flags.token!))

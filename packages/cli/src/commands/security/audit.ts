@@ -38,7 +38,8 @@ Examples:
         .flatMap(({ value }) => value)
         .sort((x, y) => Date.parse(x.time) - Date.parse(y.time))
         .slice(-newest)
-      // Config servers keep no tokens, so their entries have only the fingerprint.
+      // Config servers do not store tokens, so their audit entries identify a token only by its fingerprint. Look up
+      // the names.
       const unnamed = found
         .filter(({ actor }) => actor.kind === 'token' && actor.name === undefined)
         .map(({ group }) => group)

@@ -103,7 +103,10 @@ async function list(settings: Settings): Promise<void> {
   )
 }
 
-/** The new CA during a rotation, when servers show both; otherwise undefined. */
+/**
+ * Returns the new CA's fingerprint during a rotation, when servers present both the old and the new CA. Otherwise
+ * returns undefined.
+ */
 function newCaOf(certificates: readonly Found[]): string | undefined {
   return certificates.flatMap((each) => (typeof each === 'string' ? [] : each.cas.slice(1))).at(-1)
 }
@@ -154,7 +157,8 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
-  // An unregistered id is only a warning, because a standby config server has a certificate but is not in the register.
+  // An unknown id causes only a warning, because a standby config server has a certificate although the config service
+  // does not list that server.
   for (const id of without ?? [])
     if (!known.includes(id)) note(`${id} is not a registered server; it is excluded from the new CA anyway`)
   const [, pending] = credentials.rootFingerprints
@@ -185,7 +189,7 @@ function groupOf(settings: Settings): Promise<GroupView> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())
 }
 
-/** A prefix that is long enough to distinguish CAs. `-o json` prints full fingerprints. */
+/** Shortens a fingerprint to a prefix that is long enough to distinguish CAs. `-o json` prints full fingerprints. */
 function shortened(fingerprint: string): string {
   return `${fingerprint.slice(0, 'sha256:'.length + 16)}…`
 }

@@ -111,7 +111,10 @@ async function runMany(flags: SimFlags, json: boolean): Promise<number> {
   return failed.length === 0 && !blind ? EXIT.ok : EXIT.error
 }
 
-/** Returns whether the seeds covered every kind of event. Fewer than ENOUGH_SEEDS always pass. */
+/**
+ * Prints the coverage, and returns whether the seeds covered every kind of event. With fewer than ENOUGH_SEEDS seeds,
+ * it always returns true.
+ */
 function showCoverage(covered: Readonly<Record<string, number>>, seeds: number, json: boolean): boolean {
   if (!json) {
     print('seeds in which it occurred:')
