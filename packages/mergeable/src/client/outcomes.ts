@@ -49,8 +49,8 @@ export type SyncOutcome<View = unknown> = OneOf<{
   /** The merged value is above the store's limit of 16 MiB, or the merge would take too long. */
   tooLarge: true
   /**
-   * It is unknown whether an earlier request was merged, because the request is so old that the store may have
-   * forgotten its idempotency key. The edits are not sent again until `settle` is called.
+   * An earlier request may or may not have been merged: the request is so old that the store may have forgotten its
+   * idempotency key. The edits are not sent again until `settle` is called.
    */
   unknown: true
   /**
